@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"maps"
 	"path/filepath"
+	"sync/atomic"
 	"testing"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -30,6 +31,8 @@ type world struct {
 	vms bool
 	// probed and marks count the probes and markers so far.
 	probed, marks uint16
+	// hasLastingFault is shared with the copies that subtests have; see endsWithFault.
+	hasLastingFault *atomic.Bool
 }
 
 // newWorld starts a site. Its network is the lab's overlay if there is one, and else the physical network. The run
@@ -43,7 +46,7 @@ func newWorld(t *testing.T, o site.Options) *world {
 	o.Bin, o.RBAC = bin, "../../deploy/base/rbac.yaml"
 	applyForm(t, &o)
 	s := site.New(t, o)
-	w := &world{Site: s, t: t, controlPlane: s.ControlPlane()}
+	w := &world{Site: s, t: t, controlPlane: s.ControlPlane(), hasLastingFault: &atomic.Bool{}}
 	w.sourceFlag = w.findSourceFlag()
 	if w.controlPlane != nil && dropsEvents() {
 		w.dropEvents()
@@ -53,6 +56,7 @@ func newWorld(t *testing.T, o site.Options) *world {
 	} else {
 		w.joinLAN()
 	}
+	t.Cleanup(w.waitForTrueStatus)
 	return w
 }
 

@@ -72,7 +72,7 @@ echo "guest: $event ${ip:+$ip/$mask} $serverid"
 // AddGuest makes a guest in a pod whose network interface is ifname. The guest is a network
 // namespace. It is off until Start. A machine with several NICs has a Guest for each.
 func (l *Lab) AddGuest(ctx context.Context, pod, ifname string, mac net.HardwareAddr, hostName string) (*Guest, error) {
-	name := "guest-" + pod + "-" + ifname
+	name := GuestNetns(pod, ifname)
 	g := &Guest{Netns: name, MAC: mac, lab: l, pod: l.NetnsPath(pod), ifname: ifname, name: name}
 	if _, err := l.AddNetns(g.Netns); err != nil {
 		return nil, err
@@ -90,6 +90,9 @@ func (l *Lab) AddGuest(ctx context.Context, pod, ifname string, mac net.Hardware
 		run(l.InNetns(ctx, g.Netns, "ethtool", "-K", guestDevice, "tx", l.TxOffload())),
 	)
 }
+
+// GuestNetns returns the name of the network namespace that AddGuest makes for a pod's interface.
+func GuestNetns(pod, ifname string) string { return "guest-" + pod + "-" + ifname }
 
 // bridgeGuest applies KubeVirt's bridge binding to a pod's interface. addTap are the arguments with which
 // ip(8) adds the tap.

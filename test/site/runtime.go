@@ -42,7 +42,7 @@ func (s *Site) AttachAs(command string, pod *corev1.Pod, network Network, netns,
 		ContainerID: netns,
 		Netns:       s.Lab.NetnsPath(netns),
 		IfName:      ifname,
-		Args:        fmt.Sprintf("IgnoreUnknown=1;K8S_POD_NAMESPACE=%s;K8S_POD_NAME=%s;K8S_POD_UID=%s;K8S_POD_INFRA_CONTAINER_ID=%s", pod.Namespace, pod.Name, pod.UID, netns),
+		Args:        "IgnoreUnknown=1;" + podArgs(pod) + "K8S_POD_INFRA_CONTAINER_ID=" + netns,
 		Config:      network.Conf(),
 	}
 	for _, element := range kubevirt.Attachments(pod) {
@@ -51,6 +51,11 @@ func (s *Site) AttachAs(command string, pod *corev1.Pod, network Network, netns,
 		}
 	}
 	return call
+}
+
+// podArgs returns the part of CNI_ARGS that names a pod.
+func podArgs(pod *corev1.Pod) string {
+	return fmt.Sprintf("K8S_POD_NAMESPACE=%s;K8S_POD_NAME=%s;K8S_POD_UID=%s;", pod.Namespace, pod.Name, pod.UID)
 }
 
 // CNI runs the plugin on the i-th node and returns its result; nil if the command has none. An
@@ -69,6 +74,7 @@ func (s *Site) CNI(ctx context.Context, i int, c Call) (*types100.Result, error)
 		}
 		return nil, fmt.Errorf("%s %s: %w: %s%s", cmd, c.Command, err, stdout.Bytes(), stderr.Bytes())
 	}
+	s.adds.record(c)
 	if stdout.Len() == 0 {
 		return nil, nil
 	}

@@ -76,6 +76,7 @@ type Site struct {
 
 	options     Options
 	objects     objects
+	adds        addLog
 	controllers [][]*daemon // by number, and then by zone
 	nodes       []*daemon
 	clocks      []*lab.Clock // boot clocks of the nodes' daemons; nil means the machine's
@@ -194,6 +195,13 @@ func (s *Site) stopDaemons() error {
 
 // ControlPlane returns the control plane whose API has the objects, or nil if they are in a directory.
 func (s *Site) ControlPlane() *kube.ControlPlane { return s.options.Kube }
+
+// RunsPresentDaemons reports whether a controller and the daemons of all nodes are running, and are those of this source tree.
+func (s *Site) RunsPresentDaemons() bool {
+	isStopped := func(d *daemon) bool { return d == nil || !hasRunningThread(d.Cmd.Process.Pid) }
+	allRun := func(daemons []*daemon) bool { return len(daemons) > 0 && !slices.ContainsFunc(daemons, isStopped) }
+	return !s.options.AnyVersion && allRun(s.nodes) && (s.options.Standalone || slices.ContainsFunc(s.controllers, allRun))
+}
 
 // NodePID returns the process ID of the i-th node's running daemon.
 func (s *Site) NodePID(i int) int { return s.nodes[i].Cmd.Process.Pid }
