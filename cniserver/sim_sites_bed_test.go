@@ -33,6 +33,7 @@ func (s *simulation) buildSite(site oracle.Site) *simBed {
 		name := names[s.random.IntN(len(names))]
 		s.log.Info("the leaves follow " + name)
 		s.SuppressARP(simnet.Leaves()[name], s.node)
+		b.site.AnswersUnicast = simnet.Leaves()[name].AnswersUnicast
 	}
 	for _, subnet := range site.Subnets {
 		s.DHCP.AddScope(subnet.OnLink(subnet.Host(oracle.ServerHost).Addr), subnet.Router())

@@ -84,17 +84,10 @@ func (s Site) blindSpot(w Workload) string {
 		return "the gateway has never taken large packets"
 	case isAboutSize && losesPings && (s.Fault == LargeToNodeDropped || s.Family == IPv6):
 		return "only pings could test the size, and they are blocked"
-	case s.needsProbesFromStation(w):
+	case s.Fault == GatewayDown && s.AnswersUnicast:
+		return "a switch answers all ARP requests for the dead gateway"
+	case s.Fault == OneMACAllowed && w.Kind == Hypervisor && w.Name == s.Victim.Name:
 		return "only a station is harmed, and the node sends nothing in its name"
 	}
 	return ""
-}
-
-// needsProbesFromStation reports whether neither the workload's own addresses nor the node's ARP probes on the uplink meet the fault.
-func (s Site) needsProbesFromStation(w Workload) bool {
-	if w.Kind != Bridge {
-		return w.Kind == Hypervisor && s.Fault == OneMACAllowed && w.Name == s.Victim.Name
-	}
-	return w.Subnet.Gateway == AnycastGateway ||
-		s.Fault.isOneOf(OneMACBlocked, OneMACAllowed, FlowDropsOne, BindingsLost, LargeToNodeDropped, FlowDropsAll, FlowDropsArrivals, UplinkTrunksOthers)
 }

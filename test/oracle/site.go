@@ -24,6 +24,8 @@ type Site struct {
 	Family Family
 	// Suppresses says that the switches answer ARP and neighbor solicitations in the hosts' place.
 	Suppresses bool
+	// AnswersUnicast says that they also answer unicast requests. The test bed sets it, since that chooses the kind of switch.
+	AnswersUnicast bool
 	// IsQuiet says that no client talks to the workloads before the fault.
 	IsQuiet   bool
 	Subnets   []Subnet
