@@ -177,7 +177,7 @@ func (b *simBed) Status() oracle.Findings {
 	}
 	found := oracle.Findings{}
 	for i, w := range b.site.Workloads {
-		found[w.Name] = oracle.FindingsOf(status.Of(b.podOf(b.workloads[i]), func(string) bool { return true }, reported)[0])
+		found[w.Name] = oracle.FindingsOf(status.Of(b.podOf(b.workloads[i]), func(string) bool { return true }, reported)[0].At(time.Now()))
 	}
 	return found
 }

@@ -152,11 +152,14 @@ func (c *Capture) write(as Identity, sender netip.Addr, target Neighbor, size in
 // repliers returns the MAC addresses that have answered a probe for an address, in the packets after the first skip.
 func (c *Capture) repliers(as Identity, addr netip.Addr, skip int) (macs []string) {
 	for _, packet := range c.Recorded()[skip:] {
+		if !packet.IsReply || packet.IsOutgoing || packet.VLAN != c.on.VLAN || packet.Sender != addr {
+			continue
+		}
 		isForUs := slices.ContainsFunc(c.taps, func(t *tap) bool {
 			_, replyTo := as(t)
 			return packet.To == replyTo.String()
 		})
-		if isForUs && packet.IsReply && !packet.IsOutgoing && packet.VLAN == c.on.VLAN && packet.Sender == addr {
+		if isForUs {
 			macs = append(macs, packet.SenderMAC)
 		}
 	}

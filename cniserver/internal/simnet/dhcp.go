@@ -164,7 +164,7 @@ func (h *Host) broadcastDHCP(m *dhcpv4.DHCPv4, err error) {
 	from := netip.AddrPortFrom(netip.IPv4Unspecified(), dhcpv4.ClientPort)
 	to := netip.AddrPortFrom(all, dhcpv4.ServerPort)
 	if m.OpCode == dhcpv4.OpcodeBootReply {
-		from = netip.AddrPortFrom(h.addrs[0], dhcpv4.ServerPort)
+		from = netip.AddrPortFrom(netip.AddrFrom4([4]byte(m.ServerIdentifier().To4())), dhcpv4.ServerPort)
 		to = netip.AddrPortFrom(all, dhcpv4.ClientPort)
 	}
 	h.send(ether.UDPFrame(h.MAC, ether.Broadcast(), from, to, m.ToBytes()))
