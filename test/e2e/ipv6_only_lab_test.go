@@ -273,7 +273,7 @@ func (w *world) callCheck6(p *pod6) error {
 func (w kubeWorld) runTrace6(p *pod6) (string, error) {
 	args := w.traceArgs(p.pod, 0)
 	out, err := w.Lab.Nodes[p.node].Command(w.t.Context(), w.binary("ovn-dhcp-ipam"), args...).CombinedOutput()
-	return string(out), err
+	return unwrapped(string(out)), err
 }
 
 // waitForTrace6 repeats a trace until it has all texts, because trace gives the daemons little time to answer.

@@ -72,7 +72,7 @@ func (w *world) waitForHealthyOverlayTrace() {
 	w.eventually(func() string {
 		out, err := w.overlayTraceCommand("web").CombinedOutput()
 		for _, want := range []string{"node1 is active; standby: node2", "all in order\n", "a route to 10.50.0.0/24 through 10.1.192.50"} {
-			if err != nil || !strings.Contains(string(out), want) {
+			if err != nil || !strings.Contains(unwrapped(string(out)), want) {
 				return fmt.Sprintf("want %q: %v:\n%s", want, err, out)
 			}
 		}
@@ -125,7 +125,8 @@ func (w *world) testOverlayPackets() {
 	defer w.deleteObject("MultiNetworkPolicy", "default", "nothing")
 	w.waitForFinding("web", traceRow(trace.Failed, "ICMP echo request", "OVN drops it, in table ls_in_acl"), "--packet")
 	out, _ := w.overlayTraceCommand("web", "--packet").Output() // it fails
-	if strings.Count(string(out), leaves) != 2 || !w.hasZonePerNode() && !strings.Contains(string(out), "would reach the pod") {
+	report := unwrapped(string(out))
+	if strings.Count(report, leaves) != 2 || !w.hasZonePerNode() && !strings.Contains(report, "would reach the pod") {
 		w.t.Errorf("the policy stops DHCP:\n%s", out)
 	}
 }

@@ -37,7 +37,7 @@ func TestTraceNetwork(t *testing.T) {
 			`node1 +ok +br-ex +10.1.192.1 +1500 +0`, `node2 +FAILED +br-ex +none \(!\) +1500`, `node3 +FAILED +br-ex +10.1.192.1 +1400 \(!\)`,
 			"add VLAN 310 to the node's switch port", "because phys0 has MTU 1400", "failed on 2 of 3 nodes",
 		} {
-			if err == nil || !regexp.MustCompile(want).Match(out) {
+			if err == nil || !regexp.MustCompile(want).MatchString(unwrapped(string(out))) {
 				return fmt.Sprintf("want an error and %q: %v:\n%s", want, err, out)
 			}
 		}

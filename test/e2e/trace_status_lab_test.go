@@ -142,7 +142,7 @@ func TestStatus(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 		defer cancel()
 		out, err := exec.CommandContext(ctx, filepath.Join(bin, "ovn-dhcp-ipam"), append(args, "--kubeconfig", kubeconfig)...).CombinedOutput()
-		return string(out), err
+		return unwrapped(string(out)), err
 	}
 	for user, test := range map[string]struct {
 		pods    []string

@@ -54,7 +54,7 @@ $ status -l app=web -w`),
 	flags.StringVarP(&c.selector, "selector", "l", "", "List only pods that match this label `selector`, such as app=web")
 	flags.StringVar(&c.node, "node", "", "List only pods on this `node`")
 	flags.StringVar(&c.network, "network", "", "List only attachments to the NetworkAttachmentDefinition `[NAMESPACE/]NAME`")
-	flags.BoolVar(&c.troubled, "problems", false, "List only attachments that don't work")
+	flags.BoolVar(&c.troubled, "problems", false, "List only attachments that don't work or are at risk")
 	flags.BoolVarP(&c.watch, "watch", "w", false, "After listing, watch for changes; -o json then prints one attachment per line")
 	flags.StringVarP(&c.output, "output", "o", "", "Output `format`: json, yaml or wide")
 	flags.String("daemon-namespace", defaultNamespace, "Look for the daemons' pods in this `namespace`")

@@ -87,7 +87,8 @@ func (n *node) mustTrace(pod *corev1.Pod, want string) {
 	// The exit status doesn't matter: no guest runs, so a later check may fail.
 	out, err := n.Lab.Nodes[0].Command(n.t.Context(), "/product/ovn-dhcp-ipam",
 		"trace", "pod", "default/"+pod.Name, "--objects", n.Objects, "--controller-socket", n.ControllerSocket(0)).CombinedOutput()
-	if !strings.Contains(string(out), want) {
+	unwrapped := strings.Join(strings.Fields(string(out)), " ")
+	if !strings.Contains(unwrapped, want) {
 		n.t.Errorf("trace (%v) doesn't say %q:\n%s", err, want, out)
 	}
 }
