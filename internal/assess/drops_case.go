@@ -133,6 +133,9 @@ func DescribeDrop(d Drop, holders map[netip.Addr]string) Drop {
 	return d
 }
 
+// maxDropNotice is the length above which a notice leaves a choice of remedies to trace.
+const maxDropNotice = 250
+
 // DropNotice returns the reason and the message for an Event or an entry's problem. It proposes no grant, because nobody has
 // checked who else has the addresses.
 func DropNotice(d Drop) (reason, message string) {
@@ -141,6 +144,13 @@ func DropNotice(d Drop) (reason, message string) {
 	reason = c.reason.findingReason(c.IsVM)
 	if len(e.remedies) == 1 && len(e.remedies[0].Changes) == 0 && c.request() == nil {
 		return reason, fmt.Sprintf("%s: %s", e.cause, e.remedies[0].Text)
+	}
+	// The workload's owner, who may lack the permission to trace, can often avoid the drops without a grant.
+	if len(e.remedies) > 1 && len(e.remedies[0].Changes) == 0 && len(c.wantedAddrs()) == 0 {
+		message = fmt.Sprintf("%s: %s; if that is not an option, trace shows what to do", e.cause, e.remedies[0].Text)
+		if len(message) <= maxDropNotice {
+			return reason, message
+		}
 	}
 	return reason, e.cause + "; trace shows what to do"
 }
