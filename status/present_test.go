@@ -12,7 +12,9 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 func TestWorks(t *testing.T) {
@@ -112,5 +114,12 @@ func TestTargetOnStandby(t *testing.T) {
 	row := (&table{now: time.Now}).row(a)
 	if !slices.Contains(row, "standby") || a.PortSecurity != SecurityDisabled || !a.Works() {
 		t.Errorf("got %+v with the row %q, want a working port on standby", a, row)
+	}
+}
+
+func TestVirtualIPOutlastsLease(t *testing.T) {
+	a := Attachment{Lease: podnet.StateLost, VirtualIPs: []string{"10.1.192.42"}}
+	if got := a.reachability(sitereport.Report{Verdict: sitereport.Reachable}); got != ReachabilityUnknown {
+		t.Errorf("the pod is called %s, although its virtual IP may answer", got)
 	}
 }

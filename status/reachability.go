@@ -25,7 +25,7 @@ func (a Attachment) portUse() assess.PortUse {
 	switch {
 	case a.PortSecurity == SecurityDisabled:
 		return assess.PortDisabled
-	case a.VM == "" && a.Lease == podnet.StateLost && len(a.IPv6) == 0:
+	case a.VM == "" && a.Lease == podnet.StateLost && len(a.IPv6)+len(a.VirtualIPs) == 0:
 		return assess.PortStripped
 	case a.PortSecurity == SecurityAddress && a.hasAddress():
 		return assess.PortPinned

@@ -90,6 +90,9 @@ func (a *attachment) merge(results Results, f finding.Finding) Results {
 		return results
 	}
 	recorded := resultOf(f)
+	if m.place == PlaceDrops { // The attachment doesn't stop there, since its other frames pass.
+		recorded.Verdict = Warning
+	}
 	i := slices.IndexFunc(results, func(r Result) bool { return r.Place == m.place })
 	switch {
 	case i < 0:

@@ -85,7 +85,7 @@ const (
 func (c dropCase) isRefused() bool { return c.refusal != nil && *c.refusal != "" }
 
 func refusedGrant(refusal string) string {
-	return "correct the workload's configuration; no grant would admit these frames, because " + refusal
+	return "correct the workload's configuration; no range or privilege would admit these frames, because " + refusal
 }
 
 func (c dropCase) remediesForOthersAddress() []finding.Remedy {

@@ -119,7 +119,7 @@ func (a *attachment) presentLease() Result {
 	case d.Answer != nil && !d.Expires.IsZero() && !a.now.Before(d.Answer.End(d.Expires)):
 		return warning("check that the DHCP server is running", "%s; the lease was not renewed in time", a.lease()).as(podevent.DHCPRenewalUnanswered).withImpact(finding.AtRisk)
 	case a.Node != nil && a.Node.Add != nil && a.Node.Add.Leased >= forwardingDelay:
-		return warning(a.layout.hints().slowLease, "%s, but the first lease took %v", a.lease(), a.Node.Add.Leased.Round(time.Second)).as(reasonSlowLease)
+		return warning("nothing if the network or its server was repaired meanwhile; otherwise "+a.layout.hints().slowLease, "%s, but the first lease took %v", a.lease(), a.Node.Add.Leased.Round(time.Second)).as(reasonSlowLease)
 	case d.Answer != nil:
 		return ok("%s; OVN answers the guest", a.lease())
 	case ipv6 != "":

@@ -104,7 +104,7 @@ func lookAtDaemon(a *attachment) Result {
 	return ok("answers")
 }
 
-const notAsked = "no answer from the node's daemon"
+const notAsked = "no information from the node's daemon"
 
 func lookAtVSwitch(a *attachment) Result {
 	switch {

@@ -33,7 +33,7 @@ func lookAtController(a *attachment) Result {
 	return ok("answers")
 }
 
-const controllerNotAsked = "no answer from the controller"
+const controllerNotAsked = "no information from the controller"
 
 func lookAtNorthbound(a *attachment) Result {
 	switch {

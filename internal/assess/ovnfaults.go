@@ -4,7 +4,6 @@
 package assess
 
 import (
-	"fmt"
 	"slices"
 )
 
@@ -48,7 +47,7 @@ func (a *attachment) withOVNFault(f Result, fault ovnFault) Result {
 		product, version = "Open vSwitch", a.Node.UserspaceOVSVersion
 	}
 	if slices.Contains(fault.versions, version) {
-		f.Observations[0].Text += fmt.Sprintf("; %s %s %s (fixed in %s)", product, version, fault.effect, fault.fixedIn)
+		return f.alsoSeen("unrelated to that, %s %s %s (fixed in %s)", product, version, fault.effect, fault.fixedIn)
 	}
 	return f
 }

@@ -25,7 +25,7 @@ func TestOVNFaults(t *testing.T) {
 		e.Controller.Policies = []Policy{{Name: "default/p"}}
 		var places []string
 		for _, f := range Diagnose(now, *e) {
-			if strings.Contains(f.Evidence, "; OVN "+version) && f.Verdict == OK {
+			if strings.Contains(f.Evidence, ", OVN "+version) && f.Verdict == OK {
 				places = append(places, f.Place)
 			}
 		}

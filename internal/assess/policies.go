@@ -61,7 +61,7 @@ func lookAtPolicies(a *attachment) Result {
 		return f
 	}
 	const remedy = "correct the port's name or protocol, or declare it in the ports of a container, unless it is meant for other pods"
-	return warning(remedy+clause(f.Advice()), "a named port allows nothing here, because no destination pod declares it: %s; %s", undeclared, f.Observations[0].Text).
+	return warning(remedy+clause(f.Advice()), "a named port allows nothing here, because no destination pod declares it: %s; %s", undeclared, f.Message()).
 		as(reasonUndeclaredPort)
 }
 

@@ -28,21 +28,21 @@ func Text(findings []Finding, now time.Time, width int) string {
 }
 
 func (f Finding) text(now time.Time, width int) string {
-	item := func(i int, label, text string) string {
-		if i > 0 {
+	item := func(continues bool, label, text string) string {
+		if continues {
 			label = ""
 		}
 		return plaintext.Wrap(fmt.Sprintf("  %-12s", label), text, width)
 	}
 	text := plaintext.Wrap(headings[f.Impact]+": ", fmt.Sprintf("%s (%s)", f.Reason, f.Subject), width)
 	for i, o := range f.Observations {
-		text += item(i, "observed:", o.Text+o.age(now))
+		text += item(i > 0, "observed:", o.Text+o.age(now))
 	}
 	for i, c := range f.Causes {
-		text += item(i, "why:", f.numberOf(c.Name)+c.Text)
+		text += item(i > 0, "why:", f.numberOf(c.Name)+c.Text)
 	}
 	for i, r := range f.Remedies {
-		text += item(i, "what to do:", f.describeRemedy(i))
+		text += item(i > 0 && len(f.Remedies[i-1].Changes) == 0, "what to do:", f.describeRemedy(i))
 		for _, change := range r.Changes {
 			text += change.YAML()
 		}

@@ -42,7 +42,7 @@ OUTAGE: DHCPLeaseLost (pod shop/db)
 spec:
   a: null
 ...
-              (2) remove it
+  what to do: (2) remove it
 `
 	if diff := cmp.Diff(want, Text([]Finding{f}, now, 60)); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)

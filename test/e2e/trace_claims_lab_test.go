@@ -53,7 +53,7 @@ func TestTraceClaimsOnlyWhatItKnows(t *testing.T) {
 	thief := use("thief", client.addr.String()+"/32", "10.1.192.1")
 	honest := use("honest", "10.1.192.20/32", "10.1.192.1")
 	w.runSubtest("a grant would be refused", func(w *world) {
-		if out := w.waitForReport(0, w.traceArgs(thief, 0), "no grant would admit", "in use by pod default/client"); strings.Contains(out, "kind: NetworkGrant") {
+		if out := w.waitForReport(0, w.traceArgs(thief, 0), "no range or privilege would admit", "in use by pod default/client"); strings.Contains(out, "kind: NetworkGrant") {
 			w.t.Errorf("trace proposes another pod's address:\n%s", out)
 		}
 		w.waitForReport(0, w.traceArgs(honest, 0), "kind: NetworkGrant", "addresses: 10.1.192.20")

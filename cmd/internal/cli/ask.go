@@ -112,8 +112,8 @@ func (d daemons) exec(ctx context.Context, daemon, node string, q trace.Question
 	var failures []error
 	for _, pod := range pods {
 		answer, err := d.execIn(ctx, pod, daemon, q)
-		if err == nil {
-			return answer, nil
+		if err == nil || apierrors.IsForbidden(err) { // The other pods would be forbidden too.
+			return answer, err
 		}
 		failures = append(failures, err)
 	}

@@ -102,12 +102,23 @@ type tracedAttachment struct {
 	Assessment []finding.Finding `json:"assessment"`
 }
 
+// failure returns an error if a check has failed, or if some of the attachment's traffic is lost.
+func (t tracedAttachment) failure() error {
+	if stop := cmp.Or(trace.Stop(t.Findings), trace.Stop(t.Packets)); stop != nil {
+		return fmt.Errorf("pod %s, network %s: failed at: %s", t.Pod, t.Network, stop.Place)
+	}
+	for _, f := range t.Assessment {
+		if f.Impact == finding.Outage {
+			return fmt.Errorf("pod %s, network %s: outage: %s", t.Pod, t.Network, f.Reason)
+		}
+	}
+	return nil
+}
+
 // report prints traces. Its error says where the first one stops that does.
 func report(traces []tracedAttachment, output string) (err error) {
 	for _, t := range slices.Backward(traces) {
-		if stop := cmp.Or(trace.Stop(t.Findings), trace.Stop(t.Packets)); stop != nil {
-			err = fmt.Errorf("pod %s, network %s: failed at: %s", t.Pod, t.Network, stop.Place)
-		}
+		err = cmp.Or(t.failure(), err)
 	}
 	if output == "json" {
 		return errors.Join(printJSON(traces), err)

@@ -28,7 +28,7 @@ func newTrace(program string, source *sourceFlags) *cobra.Command {
 		Use:   "trace (pod/NAME | vm/NAME | pod [NAMESPACE/]NAME | vm [NAMESPACE/]NAME | network [NAMESPACE/]NAME)",
 		Short: "Find out why a pod or virtual machine has no address, or check a network on every node",
 		Long: `Check each step that a pod or virtual machine needs to get an address. The output shows the first
-check that fails and how to fix it. The exit status is 1 if a check fails. For a layer2 network,
+check that fails and how to fix it. The exit status is 1 after a failure or an outage. For a layer2 network,
 the output also lists what the site must provide.
 
 "trace network" checks a network on every node without starting a pod, and prints a row for each

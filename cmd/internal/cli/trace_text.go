@@ -31,9 +31,14 @@ func (t tracedAttachment) text(now time.Time, width int) string {
 
 // summary returns the line that ends the checks, unless something has failed.
 func (t tracedAttachment) summary() string {
-	hasOutage := slices.ContainsFunc(t.Assessment, func(f finding.Finding) bool { return f.Impact == finding.Outage })
-	if hasOutage {
+	isNotAsked := func(row tracerow.Finding) bool {
+		return row.Place == assess.PlaceDaemon && row.Verdict == assess.Unknown
+	}
+	switch {
+	case t.failure() != nil:
 		return ""
+	case slices.ContainsFunc(t.Findings, isNotAsked):
+		return "nothing has failed, but most checks need the daemons, which were not asked\n"
 	}
 	return tracerow.Summary(slices.Concat(t.Findings, t.Packets))
 }

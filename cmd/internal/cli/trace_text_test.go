@@ -1,0 +1,33 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
+)
+
+func TestTraceEndsWithItsConclusion(t *testing.T) {
+	const width = 80
+	long := strings.Repeat("a frame is dropped, ", 40)
+	for impact, fails := range map[finding.Impact]bool{finding.Outage: true, finding.Advice: false} {
+		traced := tracedAttachment{
+			Findings:   []trace.Finding{{Place: trace.PlaceDrops, Verdict: trace.Warning, Evidence: long}},
+			Assessment: []finding.Finding{{Impact: impact, Remedies: []finding.Remedy{{Text: long + "so grant it"}}}},
+		}
+		text := traced.text(time.Now(), width)
+		if (traced.failure() != nil) != fails || strings.Contains(text, "nothing has failed") == fails || !strings.HasSuffix(text, "it\n") {
+			t.Errorf("%s: the error is %v after:\n%s", impact, traced.failure(), text)
+		}
+		for line := range strings.SplitSeq(text, "\n") {
+			if len(line) > width {
+				t.Errorf("this line is longer than %d characters: %s", width, line)
+			}
+		}
+	}
+}
