@@ -9,6 +9,8 @@ import (
 	"slices"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/simnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
@@ -24,10 +26,17 @@ type simBed struct {
 	*simulation
 	site              oracle.Site
 	gateways, clients map[oracle.Subnet]*simnet.Host
+	// listed saves a tenth of the time, since most versions of a pod are listed several times.
+	listed map[podWithWarnings]status.Attachment
+}
+
+type podWithWarnings struct {
+	pod      *corev1.Pod
+	warnings int
 }
 
 func (s *simulation) buildSite(site oracle.Site) *simBed {
-	b := &simBed{s, site, map[oracle.Subnet]*simnet.Host{}, map[oracle.Subnet]*simnet.Host{}}
+	b := &simBed{s, site, map[oracle.Subnet]*simnet.Host{}, map[oracle.Subnet]*simnet.Host{}, map[podWithWarnings]status.Attachment{}}
 	if site.Suppresses {
 		names := slices.Sorted(maps.Keys(simnet.Leaves()))
 		name := names[s.random.IntN(len(names))]
@@ -155,7 +164,7 @@ func (b *simBed) ForgetNeighbors() {
 }
 
 func (b *simBed) Passes(p oracle.Ping) bool {
-	const tries = 4
+	const tries = 7 // The node then hears three ARP requests in a row, although some are lost.
 	host := b.clients[p.Subnet]
 	from := host.Addr()
 	if p.IsRemote {
@@ -172,12 +181,17 @@ func (b *simBed) Passes(p oracle.Ping) bool {
 
 func (b *simBed) Status() oracle.Findings {
 	var reported status.Problems
-	for _, e := range b.api.Warnings() {
+	warnings := b.api.Warnings()
+	for _, e := range warnings {
 		reported.Add(e)
 	}
 	found := oracle.Findings{}
 	for i, w := range b.site.Workloads {
-		found[w.Name] = oracle.FindingsOf(status.Of(b.podOf(b.workloads[i]), func(string) bool { return true }, reported)[0].At(time.Now()))
+		key := podWithWarnings{b.podOf(b.workloads[i]), len(warnings)}
+		if _, ok := b.listed[key]; !ok {
+			b.listed[key] = status.Of(key.pod, func(string) bool { return true }, reported)[0]
+		}
+		found[w.Name] = oracle.FindingsOf(b.listed[key].At(time.Now()))
 	}
 	return found
 }

@@ -26,18 +26,33 @@ var simTraits = oracle.Traits{
 // TestNoFalseAlarm compares status with the traffic on generated sites, before, during and after a fault.
 func TestNoFalseAlarm(t *testing.T) {
 	tally := oracle.NewTally(t)
-	simulate(t, 2*len(simFaults), failoverNoise, func(s *simulation) {
-		b := s.buildSite(oracle.Generate(s.seed, simTraits))
-		trial := oracle.Trial{T: s.t, Site: b.site, Bed: b, Limit: b.site.VerdictTime(), IsExact: true, Tally: tally}
-		trial.CheckHealthy()
-		s.waitUpTo(30 * time.Second)
-		s.log.Info(string(b.site.Fault))
-		undo := simFaults[b.site.Fault](b)
-		trial.CheckFault()
-		s.log.Info("the fault ends")
-		undo()
-		trial.CheckRepaired()
-	})
+	simulate(t, 2*len(simFaults), failoverNoise, func(s *simulation) { s.testGeneratedSite(tally) })
+}
+
+// TestRareSites repeats seeds that have found faults. Changing the generator changes their sites.
+func TestRareSites(t *testing.T) {
+	tally := oracle.NewTally(t)
+	for name, seed := range map[string]uint64{
+		"a flow drops the only sender beside an idle NIC": 1905,
+		"only one of four workloads is left":              1335,
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulateSeed(t, seed, failoverNoise, func(s *simulation) { s.testGeneratedSite(tally) })
+		})
+	}
+}
+
+func (s *simulation) testGeneratedSite(tally *oracle.Tally) {
+	b := s.buildSite(oracle.Generate(s.seed, simTraits))
+	trial := oracle.Trial{T: s.t, Site: b.site, Bed: b, Limit: b.site.VerdictTime(), IsExact: true, Tally: tally}
+	trial.CheckHealthy()
+	s.waitUpTo(30 * time.Second)
+	s.log.Info(string(b.site.Fault))
+	undo := simFaults[b.site.Fault](b)
+	trial.CheckFault()
+	s.log.Info("the fault ends")
+	undo()
+	trial.CheckRepaired()
 }
 
 type simInjection func(*simBed) (undo func())

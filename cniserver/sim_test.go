@@ -64,23 +64,25 @@ type simWorkload struct {
 
 // simulate runs a scenario with several seeds. A failed one shows the daemon's log.
 func simulate(t *testing.T, seeds int, noise simnet.Noise, scenario func(*simulation)) {
-	seed.Each(t, seeds, func(t *testing.T, chosen uint64) {
-		synctest.Test(t, func(t *testing.T) {
-			s := &simulation{
-				Segment: simnet.New(chosen, noise), api: simnet.NewAPI(chosen, noise), random: rand.New(rand.NewPCG(chosen, 0)),
-				t: t, seed: chosen, booted: time.Now(), stateDir: t.TempDir(), datapath: &simDatapath{},
+	seed.Each(t, seeds, func(t *testing.T, chosen uint64) { simulateSeed(t, chosen, noise, scenario) })
+}
+
+func simulateSeed(t *testing.T, chosen uint64, noise simnet.Noise, scenario func(*simulation)) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &simulation{
+			Segment: simnet.New(chosen, noise), api: simnet.NewAPI(chosen, noise), random: rand.New(rand.NewPCG(chosen, 0)),
+			t: t, seed: chosen, booted: time.Now(), stateDir: t.TempDir(), datapath: &simDatapath{},
+		}
+		var log strings.Builder
+		s.log = slog.New(slog.NewTextHandler(&log, nil))
+		t.Cleanup(func() {
+			if t.Failed() && log.Len() > 0 {
+				t.Log("The daemon's log, which also has the faults that the seed has injected:\n" + log.String())
 			}
-			var log strings.Builder
-			s.log = slog.New(slog.NewTextHandler(&log, nil))
-			t.Cleanup(func() {
-				if t.Failed() && log.Len() > 0 {
-					t.Log("The daemon's log, which also has the faults that the seed has injected:\n" + log.String())
-				}
-			})
-			s.node = s.AddNode(simNodeName)
-			s.startDaemon()
-			scenario(s)
 		})
+		s.node = s.AddNode(simNodeName)
+		s.startDaemon()
+		scenario(s)
 	})
 }
 

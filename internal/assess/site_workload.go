@@ -38,9 +38,8 @@ func JudgeWorkload(w WorkloadProbes) (sitereport.Verdict, entryproblem.Problem) 
 		o.Caller = outcome.Untested
 	}
 	j := JudgeSite(o)
-	mayBeSendersFault := o.OtherMAC == outcome.Passed && o.Neighbor == outcome.Untested // The site answers the node, and only one workload has asked.
 	switch {
-	case j.Reason == podevent.SiteUnreachable && mayBeSendersFault && !w.CanSend:
+	case j.Reason == podevent.SiteUnreachable && o.mayBeSendersFault() && !w.CanSend:
 		return sitereport.Unknown, entryproblem.Problem{}
 	case j.Reason == podevent.SiteUnreachable:
 	case w.Isolation.Reason != "":
@@ -49,6 +48,12 @@ func JudgeWorkload(w WorkloadProbes) (sitereport.Verdict, entryproblem.Problem) 
 		return sitereport.Unknown, w.Conflict
 	}
 	return j.Verdict, j.Problem()
+}
+
+// mayBeSendersFault reports whether only one workload has asked, and the way between the uplink and the site is not to blame.
+func (o SiteObservation) mayBeSendersFault() bool {
+	isLostInBridge := o.Link == outcome.Passed && (o.Sent == outcome.Failed || o.Received == outcome.Passed)
+	return o.Neighbor == outcome.Untested && (o.OtherMAC == outcome.Passed || isLostInBridge)
 }
 
 // IsolationProblem returns the problem of a workload that the site doesn't answer while it answers others, or the zero value.

@@ -101,11 +101,12 @@ func (t *Trial) CheckFault() {
 	began := time.Now()
 	var found Findings
 	t.Await("the fault", func() error {
-		t.harmed = t.findHarmed()
+		isEarly := time.Since(began) < t.Site.VerdictTime()
 		found = t.Bed.Status()
+		t.harmed = t.findHarmed()
 		t.rejectUntruths("during the fault", found)
 		isSpared := func(w Workload) bool { return !slices.ContainsFunc(found[w.Name], isOutage) }
-		if time.Since(began) < t.Site.VerdictTime() && slices.ContainsFunc(t.Site.Workloads, isSpared) {
+		if isEarly && slices.ContainsFunc(t.Site.Workloads, isSpared) {
 			return errors.New("the node may not have measured yet")
 		}
 		return t.compare(found)
@@ -139,11 +140,16 @@ func (t *Trial) AwaitView(change string, view func() Findings) (found Findings) 
 func (t *Trial) Await(change string, check func() error) {
 	t.T.Helper()
 	deadline := time.Now().Add(t.Limit)
-	for err := check(); err != nil; err = check() {
-		if !time.Now().Before(deadline) {
+	for {
+		isLast := !time.Now().Before(deadline)
+		err := check()
+		if err == nil {
+			return
+		}
+		if isLast {
 			t.T.Fatalf("%v after %s: %v\nsite: %s", t.Limit, change, err, t.Site)
 		}
-		time.Sleep(min(pause, time.Until(deadline)))
+		time.Sleep((time.Until(deadline)-1)%pause + 1) // The last check begins right at the deadline.
 	}
 }
 

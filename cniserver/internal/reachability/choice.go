@@ -93,9 +93,13 @@ func (s *subnet) backgroundOf(w workload) background {
 		b.neighbors = others
 		return b
 	}
-	// A switch port with a limit on MAC addresses keeps the oldest ones.
+	// The first is the likeliest to work. A switch port with a limit on MAC addresses keeps the oldest ones.
+	isSuspect := func(w workload) bool {
+		m := s.members[w.Key()]
+		return m.isolation.hasFailed || m.askedInVain.isRecent(now)
+	}
 	slices.SortFunc(others, func(a, b workload) int {
-		return cmp.Or(compareBools(s.members[a.Key()].isolation.hasFailed, s.members[b.Key()].isolation.hasFailed), cmp.Compare(a.Sequence, b.Sequence))
+		return cmp.Or(compareBools(isSuspect(a), isSuspect(b)), cmp.Compare(a.Sequence, b.Sequence))
 	})
 	b.neighbors = []workload{others[0], others[1+rand.N(len(others)-1)]}
 	return b
