@@ -74,7 +74,10 @@ func (s Site) wouldHarm(idle Workload) bool {
 // blindSpot returns why a node may be unable to see that the fault harms a workload, or "" if it has to.
 func (s Site) blindSpot(w Workload) string {
 	isAboutSize := s.Fault.isOneOf(LargeFromNodeDropped, LargeToNodeDropped)
-	losesPings := w.Subnet.Gateway == PinglessGateway || w.Kind == DeniedPod
+	canPing := func(other Workload) bool {
+		return other.Subnet == w.Subnet && other.Node == w.Node && other.Kind != DeniedPod && other.Kind != IdleNIC
+	}
+	losesPings := w.Subnet.Gateway == PinglessGateway || !slices.ContainsFunc(s.Workloads, canPing)
 	switch {
 	case s.Fault.isOneOf(CablePulled, UplinkSetDown, UplinkShrunk):
 		return ""

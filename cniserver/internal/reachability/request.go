@@ -49,6 +49,7 @@ func (m *Monitor) Examine(ctx context.Context, r Request) (o assess.SiteObservat
 	if err != nil {
 		return o, false, err
 	}
+	e = m.withNeighborsPings(ctx, s, e)
 	e.LacksRoute = e.Reply == outcome.Failed && m.lacksRoute(own)
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -60,6 +61,32 @@ func (m *Monitor) Examine(ctx context.Context, r Request) (o assess.SiteObservat
 		s.examineSoon(time.Now())
 	}
 	return e.SiteObservation, e.sender != "" && e.sender == r.Key, nil
+}
+
+// withNeighborsPings repeats the pings that have shown a limit on the subnet's packets, if the examined workload can't ping. A
+// policy would otherwise hide that outage from a trace.
+func (m *Monitor) withNeighborsPings(ctx context.Context, s *subnet, e examination) examination {
+	if e.Reply != outcome.Passed || e.byPing {
+		return e
+	}
+	var neighbor member
+	var b background
+	m.locked(func() {
+		if known := s.accepted; known != nil && known.byPing && known.Passes < e.MTU && s.members[known.sender] != nil {
+			neighbor = *s.members[known.sender]
+			b = s.backgroundOf(neighbor.workload)
+		}
+	})
+	if !neighbor.canSend() || neighbor.mtu < e.MTU {
+		return e
+	}
+	neighbor.mtu = e.MTU
+	pinged, err := m.examine(ctx, neighbor.workload, b)
+	if err != nil || !pinged.byPing {
+		return e
+	}
+	pinged.sender = e.sender
+	return pinged
 }
 
 // subnetToExamine returns the subnet of a request's workload or peer. Without one the request is about the VLAN, for which a

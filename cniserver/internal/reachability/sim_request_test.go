@@ -1,0 +1,41 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package reachability
+
+import (
+	"bytes"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/simnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+)
+
+// TestRequestFindsLostLargePacketsUnderPolicy traces a pod whose own pings are dropped, so that only its neighbor's show the fault.
+func TestRequestFindsLostLargePacketsUnderPolicy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSimSite(t, 1)
+		s.attach(func(*state.Attachment) {})
+		denied := s.attach(func(*state.Attachment) {})
+		s.node.Reject(func(frame []byte) bool {
+			return bytes.HasPrefix(frame[6:], denied.MAC) && ether.Type(frame) == ether.TypeIPv4
+		})
+		s.restart()
+		time.Sleep(time.Minute)
+		s.node.Drop(func(f simnet.Frame) bool { return !f.IsOutgoing && len(f.Bytes) > 1400 })
+		time.Sleep(time.Minute)
+		s.checkVerdicts(sitereport.Unreachable, denied)
+
+		o, isOwn, err := s.monitor.Examine(s.ctx, Request{On: denied.record.Segment(), Key: denied.record.Key()})
+		s.must(err)
+		if j := assess.JudgeSite(o); !isOwn || !j.IsHarmful() || j.Reason != podevent.LargePacketsLost {
+			t.Errorf("the request finds %+v (in the pod's name: %t), want lost large packets", j, isOwn)
+		}
+	})
+}
