@@ -51,7 +51,7 @@ func lookAtAddress(a *attachment) Result {
 	}
 	advisories := a.advisories()
 	if advisories[podevent.StaticRangeMismatch] != "" {
-		return warning("correct the network's static ranges: see docs/guides/static-addresses.md", "%s", list(advisories)).as(podevent.StaticRangeMismatch)
+		return warning("have a cluster administrator restore the grant, or correct the network's static ranges: see docs/guides/static-addresses.md", "%s", list(advisories)).as(podevent.StaticRangeMismatch)
 	}
 	if len(advisories) > 0 {
 		return warning("nothing for this address; docs/reference/events.md explains the reasons", "%s", list(advisories)).as(a.worstReason(advisories))

@@ -36,7 +36,11 @@ func lookAtInterface(a *attachment) Result {
 		return failed("the node daemon restores it within 10 seconds, unless another port has its iface-id; otherwise "+a.recreate(), "the Open vSwitch port was deleted or changed: %s", check.Error)
 	}
 	if check.Error != "" && check.Part != PartBinding {
-		return pending("CNI CHECK fails for another reason")
+		return pending("not checked, because CNI CHECK stops at another fault")
+	}
+	if a.Node.LacksSubnetRoute {
+		return warning("unless that is intended, add the route to the pod's interface again, or "+a.recreate(),
+			"the pod has no route for its subnet %s, so its packets to that subnet take another route or are lost", a.Node.Address.Masked()).as(reasonNoSubnetRoute)
 	}
 	return ok("the interface and its Open vSwitch port are intact")
 }

@@ -33,6 +33,7 @@ const (
 	reasonIsolated          = "IsolatedByPolicy"
 	reasonUndeclaredPort    = "UndeclaredPort"
 	reasonCNICheckFails     = "CNICheckFails"
+	reasonNoSubnetRoute     = "NoSubnetRoute"
 )
 
 // These reasons are like those above, and are about DHCP servers, layer2 networks and traced packets.

@@ -23,7 +23,9 @@ func Trace(now time.Time, e Evidence) Results {
 	for _, f := range a.recordedFindings() {
 		results = a.merge(results, f)
 	}
-	return a.withUnexplainedFailure(results)
+	results = a.withUnexplainedFailure(results)
+	results.removeReferrals()
+	return results
 }
 
 // Diagnose returns a Trace in its released form.

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"time"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/tracerow"
@@ -83,6 +85,11 @@ func (a *attachment) nodeReportsDrops() bool { return a.Node != nil && a.Node.Dr
 
 // dropFindings returns the findings about dropped frames. None is a failure, because the attachment's other traffic passes.
 func (a *attachment) dropFindings() (findings []Result) {
+	if apierrors.IsForbidden(a.NodeError) {
+		r := unknown(notAsked)
+		r.Place = PlaceDrops
+		return []Result{r}
+	}
 	if !a.nodeReportsDrops() {
 		return nil
 	}
@@ -138,7 +145,9 @@ func (a *attachment) dropResult(d Drop, intro string) Result {
 	return r.as(reason).withImpact(impact).withRemedies(e.remedies...)
 }
 
-func (d Drop) count() string { return fmt.Sprintf("at least %d until %s", d.Frames, localTime(d.Last)) }
+func (d Drop) count() string {
+	return fmt.Sprintf("at least %d so far (the last at %s)", d.Frames, localTime(d.Last))
+}
 
 // examples returns a last clause with the samples, or "" if there are none.
 func (d Drop) examples() string {

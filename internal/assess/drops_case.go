@@ -147,10 +147,10 @@ func DropNotice(d Drop) (reason, message string) {
 	}
 	// The workload's owner, who may lack the permission to trace, can often avoid the drops without a grant.
 	if len(e.remedies) > 1 && len(e.remedies[0].Changes) == 0 && len(c.wantedAddrs()) == 0 {
-		message = fmt.Sprintf("%s: %s; if that is not an option, trace shows what to do", e.cause, e.remedies[0].Text)
+		message = fmt.Sprintf("%s: %s", e.cause, e.remedies[0].Text) + referralForAlternative
 		if len(message) <= maxDropNotice {
 			return reason, message
 		}
 	}
-	return reason, e.cause + "; trace shows what to do"
+	return reason, e.cause + referralForRemedy
 }

@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/validate/content"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/uplink"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/granttext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -116,6 +117,9 @@ type Node struct {
 	VLAN            int    `json:"vlan,omitempty"`
 	// FollowsEdit says that the daemon has since moved the attachment to the physical network and VLAN in the Question.
 	FollowsEdit bool `json:"followsEdit,omitempty"`
+	// MovedFrom is where the attachment was before the last edit of its physical network or VLAN; nil if there was none. For a
+	// question about a whole network, it is that of any attachment.
+	MovedFrom *uplink.Settings `json:"movedFrom,omitempty"`
 	// Topology is that of the NAD at that ADD; "" for localnet.
 	Topology string `json:"topology,omitempty"`
 	// VF says whether that ADD has borrowed a virtual function from vfio-pci to ask the DHCP server, and why. It is
@@ -123,6 +127,8 @@ type Node struct {
 	VF string `json:"vf,omitempty"`
 	// Address is the current address of the pod or its guest, the zero Prefix for none.
 	Address netip.Prefix `json:"address,omitzero"`
+	// LacksSubnetRoute says that a pod has that address, but that none of its routing tables has a route for the subnet.
+	LacksSubnetRoute bool `json:"lacksSubnetRoute,omitempty"`
 	// Check is the result of a CNI CHECK, and Lease the current lease. Dropped is another address that a guest has
 	// lately used. Each is nil if there is none, or if the daemon is of a version that doesn't say.
 	Check   *Check   `json:"check,omitempty"`
@@ -222,6 +228,8 @@ type Reply struct {
 	// Unsent is set if the request has not left the pod. It says what has kept it there: "firewall", "route", "address",
 	// "interface" or "other". Older daemons leave it out.
 	Unsent string `json:"unsent,omitempty"`
+	// SilentServer is the server of the pod's lease, if it is in the pod's subnet and has not answered a DHCPINFORM.
+	SilentServer netip.Addr `json:"silentServer,omitzero"`
 }
 
 // Servers are DHCP servers that answer on a network.

@@ -4,6 +4,7 @@
 package assess
 
 import (
+	"net/netip"
 	"slices"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
@@ -13,14 +14,44 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// withLeaseCause adds the cause of unanswered requests, as far as one entry shows it. A trace learns more at the DHCP server's place.
+// withLeaseCause adds the cause of unanswered requests, as far as one entry or a trace's survey shows it.
 func (a *attachment) withLeaseCause(f finding.Finding, p entryproblem.Problem) finding.Finding {
-	cause := a.leaseCause(p)
-	if f.Reason == podevent.DHCPLeaseLost && p.Fact.MAC == "" {
-		cause.Remedy += "; " + a.afterRepair()
+	why := Result{}.causedBy(a.leaseCause(p))
+	if a.surveyConfirms(p) {
+		why = a.judgeServersFor(dhcpClient{need: needsLease, macText: a.macText(), isVM: a.hasGuest(), wasServed: true, isAskedFor: true})
+		f.Observations = append(f.Observations, why.Observations[0]) // The finding has the client's history already.
 	}
-	f.Remedies = nil
-	return withCauses(f, cause)
+	f.Causes = why.Causes
+	f.Remedies = why.Remedies
+	if f.Reason == podevent.DHCPLeaseLost && p.Fact.MAC == "" && len(f.Remedies) > 0 {
+		f.Remedies[0].Text += "; " + a.afterRepair()
+	}
+	return f
+}
+
+// surveyConfirms reports whether a trace has just found the site answering, but no DHCP server. A server that has answered the
+// recorded test may only be ignoring the survey's unknown client.
+func (a *attachment) surveyConfirms(p entryproblem.Problem) bool {
+	if !a.surveyed() || a.conf == nil || !a.ExpectsServer() || !p.DHCP.Server.Is4() || p.DHCP.ServerTest == entryproblem.ServerAnswers {
+		return false
+	}
+	return a.siteAnswers() && a.blockerOfDHCP() == "" && len(a.answeringServers()) == 0
+}
+
+// answeringServers returns the DHCP servers that have just answered the node, or a pod there. Only a trace knows any.
+func (a *attachment) answeringServers() []netip.Addr {
+	if a.Node == nil {
+		return nil
+	}
+	servers := serverAddresses(a.Node.Servers.Servers)
+	if a.Node.LeaseHolder != nil {
+		servers = append(servers, a.Node.LeaseHolder.From...)
+	}
+	return servers
+}
+
+func (a *attachment) serverAnswersNow(p entryproblem.Problem) bool {
+	return slices.Contains(a.answeringServers(), p.DHCP.Server)
 }
 
 func (a *attachment) leaseCause(p entryproblem.Problem) Cause {
@@ -34,6 +65,8 @@ func (a *attachment) leaseCause(p entryproblem.Problem) Cause {
 		return unknownCause("check the DHCPv6 server and the way to it")
 	case p.DHCP.ServerTest == entryproblem.ServerAnswers:
 		return unknownCause(a.checkServerLog(p) + ", and check its reservation, the pool, and DHCP snooping on the switch")
+	case a.serverAnswersNow(p):
+		return unknownCause("if the server was just repaired, wait for the client's next request; otherwise " + a.checkServerLog(p))
 	case p.DHCP.ServerTest == entryproblem.ServerFellSilent && site.Verdict == sitereport.Reachable:
 		return Cause{ServerDown.Name, "the DHCP server or its relay is down, or DHCP doesn't pass between it and this node", ServerDown.Remedy}
 	}

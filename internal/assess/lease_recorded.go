@@ -117,11 +117,11 @@ func (a *attachment) dhcpClientFinding(p entryproblem.Problem) finding.Finding {
 			f.Observations[0].Text = e.Message
 		}
 	}
-	f.Observations = append(f.Observations, serverObservations(p)...)
+	f.Observations = append(f.Observations, a.serverObservations(p)...)
 	return a.withLeaseCause(f, p)
 }
 
-func serverObservations(p entryproblem.Problem) (all []finding.Observation) {
+func (a *attachment) serverObservations(p entryproblem.Problem) (all []finding.Observation) {
 	h := p.DHCP
 	if p.Reason == podevent.DHCPRenewalUnanswered && !h.Expires.IsZero() {
 		all = append(all, finding.Observation{Text: "the lease ends at " + localTime(h.Expires)})
@@ -130,12 +130,14 @@ func serverObservations(p entryproblem.Problem) (all []finding.Observation) {
 		return all
 	}
 	text := fmt.Sprintf("DHCP server %s has served this client before", h.Server)
-	switch h.ServerTest {
-	case entryproblem.ServerAnswers:
+	switch {
+	case a.serverAnswersNow(p):
+		text += ", and answers the node now"
+	case h.ServerTest == entryproblem.ServerAnswers:
 		text += ", and answers a test from the node"
-	case entryproblem.ServerFellSilent:
+	case h.ServerTest == entryproblem.ServerFellSilent:
 		text += ", and has stopped answering the node's test"
-	case entryproblem.ServerSilent:
+	case h.ServerTest == entryproblem.ServerSilent:
 		text += ", and doesn't answer a test from the node"
 	}
 	return append(all, finding.Observation{Text: text})

@@ -67,6 +67,8 @@ type Device struct {
 type ControllerNetwork struct {
 	// NodePorts are the nodes that have a port of their own on a layer2 network.
 	NodePorts []string `json:"nodePorts,omitempty"`
+	// WorkloadNodes are the nodes on which a pod or VM is attached to the network. Older controllers leave them out.
+	WorkloadNodes []string `json:"workloadNodes,omitempty"`
 	// Static says that the network has ranges for static addresses. Gateway is the IPv4 gateway of one of them.
 	Static  bool       `json:"static,omitempty"`
 	Gateway netip.Addr `json:"gateway,omitzero"`

@@ -19,6 +19,8 @@ type NetworkFacts struct {
 	Conf   *podnet.NetConf
 	// Gateway is a host on the VLAN that the user has named; the zero Addr for none.
 	Gateway netip.Addr
+	// Daemons is the zero value if nothing is known about their pods.
+	Daemons Daemons
 }
 
 // CheckedNode is a node to check, and its answer.
@@ -63,6 +65,10 @@ func (n *NetworkFacts) fromController() *ControllerNetwork {
 
 func (n *NetworkFacts) hasStaticRanges() bool {
 	return n.fromController() != nil && n.fromController().Static
+}
+
+func (n *NetworkFacts) hasWorkloadsOn(node string) bool {
+	return n.fromController() != nil && slices.Contains(n.fromController().WorkloadNodes, node)
 }
 
 // lacksNodePort reports whether a node is known to have no port of its own on a layer2 network.

@@ -74,11 +74,14 @@ func (n networkNode) isStandby() bool {
 
 func (n networkNode) checkDaemon() Result {
 	daemon := lookAtDaemon(n.pod)
+	missing := failed("check the nodeSelector and tolerations of its DaemonSet", "the node has no pod of the node daemon").withImpact(finding.Outage)
 	switch {
+	case n.Daemon == "" && n.network.hasWorkloadsOn(n.Name):
+		return missing.alsoSeen("the network has workloads there: their leases may not be renewed, and no new one can start")
 	case n.Daemon == "" && n.Required:
-		return failed("check the nodeSelector and tolerations of its DaemonSet", "the node has no pod of the node daemon")
+		return missing
 	case n.Daemon == "":
-		return skipped("the node has no pod of the node daemon, so no pod there can use the network")
+		return skipped("the node has no pod of the node daemon, so no new pod there can attach to the network")
 	case daemon.Verdict != OK:
 		return daemon
 	case n.Answer.VSwitchError != "":

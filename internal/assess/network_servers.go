@@ -37,6 +37,7 @@ func (n networkNode) serverFacts() serverFacts {
 	f := n.pod.serverFacts()
 	f.client = dhcpClient{need: willNeedLease, macText: "the workloads' MAC addresses"}
 	f.leaseNode = cmp.Or(n.network.leaseNode, f.leaseNode)
+	f.movedFrom = n.network.movedFrom
 	f.cutOff = nil // That has a column of its own.
 	f.others = n.network.nodesSummary
 	if len(n.servers()) == 0 && n.Answer.hasSurveyed() {
@@ -71,7 +72,7 @@ func (n networkNode) checkOffers() Result {
 }
 
 // checkSilence weighs the finding about a node that no server answers. No workload was seen to suffer, and the server may ignore
-// unknown clients, so it is an outage only if other nodes fare better.
+// unknown clients, so it is an outage only if other nodes fare better, or if the server ignores its own client too.
 func (n networkNode) checkSilence() Result {
 	f := n.serverFacts()
 	r := f.judge()
@@ -83,7 +84,7 @@ func (n networkNode) checkSilence() Result {
 		r.Verdict = Warning
 		return r
 	case n.network.isLayer2(), f.lacksNeighbor:
-		return r.withImpact(finding.AtRisk)
+		return n.network.weighSilence(r)
 	case !f.siteAnswers && f.neighbor.IsValid() && n.Answer.Network == nil:
 		return olderDaemon().Result
 	case n.found().NeighborError != "":
@@ -91,7 +92,14 @@ func (n networkNode) checkSilence() Result {
 	case mayHaveNoServer, f.others.holder != nil:
 		return newResult(Unknown, nameAHost, "not checked: no DHCP server answers unknown clients, and the node knows no other host on the VLAN")
 	}
-	return r.withImpact(finding.AtRisk).withRemedies(manualStep("if the server ignores unknown clients, name a host on the VLAN with --gateway"))
+	return n.network.weighSilence(r).withRemedies(manualStep("if the server ignores unknown clients, name a host on the VLAN with --gateway"))
+}
+
+func (c *comparedNetwork) weighSilence(r Result) Result {
+	if !c.silentServer.IsValid() || c.holder != nil {
+		return r.withImpact(finding.AtRisk)
+	}
+	return r.alsoSeen("DHCP server %s doesn't even answer a pod that has a lease from it", c.silentServer)
 }
 
 // usualServers returns the offers of the set of servers that has answered the most nodes.

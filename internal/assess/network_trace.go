@@ -9,7 +9,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/uplink"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
 // Only "trace network" has these places.
@@ -50,6 +52,14 @@ type NetworkCheck struct {
 // IsAboutSite reports whether the check depends on what Needs lists.
 func (c NetworkCheck) IsAboutSite() bool { return c.Place == placeServer || c.Place == placeHop }
 
+// Topic names what was checked, for people. The check of the uplink's MTU also finds one that is missing or has no link.
+func (c NetworkCheck) Topic() string {
+	if c.Place == placeUplink && c.Reason == podevent.SiteUnreachable {
+		return "uplink"
+	}
+	return c.Place
+}
+
 func (r Result) showing(value string) NetworkCheck { return NetworkCheck{Result: r, Value: value} }
 
 // NetworkColumn is a check that each node gets.
@@ -85,6 +95,10 @@ type comparedNetwork struct {
 	reaching map[netip.Addr]CheckedNode
 	// leaseNode is a node on which a workload has a lease on the network, or "".
 	leaseNode string
+	// silentServer is a server that has not answered a pod to which it has given a lease, on a node that is not cut off.
+	silentServer netip.Addr
+	// movedFrom is that of any node.
+	movedFrom *uplink.Settings
 	// usual is the answer of the servers that most nodes have got an offer from.
 	usual []Server
 	// elsewhere has the servers that one node has found on other VLANs.
@@ -135,6 +149,10 @@ func compareNodes(now time.Time, network *NetworkFacts, nodes []CheckedNode) *co
 		if node.found().HasLeases {
 			c.leaseNode = cmp.Or(c.leaseNode, node.Name)
 		}
+		if reply := node.Answer.LeaseHolder; reply != nil && node.site().Reason != podevent.SiteUnreachable {
+			c.silentServer = cmp.Or(c.silentServer, reply.SilentServer)
+		}
+		c.movedFrom = cmp.Or(c.movedFrom, node.Answer.MovedFrom)
 		if len(c.elsewhere) == 0 {
 			c.elsewhere = node.Answer.Elsewhere
 		}
@@ -158,6 +176,8 @@ func (c *comparedNetwork) checkWhole(nodes []CheckedNode) []NetworkCheck {
 
 func (c *comparedNetwork) checkController() Result {
 	switch answer := c.Controller; {
+	case answer == nil && !c.Daemons.HasZones && c.Daemons.controllerProblem("") != "":
+		return lookAtController(c.whole)
 	case answer == nil:
 		return unknown("it does not answer, so whether it accepts the network is not known: %v", c.ControllerError)
 	case answer.NorthboundError != "":
@@ -170,10 +190,16 @@ func (c *comparedNetwork) checkController() Result {
 	return lookAtController(c.whole)
 }
 
+// blockersOfStarts are the reasons of failures that running workloads outlast, but with which no new one can start.
+var blockersOfStarts = []string{podevent.WrongPluginType, podevent.InvalidNetworkConfig, podevent.ControllerNotReady, reasonNoNorthbound}
+
 // placed completes the result of a check at a place. Without a pod, its subject is never a workload.
 func (a *attachment) placed(place string, c NetworkCheck) NetworkCheck {
 	c.Place = place
 	c.Result = a.complete(Results{c.Result})[0]
+	if c.hasFailed() && slices.Contains(blockersOfStarts, c.Reason) {
+		c.Impact = finding.Outage
+	}
 	switch {
 	case a.node == "":
 		c.Subject = a.subject(finding.Network)

@@ -5,6 +5,7 @@ package assess
 
 import (
 	"path"
+	"strings"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
@@ -64,6 +65,9 @@ func (a *attachment) objectResults() (results []Result) {
 	}
 	for _, p := range a.Controller.ObjectProblems {
 		r := Result{Place: string(p.subjectKind()), Verdict: Warning, Finding: OfObject(p)}
+		if closed := a.Controller.directionsClosedBy(p); len(closed) > 0 {
+			r = r.withImpact(finding.Outage).alsoSeen("it selects this pod, and no other policy allows any %s", strings.Join(closed, " or "))
+		}
 		results = append(results, r.withRemedies(finding.Remedy{Text: p.remedyFor(podnet.NADName(a.NADKey))}))
 	}
 	return results

@@ -26,7 +26,9 @@ func lookAtController(a *attachment) Result {
 	case apierrors.IsForbidden(a.ControllerError):
 		return unknown("not asked: %v", a.ControllerError)
 	case a.Controller == nil:
-		return failed(remedy, "the leading controller does not answer: %v", a.ControllerError)
+		r := failed(remedy, "the leading controller does not answer: %v", a.ControllerError)
+		r.Subject.Kind = finding.Network // It may serve all nodes. Otherwise the error names its zone.
+		return r
 	case a.Controller.ZoneError != "":
 		return failed("set the controller's --zone to the zone of its northbound database", "%s", a.Controller.ZoneError)
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
 // policyEffect names the policies that isolate a pod in one direction, and those that have rules for it.
@@ -26,6 +27,21 @@ func policyEffectIn(direction string, policies []Policy) (effect policyEffect) {
 }
 
 func (e policyEffect) deniesAll() bool { return len(e.isolating) > 0 && len(e.allowing) == 0 }
+
+// directionsClosedBy returns the directions in which nothing is allowed to the pod, because a policy has lost all its rules to a problem.
+func (c *Controller) directionsClosedBy(p ObjectProblem) (closed []string) {
+	losesRules := p.Kind == "MultiNetworkPolicy" && (p.Reason == podevent.InvalidPolicy || p.Reason == podevent.InternalError)
+	i := slices.IndexFunc(c.Policies, func(policy Policy) bool { return policy.Name == p.Namespace+"/"+p.Name })
+	if !losesRules || i < 0 || len(c.Policies[i].Allows) > 0 {
+		return nil
+	}
+	for _, direction := range c.Policies[i].Isolates {
+		if policyEffectIn(direction, c.Policies).deniesAll() {
+			closed = append(closed, strings.ToLower(direction))
+		}
+	}
+	return closed
+}
 
 func policyNames(lists ...[]string) string {
 	names := slices.Concat(lists...)

@@ -73,8 +73,13 @@ func (a *attachment) servers() Result {
 	case a.Node.Servers.Error != "":
 		return unknown("can't look for DHCP servers: %s", a.Node.Servers.Error)
 	}
+	return a.judgeServersFor(a.dhcpClient())
+}
+
+// judgeServersFor applies the rule about DHCP servers to the survey of the attachment's node, and to those of other nodes.
+func (a *attachment) judgeServersFor(client dhcpClient) Result {
 	f := a.serverFacts()
-	f.client = a.dhcpClient()
+	f.client = client
 	other := a.workloadWithNeighbor()
 	f.neighbor = other.Neighbor
 	f.neighborIsBorrowed = true
@@ -98,7 +103,7 @@ func (a *attachment) serverFacts() serverFacts {
 	n := a.Node
 	f := serverFacts{
 		conf: a.conf, network: a.Evidence, hasSurveyed: true, answers: n.Servers.Servers, elsewhere: n.Elsewhere,
-		holdersServer: n.holdersServer(), siteAnswers: a.siteAnswers(), cutOff: a.cutOff(),
+		holdersServer: n.holdersServer(), siteAnswers: a.siteAnswers(), cutOff: a.cutOff(), movedFrom: n.MovedFrom,
 	}
 	if n.LeaseHolder != nil {
 		f.leaseNode = n.Name

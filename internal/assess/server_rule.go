@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/uplink"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -32,6 +33,8 @@ type serverFacts struct {
 	// workingNode is one on which another workload there reaches the site. isUnused says that there is no other workload.
 	workingNode string
 	isUnused    bool
+	// movedFrom is as in Node.
+	movedFrom *uplink.Settings
 
 	// siteAnswers says that some host on the segment answers the node. cutOff is the finding about a node that reaches none.
 	siteAnswers bool

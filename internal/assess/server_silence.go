@@ -58,6 +58,8 @@ func (f serverFacts) explainSilence() Result {
 		return f.explainSilentNeighbor()
 	case f.others.holder != nil:
 		return f.silentAlthough("one answers a pod on node "+f.others.holder.Name, unknownCause(f.switchPort().Remedy+"; then "+f.noAddress().Remedy))
+	case f.movedFrom != nil && f.leaseNode == "" && f.workingNode == "":
+		return f.silent().alsoSeen("%s", describeEdit(f.movedFrom)).causedByOneOf(wrongEdit(f.movedFrom), f.serverDown())
 	case f.client.wasServed && !f.client.isStarting, f.leaseNode != "":
 		return f.withHistory(f.silent(f.causesFromServerTo(f.switchPort())...))
 	case len(f.elsewhere) > 0 && !f.client.wasServed && f.workingNode == "":
@@ -96,7 +98,7 @@ func (f serverFacts) withHistory(r Result) Result {
 		r = r.alsoSeen("%s doesn't answer ARP either", f.neighbor)
 	}
 	if f.others.unserved > 0 {
-		r = r.alsoSeen("no server answers on %s either", plaintext.Count(f.others.unserved, "other node"))
+		r = r.alsoSeen("%d nodes in all have asked, and got no answer", f.others.unserved+1)
 	}
 	if f.client.wasServed {
 		return r.alsoSeen("this workload has had a lease on the network before")

@@ -6,7 +6,7 @@ package assess
 // These causes are on the node.
 var (
 	NoUplink   = Cause{"no-uplink", "the node's bridge has no uplink", "add the node's network card or bond to the bridge"}
-	UplinkDown = Cause{"uplink-down", "the node's uplink is down", "set the device up, and check its cable and the switch port"}
+	UplinkDown = Cause{"uplink-down", "the node's uplink is down", "check the uplink's cable and switch port, and that the device is up"}
 	UplinkMTU  = Cause{"uplink-mtu", "the MTU of the node's uplink is too small", "raise the MTU of the uplink and of its switch port, or lower the network's mtu"}
 	BridgeVLAN = Cause{"bridge-vlan", "a port of the node's bridge has a wrong VLAN setting", "check tag, trunks and vlan_mode of the uplink (ovs-vsctl list Port)"}
 	BridgeFlow = Cause{"bridge-flow", "a flow or filter on the node drops the frames", "follow a frame through the bridges (ovs-appctl ofproto/trace)"}

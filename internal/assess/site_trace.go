@@ -40,6 +40,9 @@ func (a *attachment) measured() (j SiteJudgement) {
 	if hasDHCP {
 		j = j.givenDHCPReply()
 	}
+	if !hasDHCP && a.WorkingNode == "" {
+		j = a.givenEdit(j)
+	}
 	j.Since = r.SilentSince
 	return j
 }

@@ -34,7 +34,7 @@ func (d daemons) askNode(ctx context.Context, node netcheck.Node, q trace.Questi
 	return answered[trace.Node](d.execIn(ctx, node.Daemon, "node", q))
 }
 
-// nodesFor returns the nodes on which to check a network.
+// nodesFor returns the nodes on which to check a network, and adds the state of the daemons' pods to its facts.
 func (d daemons) nodesFor(ctx context.Context, network *netcheck.Network, flags nodeFlags) ([]netcheck.Node, error) {
 	if d.usesSockets() {
 		if flags.selector != "" || len(flags.names) > 0 {
@@ -66,6 +66,10 @@ func (d daemons) nodesFor(ctx context.Context, network *netcheck.Network, flags 
 		}
 		return nil, fmt.Errorf("%s is a network of OVN-Kubernetes; for ovn-dhcp-ipam to serve it, change the NAD's type to %q", network.Source, installation.BesidePluginType)
 	}
+	if len(h.Controllers) == 0 {
+		h.IsDeployed, _ = d.api.HasController(ctx, d.namespace) // After an error, the report calls the controller unknown.
+	}
+	network.Daemons = h.Daemons
 	nodes, err := d.selectNodes(ctx, flags, slices.Sorted(maps.Keys(pods)))
 	for i, node := range nodes {
 		pod := pods[node.Name]

@@ -44,7 +44,7 @@ func TestAssessment(t *testing.T) {
 		"all nodes are cut off": {localnetConfig, []change{everywhere(cutOff), everywhere(hasLeases)}, "outage SiteUnreachable unknown"},
 		"uplink is down":        {localnetConfig, []change{on(3, noServer), on(3, uplinks(trace.Device{Name: "eth1", Down: true}))}, "outage SiteUnreachable uplink-down"},
 		"room for a VLAN tag":   {localnetConfig, []change{everywhere(passes(1400)), on(1, passes(1404))}, "advice LargePacketsLost unknown"},
-		"another type":          {localnetConfig, []change{func(n *Network, _ []Node) { n.Controller.PluginType = "ovn-dhcp" }}, "at-risk WrongPluginType"},
+		"another type":          {localnetConfig, []change{func(n *Network, _ []Node) { n.Controller.PluginType = "ovn-dhcp" }}, "outage WrongPluginType"},
 		"standby lacks a VLAN":  {layer2Config, []change{on(2, noNeighbor)}, "at-risk SiteUnreachable switch-port"},
 		"broken tunnel":         {layer2Config, []change{on(3, noServer)}, "outage DHCPServerSilent tunnel"},
 	} {

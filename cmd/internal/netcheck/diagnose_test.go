@@ -148,7 +148,7 @@ func TestDiagnose(t *testing.T) {
 		{"small MTU", localnetConfig, []change{on(3, uplinks(trace.Device{Name: "eth1", MTU: 1400}))}, "ok ok failed", "because eth1 has MTU 1400", true},
 		{"small MTU with option 26", localnetConfig, []change{everywhere(servers(smallOffer)), on(3, uplinks(trace.Device{Name: "eth1", MTU: 1400}))}, "ok ok warning", "server's MTU of 1400", false},
 		{"one of two ports is small", localnetConfig, []change{on(3, uplinks(trace.Device{Name: "eth1", MTU: 9000}, trace.Device{Name: "veth", MTU: 1400}))}, "ok ok warning", "port veth has MTU 1400", false},
-		{"uplink down", localnetConfig, []change{on(3, noServer), on(3, uplinks(trace.Device{Name: "eth1", MTU: 1500, Down: true}))}, "ok ok failed", "uplink eth1 is down", true},
+		{"uplink down", localnetConfig, []change{on(3, noServer), on(3, uplinks(trace.Device{Name: "eth1", MTU: 1500, Down: true}))}, "ok ok failed", "uplink eth1 has no link", true},
 		{"no uplink", localnetConfig, []change{on(3, noServer), on(3, uplinks())}, "ok ok failed", "bridge br-ex has no uplink", true},
 		{"unknown kind of uplink", localnetConfig, []change{on(3, uplinks())}, "ok ok unknown", "no port with a network device", false},
 		{"full", localnetConfig, []change{on(1, func(a *trace.Node) { a.Ports.Count = 100 })}, "warning ok ok", "100/100 (!)", false},

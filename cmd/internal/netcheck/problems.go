@@ -49,9 +49,9 @@ func (r Report) problems() (all []*problem) {
 
 func (p *problem) heading() string {
 	if len(p.nodes) == 0 {
-		return fmt.Sprintf("%s: %s", mark(p.Verdict), p.Place)
+		return fmt.Sprintf("%s: %s", mark(p.Verdict), p.Topic())
 	}
-	return fmt.Sprintf("%s: %s on %s", mark(p.Verdict), p.Place, plaintext.FirstFew(p.nodes, maxNamed))
+	return fmt.Sprintf("%s: %s on %s", mark(p.Verdict), p.Topic(), plaintext.FirstFew(p.nodes, maxNamed))
 }
 
 // finding returns one finding that stands for those of all the nodes.

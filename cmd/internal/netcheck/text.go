@@ -27,12 +27,15 @@ const (
 func (r Report) Text(onlyProblems bool, width int) string {
 	var notes, findings, conclusion string
 	for _, p := range r.problems() {
-		if p.Verdict != trace.Failed && p.Verdict != trace.Warning {
+		isFinding := p.Verdict == trace.Failed || p.Verdict == trace.Warning
+		if isFinding {
+			findings += finding.Text([]finding.Finding{p.finding()}, r.time, width)
+		} else {
 			notes += p.note(width)
-			continue
 		}
-		findings += finding.Text([]finding.Finding{p.finding()}, r.time, width)
-		conclusion += plaintext.Wrap("", p.heading(), width)
+		if isFinding || len(p.nodes) == 0 { // The summary counts only what is unknown about nodes.
+			conclusion += plaintext.Wrap("", p.heading(), width)
+		}
 	}
 	header := line("network %s (%s)", r.Network, r.Source) + line("%s, MTU %d", r.checked.Location, r.MTU)
 	parts := []string{header, r.table(onlyProblems), notes, r.needs(width), strings.TrimPrefix(findings, "\n"), conclusion + r.summary()}

@@ -113,6 +113,9 @@ func (c *Collector) Answer(ctx context.Context, q trace.Question) (n trace.Node)
 	atAdd := a.UplinkAtAdd()
 	n.PhysicalNetwork, n.VLAN, n.Topology = atAdd.PhysicalNetwork, atAdd.VLAN, a.Topology
 	n.FollowsEdit = atAdd != a.Uplink() && a.Segment() == segmentOf(q, a)
+	if a.Segment() == segmentOf(q, a) {
+		n.MovedFrom = a.MovedFrom
+	}
 	if attached {
 		n.Drops = c.drops.Trace(ctx, a)
 		n.DropsUnsettled = c.drops.IsUnsettled(a)
@@ -152,6 +155,7 @@ func (c *Collector) Answer(ctx context.Context, q trace.Question) (n trace.Node)
 	}
 	if lease, ok := c.leases.Get(a); attached && ok {
 		n.Address = lease.Addr
+		n.LacksSubnetRoute = podif.LacksSubnetRoute(a, lease.Addr)
 		// Don't send probes from a guest's address: the guest would receive the replies, and mistake them for replies
 		// to its own requests.
 		packet := q.Packet && lease.Addr.IsValid()

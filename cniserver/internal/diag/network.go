@@ -14,6 +14,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/reachability"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/uplink"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/neigh"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
@@ -24,6 +25,7 @@ import (
 // checkNetwork fills in n, the node's answer, when the trace command asks about a whole network.
 func (c *Collector) checkNetwork(ctx context.Context, q trace.Question, n *trace.Node) {
 	n.Network = &trace.NodeNetwork{HasLeases: c.hasLeases(q.Network.Name)}
+	n.MovedFrom = c.networkMovedFrom(q)
 	var both panics.Group
 	if q.PhysicalNetwork != "" {
 		both.Go(func() { c.checkVLAN(ctx, q, n) })
@@ -65,7 +67,7 @@ func siteRequest(q trace.Question, servers []trace.Server) reachability.Request 
 
 func (c *Collector) hasLeases(network string) bool {
 	for _, a := range c.attachments.All() {
-		if a.Network != network || a.UplinkAtAdd() != a.Uplink() {
+		if a.Network != network || a.HasFollowedEdit() {
 			continue
 		}
 		if lease, ok := c.leases.Get(a); ok && lease.Server.IsValid() {
@@ -73,6 +75,16 @@ func (c *Collector) hasLeases(network string) bool {
 		}
 	}
 	return false
+}
+
+// networkMovedFrom returns where some attachment was before an edit moved it to the network's present VLAN, or nil.
+func (c *Collector) networkMovedFrom(q trace.Question) *uplink.Settings {
+	for _, a := range c.attachments.All() {
+		if a.Network == q.Network.Name && a.MovedFrom != nil && a.Segment() == segmentOf(q, a) {
+			return a.MovedFrom
+		}
+	}
+	return nil
 }
 
 // checkLayer2 finds the MTU of the tunnels, and looks for the DHCP server through the router.

@@ -34,7 +34,11 @@ func sendInform(ctx context.Context, a state.Attachment, lease dhcp.Lease) *trac
 	case err != nil:
 		return unsent(err)
 	}
-	return &trace.Reply{Error: "no DHCP server answers"}
+	reply := &trace.Reply{Error: "no DHCP server answers"}
+	if lease.Addr.Contains(lease.Server) { // Some servers never answer a DHCPINFORM that comes through a relay.
+		reply.SilentServer = lease.Server
+	}
+	return reply
 }
 
 // pingNextHop sends ICMP echo requests through the pod's kernel, from the leased address to the next hop.

@@ -48,20 +48,29 @@ func (c *Collector) AskRelay(ctx context.Context, on state.Segment) outcome.Resu
 	return outcome.Of(len(found.Servers) > 0)
 }
 
-// askAsLeaseHolder sends a DHCPINFORM from a pod that has a lease on a segment. It returns nil if no workload there has a lease.
+// askAsLeaseHolder sends a DHCPINFORM from a pod that has a lease on a segment. It returns nil if no workload is known to have got
+// a lease there. After an edit of the network, only an answer shows that, since the lease may be from another VLAN.
 func (c *Collector) askAsLeaseHolder(ctx context.Context, on state.Segment) (reply *trace.Reply) {
+	var askAsMoved func() *trace.Reply
 	for _, a := range c.attachments.All() {
 		lease, ok := c.leases.Get(a)
 		if !ok || !a.IsLive() || a.Segment() != on || !a.LeasesIPv4() || !lease.Server.IsValid() {
 			continue
 		}
-		if a.UplinkAtAdd() != a.Uplink() { // The lease may be from the VLAN that the network had before an edit.
-			continue
-		}
-		if !a.IsVM() {
+		switch {
+		case !a.IsVM() && !a.HasFollowedEdit():
 			return sendInform(ctx, a, lease)
+		case !a.IsVM():
+			askAsMoved = func() *trace.Reply { return sendInform(ctx, a, lease) }
+		case !a.HasFollowedEdit():
+			reply = &trace.Reply{Error: "the node sends no DHCPINFORM for a guest"}
 		}
-		reply = &trace.Reply{Error: "the node sends no DHCPINFORM for a guest"}
+	}
+	if askAsMoved == nil {
+		return reply
+	}
+	if answer := askAsMoved(); len(answer.From) > 0 {
+		return answer
 	}
 	return reply
 }

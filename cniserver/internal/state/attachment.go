@@ -89,6 +89,8 @@ type OnNetwork struct {
 	RelayNextHop netip.Addr `json:"relay_next_hop,omitzero"`
 	// FirstUplink has PhysicalNetwork, VLAN and RelayNextHop as they were at the ADD, if they have followed an edit of the network since.
 	FirstUplink *uplink.Settings `json:"first_uplink,omitempty"`
+	// MovedFrom has them as they were before the last edit of the physical network or VLAN.
+	MovedFrom *uplink.Settings `json:"moved_from,omitempty"`
 	// Tag is set if the guest's tag for a VLAN of a trunk differs from VLAN. Use GuestTag to read it.
 	Tag int `json:"tag,omitempty"`
 }

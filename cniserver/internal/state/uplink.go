@@ -18,10 +18,16 @@ func (a Attachment) UplinkAtAdd() uplink.Settings {
 	return a.Uplink()
 }
 
+// HasFollowedEdit reports whether the attachment has ever had another uplink. Its lease may be from there, even if the edit was undone.
+func (a Attachment) HasFollowedEdit() bool { return a.FirstUplink != nil }
+
 // WithUplink returns the attachment after an edit of its network. A guest keeps its tag.
 func (a Attachment) WithUplink(s uplink.Settings) Attachment {
 	tag := a.GuestTag()
 	a.FirstUplink = new(a.UplinkAtAdd())
+	if s.PhysicalNetwork != a.PhysicalNetwork || s.VLAN != a.VLAN {
+		a.MovedFrom = new(a.Uplink())
+	}
 	a.PhysicalNetwork = s.PhysicalNetwork
 	a.VLAN = s.VLAN
 	a.RelayNextHop = s.NextHop

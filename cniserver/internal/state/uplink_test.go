@@ -39,3 +39,13 @@ func TestKeptTagIsExclusive(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestUndoneEditIsRemembered(t *testing.T) {
+	a := taggedAttachment("00", 10)
+	first := a.Uplink()
+	untagged := uplink.Settings{PhysicalNetwork: first.PhysicalNetwork}
+	a = a.WithUplink(untagged).WithUplink(first)
+	if !a.HasFollowedEdit() || a.MovedFrom == nil || *a.MovedFrom != untagged {
+		t.Errorf("the attachment has moved from %v, want %v", a.MovedFrom, untagged)
+	}
+}

@@ -70,6 +70,19 @@ func (st *State) portsOnSegmentOf(network string) iter.Seq[rowgroup.Key] {
 	}
 }
 
+// workloadNodes returns the nodes, in any zone, on which a workload is attached to a network.
+func (st *State) workloadNodes(network string) []string {
+	nodes := map[string]bool{}
+	for _, nad := range st.networks.Served.Get(network) {
+		for k := range st.in.Ports.OnNAD(nad.Name) {
+			if p, _, ok := st.in.Objects.EntryOf(k); ok {
+				nodes[p.Node] = true
+			}
+		}
+	}
+	return slices.Sorted(maps.Keys(nodes))
+}
+
 // hasGotLease reports whether a server has given an entry a lease on its present segment. After an edit of the network's uplink,
 // the lease may be from the previous one.
 func hasGotLease(e input.Entry) bool {

@@ -128,6 +128,7 @@ func (st *State) DescribeNetwork(network string) *trace.ControllerNetwork {
 	if st.networks.Transits.ConfOf(network) != nil {
 		out.NodePorts = st.networks.Transits.UsedBy(network)
 	}
+	out.WorkloadNodes = st.workloadNodes(network)
 	for _, r := range st.ranges.ForNetwork(network) {
 		out.Static = true
 		if r.Gateway.Is4() {
