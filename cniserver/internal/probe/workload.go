@@ -11,6 +11,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/links"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
@@ -41,6 +42,8 @@ type Sender struct {
 	link   *rawlink.Link
 	mac    net.HardwareAddr
 	source netip.Addr
+	// listenToWorkload opens the node's end of the port. Only WithSender sets it.
+	listenToWorkload func(rawlink.Options) (links.Conn, error)
 	// pairing is nil if the workload needs no confirmation.
 	pairing *pairing
 	// isUnpaced says that only the frame budget limits the probes, until one is lost.
@@ -57,6 +60,7 @@ func (p *Prober) WithSender(a state.Attachment, source netip.Prefix, test func(*
 	}
 	defer link.Close()
 	s := &Sender{PortMTU: mtu, link: link, mac: a.HardwareAddr(), source: source.Addr()}
+	s.listenToWorkload = func(opts rawlink.Options) (links.Conn, error) { return p.links.ToGuest(a.HostIfName, opts) }
 	if NeedsConfirmation(a) {
 		s.pairing, err = p.openPairing(a, s.mac, source)
 		if err != nil {

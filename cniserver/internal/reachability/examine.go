@@ -189,7 +189,7 @@ func (e examination) stillHolds(ctx context.Context, s *sender, retriesPing bool
 	case retriesPing && s.ping(ctx, once, e.hop, min(leastMTU, e.MTU)):
 		return false
 	case e.Passes > 0:
-		return e.hasSameLimit(func(p probe.Patience, size int) bool { return s.SendLongARP(ctx, p, e.hop, size) })
+		return e.hasSameLimit(func(p probe.Patience, size int) bool { return s.ConfirmByLongARP(ctx, p, e.hop, size) })
 	case e.IsProxied:
 		host, ok := s.Resolve(ctx, once, e.hop.Addr)
 		return ok && !s.Poll(ctx, once, host)

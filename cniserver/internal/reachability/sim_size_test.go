@@ -39,3 +39,31 @@ func TestRequestFindsLostLargePacketsUnderPolicy(t *testing.T) {
 		}
 	})
 }
+
+// TestWorkloadsOwnARPHidesNoLostLargePackets has a pod that asks for its gateway just after the node's long request was lost.
+func TestWorkloadsOwnARPHidesNoLostLargePackets(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSimSite(t, 1)
+		w := s.attach(func(*state.Attachment) {})
+		s.Gateway.Discard(func(frame []byte) bool { return ether.Type(frame) == ether.TypeIPv4 })
+		gateway := s.Gateway.Addr()
+		s.restart()
+		time.Sleep(time.Minute)
+		var lastAsked time.Time
+		s.node.Drop(func(f simnet.Frame) bool {
+			isLarge := len(f.Bytes) > 1400
+			if isLarge && time.Since(lastAsked) > 30*time.Second {
+				lastAsked = time.Now()
+				time.AfterFunc(500*time.Millisecond, func() {
+					w.ForgetNeighbors()
+					w.Ping(gateway)
+				})
+			}
+			return isLarge
+		})
+		time.Sleep(time.Minute)
+		s.checkVerdicts(sitereport.Unreachable, w)
+		s.node.Drop(nil)
+		time.Sleep(2 * time.Second) // The pod's last ping ends.
+	})
+}
