@@ -21,14 +21,14 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnierr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/panics"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/tracesocket"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/unixsocket"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
 )
 
 // httpServer returns the server for CNI calls and the requests of the trace command. Ending ctx cancels the calls.
 func (s *Server) httpServer(ctx context.Context) *http.Server {
 	mux := http.NewServeMux()
-	mux.HandleFunc("POST "+trace.Path, s.serveTrace)
+	mux.HandleFunc("POST "+tracesocket.Path, s.serveTrace)
 	mux.Handle("/", s)
 	return &http.Server{
 		Handler:           mux,
@@ -42,7 +42,7 @@ func (s *Server) httpServer(ctx context.Context) *http.Server {
 
 // serveTrace answers a request of the trace command.
 func (s *Server) serveTrace(w http.ResponseWriter, r *http.Request) {
-	bug := s.attachments.Panics.Do("trace", "a question", func() { trace.Handler(s.evidence.Answer).ServeHTTP(w, r) })
+	bug := s.attachments.Panics.Do("trace", "a question", func() { tracesocket.Handler(s.evidence.Answer).ServeHTTP(w, r) })
 	if bug != nil {
 		http.Error(w, bug.Error(), http.StatusInternalServerError)
 	}

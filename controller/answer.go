@@ -15,11 +15,12 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/tracesocket"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/unixsocket"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
 )
 
 // answerTimeout limits the answer to a question: a database may be unreachable, and the loop may
@@ -38,7 +39,7 @@ func (c *Controller) serveQuestions(ctx context.Context) error {
 		return nil
 	}
 	mux := http.NewServeMux()
-	mux.Handle("POST "+trace.Path, trace.Handler(c.answer))
+	mux.Handle("POST "+tracesocket.Path, tracesocket.Handler(c.answer))
 	server := &http.Server{Handler: mux, ReadHeaderTimeout: answerTimeout, ErrorLog: slog.NewLogLogger(c.cfg.Log.Handler(), slog.LevelWarn)}
 	defer context.AfterFunc(ctx, func() { _ = server.Close() })()
 	if err := server.Serve(listener); ctx.Err() == nil {
@@ -48,7 +49,7 @@ func (c *Controller) serveQuestions(ctx context.Context) error {
 }
 
 // answer returns what is known about an attachment of a pod.
-func (c *Controller) answer(ctx context.Context, q trace.Question) trace.Controller {
+func (c *Controller) answer(ctx context.Context, q assess.Question) assess.Controller {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
 	var northbound, southbound string
@@ -66,7 +67,7 @@ func (c *Controller) answer(ctx context.Context, q trace.Question) trace.Control
 	if c.sb != nil {
 		reach(&southbound, c.sb.Reach)
 	}
-	var uplink *trace.Uplink
+	var uplink *assess.Uplink
 	databases.Go(func() { uplink = c.uplink(ctx, q) })
 	out := c.ask(ctx, q)
 	databases.Wait()
@@ -76,11 +77,11 @@ func (c *Controller) answer(ctx context.Context, q trace.Question) trace.Control
 }
 
 // ask has the loop answer between two rounds. It returns Busy if the loop doesn't answer until ctx ends.
-func (c *Controller) ask(ctx context.Context, q trace.Question) trace.Controller {
-	answer := make(chan trace.Controller, 1)
+func (c *Controller) ask(ctx context.Context, q assess.Question) assess.Controller {
+	answer := make(chan assess.Controller, 1)
 	c.pending.call(func(db Database) {
 		if !c.loop.inStep.Load() {
-			answer <- trace.Controller{Busy: true} // it doesn't know all objects yet
+			answer <- assess.Controller{Busy: true} // it doesn't know all objects yet
 			return
 		}
 		answer <- c.loop.answer(db, q)
@@ -89,13 +90,13 @@ func (c *Controller) ask(ctx context.Context, q trace.Question) trace.Controller
 	case out := <-answer:
 		return out
 	case <-ctx.Done():
-		return trace.Controller{Busy: true}
+		return assess.Controller{Busy: true}
 	}
 }
 
-func (l *loop) answer(db Database, q trace.Question) trace.Controller {
+func (l *loop) answer(db Database, q assess.Question) assess.Controller {
 	k := rowgroup.Port(q.NADKey, q.Namespace, q.Pod)
-	out := trace.Controller{Problems: map[string]string{}, Advisories: map[string]string{}, Policies: l.state.Policies(k)}
+	out := assess.Controller{Problems: map[string]string{}, Advisories: map[string]string{}, Policies: l.state.Policies(k)}
 	out.PodUnseen = q.Network == nil && l.source.Pod(q.Namespace, q.Pod) == nil
 	out.PluginType = l.state.PluginType()
 	out.OtherWorkloads, out.SegmentUnused = l.state.OtherWorkloads(k)
@@ -136,7 +137,7 @@ func (l *loop) answer(db Database, q trace.Question) trace.Controller {
 			continue
 		}
 		disabled := p.Enabled != nil && !*p.Enabled || nbrows.IsOnStandby(p)
-		port := &trace.Port{Name: name, Addresses: nbrows.AddressesOf(p), PortSecurity: nbrows.PortSecurityOf(p), Disabled: disabled, Bound: l.bound(k)}
+		port := &assess.Port{Name: name, Addresses: nbrows.AddressesOf(p), PortSecurity: nbrows.PortSecurityOf(p), Disabled: disabled, Bound: l.bound(k)}
 		port.Audited = nbrows.IsAudited(p)
 		port.Standby = nbrows.IsOnStandby(p)
 		if l.learning.sb != nil {

@@ -8,35 +8,35 @@ import (
 	"context"
 	"slices"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/sbdb"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
 )
 
 // uplink returns what the southbound database has about the uplink that a question names; nil if it names none.
-func (c *Controller) uplink(ctx context.Context, q trace.Question) *trace.Uplink {
+func (c *Controller) uplink(ctx context.Context, q assess.Question) *assess.Uplink {
 	if q.Overlay == nil || c.sb == nil {
 		return nil
 	}
 	port := topology.Layer2(q.Overlay.Network).RouterToUplink()
 	gateways, err := c.sb.Gateways(ctx, port)
 	if err != nil {
-		return &trace.Uplink{Error: err.Error()}
+		return &assess.Uplink{Error: err.Error()}
 	}
 	mac, err := c.sb.Neighbor(ctx, port, q.Overlay.Hop)
 	if err != nil {
-		return &trace.Uplink{Error: err.Error()}
+		return &assess.Uplink{Error: err.Error()}
 	}
-	return &trace.Uplink{HopMAC: mac, Gateways: gatewayNodes(gateways)}
+	return &assess.Uplink{HopMAC: mac, Gateways: gatewayNodes(gateways)}
 }
 
 // gatewayNodes returns the nodes of gateway chassis, in their order. A node that was reinstalled has two chassis until
 // somebody deletes the previous one. Its active chassis stands for it, or else its first.
-func gatewayNodes(gateways []sbdb.Gateway) []trace.GatewayNode {
-	var nodes []trace.GatewayNode
+func gatewayNodes(gateways []sbdb.Gateway) []assess.GatewayNode {
+	var nodes []assess.GatewayNode
 	for _, g := range gateways {
-		node := trace.GatewayNode{Name: cmp.Or(g.Hostname, g.Chassis), Active: g.Active, PhysicalNetworks: g.PhysicalNetworks}
-		i := slices.IndexFunc(nodes, func(other trace.GatewayNode) bool { return other.Name == node.Name })
+		node := assess.GatewayNode{Name: cmp.Or(g.Hostname, g.Chassis), Active: g.Active, PhysicalNetworks: g.PhysicalNetworks}
+		i := slices.IndexFunc(nodes, func(other assess.GatewayNode) bool { return other.Name == node.Name })
 		if i < 0 {
 			nodes = append(nodes, node)
 		} else if node.Active {
@@ -47,7 +47,7 @@ func gatewayNodes(gateways []sbdb.Gateway) []trace.GatewayNode {
 }
 
 // withZones adds the gateway nodes of other zones, which the southbound database doesn't list. Both arguments may be nil.
-func withZones(uplink *trace.Uplink, zones *trace.Zones) *trace.Uplink {
+func withZones(uplink *assess.Uplink, zones *assess.Zones) *assess.Uplink {
 	if uplink == nil || zones == nil {
 		return uplink
 	}

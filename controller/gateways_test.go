@@ -10,8 +10,8 @@ import (
 	"testing/synctest"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/sbdb"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
 )
 
 // setChassis tells a loop about all chassis. Each is "host name physical-network...".
@@ -82,7 +82,7 @@ func TestReinstalledGatewayIsListedOnce(t *testing.T) {
 		{Chassis: "new2", Hostname: "n2"},
 		{Chassis: "three"},
 	})
-	if want := []trace.GatewayNode{{Name: "n1", Active: true}, {Name: "n2"}, {Name: "three"}}; !reflect.DeepEqual(got, want) {
+	if want := []assess.GatewayNode{{Name: "n1", Active: true}, {Name: "n2"}, {Name: "three"}}; !reflect.DeepEqual(got, want) {
 		t.Errorf("trace gets %v, want %v", got, want)
 	}
 }

@@ -17,10 +17,10 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/sbdb"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
 )
 
 // wantRecorded checks the reasons of the problems in a pod's entry for ns/net.
@@ -104,7 +104,7 @@ func TestProblemsAreOfOneAttachment(t *testing.T) {
 		b.wantRecorded("while its address is contested", "p1", "")
 		b.stop()
 		for key, want := range map[string]int{"ns/net": 1, "ns/net/1": 0} {
-			if got := b.loop.answer(b.db, trace.Question{Namespace: "ns", Pod: "p2", NADKey: key}).Problems; len(got) != want {
+			if got := b.loop.answer(b.db, assess.Question{Namespace: "ns", Pod: "p2", NADKey: key}).Problems; len(got) != want {
 				t.Errorf("trace gets %v for %s, want %d problems", got, key, want)
 			}
 		}

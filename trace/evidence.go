@@ -3,81 +3,54 @@
 
 package trace
 
-import "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+import (
+	corev1 "k8s.io/api/core/v1"
 
-// These are the questions to the daemons, their answers, and the other evidence.
-type (
-	Evidence          = assess.Evidence
-	Question          = assess.Question
-	NetworkQuestion   = assess.NetworkQuestion
-	Overlay           = assess.Overlay
-	Node              = assess.Node
-	NodeNetwork       = assess.NodeNetwork
-	NodePorts         = assess.NodePorts
-	Add               = assess.Add
-	Exchange          = assess.Exchange
-	Check             = assess.Check
-	Lease             = assess.Lease
-	Drop              = assess.Drop
-	Frame             = assess.Frame
-	Dropped           = assess.Dropped
-	Forwarded         = assess.Forwarded
-	Bottleneck        = assess.Bottleneck
-	Device            = assess.Device
-	PortUsage         = assess.PortUsage
-	SmallBacklog      = assess.SmallBacklog
-	Reachability      = assess.Reachability
-	Cause             = assess.Cause
-	Reply             = assess.Reply
-	Servers           = assess.Servers
-	Server            = assess.Server
-	Controller        = assess.Controller
-	ControllerNetwork = assess.ControllerNetwork
-	Port              = assess.Port
-	Policy            = assess.Policy
-	ObjectProblem     = assess.ObjectProblem
-	Uplink            = assess.Uplink
-	GatewayNode       = assess.GatewayNode
-	Zones             = assess.Zones
-	OtherWorkload     = assess.OtherWorkload
-	Packet            = assess.Packet
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 )
 
-// These are the values of Check.Part.
-const (
-	PartInterface = assess.PartInterface
-	PartAddress   = assess.PartAddress
-	PartPort      = assess.PartPort
-	PartBinding   = assess.PartBinding
-)
+// Evidence is everything that was found out about one attachment.
+type Evidence struct {
+	Question
+	// Subject is the pod, nil if there is none.
+	Subject *corev1.Pod
+	// PluginType is the type of the CNI plugin whose networks are served.
+	PluginType string
+	// NADConfig is the spec.config of the NAD. NADError says why there is none, or why the user may not read it.
+	NADConfig string
+	NADError  error
+	// NADOwner is the name of the ClusterUserDefinedNetwork that controls the NAD, "" for none.
+	NADOwner string
+	// Events are warnings on the pod, the newest last, each as "reason: message".
+	Events []string
+	// EventFacts has the annotation ovn-dhcp-ipam/facts of each of Events, or "" for one without it. It may be nil.
+	EventFacts []string
+	// Node and Controller are nil if they did not answer; NodeError and ControllerError
+	// say why. It may be that the user may not ask them.
+	Node            *Node
+	NodeError       error
+	Controller      *Controller
+	ControllerError error
+	// WorkingNode is another node on which the peer of Node.Reachability has just answered what it doesn't answer here: any
+	// request, or a larger packet. It is "" if none is known.
+	WorkingNode string
+}
 
-// These are the steps of an ADD that a diagnosis depends on.
-const (
-	StepCheckSite    = assess.StepCheckSite
-	StepAwaitGrant   = assess.StepAwaitGrant
-	StepClaimStatic  = assess.StepClaimStatic
-	StepAwaitOVN     = assess.StepAwaitOVN
-	StepAcquireLease = assess.StepAcquireLease
-	StepCheckMAC     = assess.StepCheckMAC
-	StepAcquireIPv6  = assess.StepAcquireIPv6
-	StepAwaitAddress = assess.StepAwaitAddress
-	StepLast         = assess.StepLast
-)
+// ChangeNetwork returns the remedy for a wrong key of the network's configuration; setting is "" if the key is unknown.
+func (e Evidence) ChangeNetwork(setting string) string { return e.facts().ChangeNetwork(setting) }
 
-// These are values of Finding.Place.
-const (
-	PlaceDrops      = assess.PlaceDrops
-	PlaceDaemon     = assess.PlaceDaemon
-	PlaceVSwitch    = assess.PlaceVSwitch
-	PlaceController = assess.PlaceController
-	PlaceNorthbound = assess.PlaceNorthbound
-	PlaceGateway    = assess.PlaceGateway
-	PlaceMTU        = assess.PlaceMTU
-	PlaceAudit      = assess.PlaceAudit
-)
+// At runs one row of Diagnose's table, if that needs no pod. node is the name that the daemon should have.
+func (e Evidence) At(placeName, node string) Finding { return findingOf(e.facts().At(placeName, node)) }
 
-// NoPod is the Pod of a Question about a whole network.
-const NoPod = assess.NoPod
+// GatewayNodes checks that a gateway node has the uplink of a layer2 network. Other networks pass.
+func (e Evidence) GatewayNodes() Finding { return findingOf(e.facts().GatewayNodes()) }
 
-// BacklogSysctl is the sysctl that SmallBacklog is about.
-const BacklogSysctl = assess.BacklogSysctl
+// OfferMismatch says how a server's offer contradicts the subnet or router of a layer2 network; "" if it doesn't.
+func (e Evidence) OfferMismatch(s Server) string {
+	return e.facts().OfferMismatch(convert[assess.Server](s))
+}
+
+// InboundFindings returns what keeps packets from outside hosts away from an attachment before they reach OVN.
+func (e Evidence) InboundFindings() []Finding {
+	return findingsOf(assess.CheckInbound(e.facts()).Rows())
+}

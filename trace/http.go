@@ -4,59 +4,23 @@
 package trace
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
-	"fmt"
-	"io"
-	"net"
 	"net/http"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/tracesocket"
 )
 
 // Path is where daemons answer questions on their unix sockets: by POST, in JSON.
-const Path = "/trace"
-
-const (
-	maxQuestion = 4 << 10 // bytes
-	maxAnswer   = 1 << 20
-)
+const Path = tracesocket.Path
 
 // Handler returns an HTTP handler that answers questions.
 func Handler[A Node | Controller](answer func(context.Context, Question) A) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		var q Question
-		err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxQuestion)).Decode(&q)
-		if err = errors.Join(err, q.Check()); err != nil {
-			http.Error(w, err.Error(), http.StatusBadRequest)
-			return
-		}
-		w.Header().Set("Content-Type", "application/json")
-		_ = json.NewEncoder(w).Encode(answer(r.Context(), q)) // it fails if the client is gone
-	})
+	return tracesocket.Handler(func(ctx context.Context, q assess.Question) A { return answer(ctx, convert[Question](q)) })
 }
 
 // Ask asks the daemon that listens on a unix socket. It returns the answer without decoding it.
 func Ask(ctx context.Context, socket string, q Question) (json.RawMessage, error) {
-	body, err := json.Marshal(q)
-	if err != nil {
-		return nil, err
-	}
-	transport := &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return (&net.Dialer{}).DialContext(ctx, "unix", socket)
-	}}
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://daemon"+Path, bytes.NewReader(body))
-	if err != nil {
-		return nil, err
-	}
-	response, err := transport.RoundTrip(request)
-	if err != nil {
-		return nil, err
-	}
-	defer response.Body.Close()
-	answer, err := io.ReadAll(io.LimitReader(response.Body, maxAnswer))
-	if err == nil && response.StatusCode != http.StatusOK {
-		err = fmt.Errorf("%s: %s", response.Status, bytes.TrimSpace(answer))
-	}
-	return answer, err
+	return tracesocket.Ask(ctx, socket, convert[assess.Question](q))
 }

@@ -8,13 +8,13 @@ import (
 )
 
 // Text returns a diagnosis for people, with a line for each of its Relevant findings.
-func Text(findings []Finding) string { return tracerow.Text(findings) }
+func Text(findings []Finding) string { return tracerow.Text(rowsOf(findings)) }
 
 // Relevant returns the findings up to the place where the attachment stops, and those about frames that are or would be dropped.
-func Relevant(findings []Finding) []Finding { return tracerow.Relevant(findings) }
+func Relevant(findings []Finding) []Finding { return findingsOf(tracerow.Relevant(rowsOf(findings))) }
 
 // Lines returns findings for people.
-func Lines(findings []Finding) string { return tracerow.Lines(findings) }
+func Lines(findings []Finding) string { return tracerow.Lines(rowsOf(findings)) }
 
 // PacketsText returns what has become of packets, for people.
 func PacketsText(findings []Finding) string {

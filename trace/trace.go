@@ -3,7 +3,8 @@
 
 // Package trace follows a pod's attachment to a network through everything that it needs to get an address, and names the
 // first place where that stops. Others collect the evidence. This package has the types in which the node daemon and the
-// controller report what they know, and shows the conclusions from them as a list of checks.
+// controller report what they know, and shows the conclusions from them as a list of checks. The daemons' answers have
+// further fields that are not part of this API, so the command "trace" can name more causes and remedies.
 //
 // Both daemons answer on unix sockets, to root and their own user. "ovn-dhcp-ipam ask", run in a
 // daemon's pod, asks there and prints the answer. So the API server is the only way to the daemons.
@@ -13,35 +14,88 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/tracerow"
+)
+
+// Verdict is the state of an attachment at one place.
+type Verdict string
+
+// Verdicts.
+const (
+	OK      Verdict = "ok"
+	Failed  Verdict = "failed"
+	Warning Verdict = "warning"
+	// Unknown says that the evidence could not be obtained.
+	Unknown Verdict = "unknown"
+	// Pending says that the attachment has not come to this place yet.
+	Pending Verdict = "pending"
+	// Skipped says that the check doesn't apply to this kind of attachment.
+	Skipped Verdict = "skipped"
 )
 
 // Finding is what was found out at one place.
-type Finding = tracerow.Finding
+type Finding struct {
+	Place    string  `json:"place"`
+	Verdict  Verdict `json:"verdict"`
+	Evidence string  `json:"evidence"`
+	// Remedy says what to do, "" for nothing.
+	Remedy string `json:"remedy,omitempty"`
+}
 
-// Verdict is the state of an attachment at one place.
-type Verdict = tracerow.Verdict
-
-// These are the verdicts.
+// These are values of Finding.Place.
 const (
-	OK      = assess.OK
-	Failed  = assess.Failed
-	Warning = assess.Warning
-	Unknown = assess.Unknown
-	Pending = assess.Pending
-	Skipped = assess.Skipped
+	PlaceDrops      = assess.PlaceDrops
+	PlaceDaemon     = assess.PlaceDaemon
+	PlaceVSwitch    = assess.PlaceVSwitch
+	PlaceController = assess.PlaceController
+	PlaceNorthbound = assess.PlaceNorthbound
+	PlaceGateway    = assess.PlaceGateway
+	PlaceMTU        = assess.PlaceMTU
+	PlaceAudit      = assess.PlaceAudit
 )
 
 // Diagnose follows an attachment from the pod to the DHCP server and back. It looks at every place. The attachment stops at
 // the first place that Failed, and later findings can be consequences of that.
-func Diagnose(now time.Time, e Evidence) []Finding { return assess.Diagnose(now, e) }
+func Diagnose(now time.Time, e Evidence) []Finding {
+	return findingsOf(assess.Diagnose(now, e.facts()))
+}
 
 // Stop returns the first finding that Failed, nil if there is none.
-func Stop(findings []Finding) *Finding { return tracerow.Stop(findings) }
+func Stop(findings []Finding) *Finding {
+	for i := range findings {
+		if findings[i].Verdict == Failed {
+			return &findings[i]
+		}
+	}
+	return nil
+}
+
+// Packet is a packet from the pod's interface, and what has become of it.
+type Packet struct {
+	Name string
+	// Command traces the packet through OVN's southbound database: see ovn-trace(8).
+	Command []string
+	// Followed is the output of the command, "" if it could not be run.
+	Followed string
+
+	sent assess.Packet
+}
+
+// Finding returns what has become of the packet.
+func (p Packet) Finding() Finding {
+	p.sent.Name = p.Name
+	p.sent.Command = p.Command
+	p.sent.Followed = p.Followed
+	return findingOf(p.sent.Finding())
+}
 
 // Packets returns the packets that test an attachment: an ARP request, an ICMP echo request, and DHCP.
 // Of these, policies can stop only the echo request. Without an address or a network there are none.
-func Packets(e Evidence) []Packet { return assess.Packets(e) }
+func Packets(e Evidence) (packets []Packet) {
+	for _, p := range assess.Packets(e.facts()) {
+		packets = append(packets, Packet{Name: p.Name, Command: p.Command, sent: p})
+	}
+	return packets
+}
 
 // Needs returns what the site must provide for an attachment's network, as far as its configuration says.
-func Needs(e Evidence) []string { return assess.Needs(e) }
+func Needs(e Evidence) []string { return assess.Needs(e.facts()) }

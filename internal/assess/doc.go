@@ -11,5 +11,5 @@
 //   - A cause must fit all observations. If none does, the finding has [finding.UnknownCause], and says where to look next.
 //   - A remedy is data, and the least disruptive one comes first.
 //
-// Package trace exports the types of the daemons' answers, so their fields and methods are a released interface.
+// Other versions and package trace read the daemons' answers too, so their JSON may only gain fields.
 package assess

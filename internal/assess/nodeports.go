@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/tracerow"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -23,9 +22,6 @@ type NodePorts struct {
 	// Error says why the flows or the sockets can't be read.
 	Error string `json:"error,omitempty"`
 }
-
-// InboundFindings returns what keeps packets from outside hosts away from an attachment before they reach OVN.
-func (e Evidence) InboundFindings() []tracerow.Finding { return CheckInbound(e).Rows() }
 
 // CheckInbound checks whether packets from outside hosts are taken away before they reach OVN.
 func CheckInbound(e Evidence) Results {

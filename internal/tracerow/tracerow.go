@@ -1,8 +1,7 @@
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package tracerow has the released form of one line of a trace. Package trace exports it, and methods of the facts in
-// package assess return it, so it has to be below both.
+// Package tracerow has one line of a trace in the form that its JSON and package trace have, and prints it.
 package tracerow
 
 // Verdict is the state of an attachment at one place.

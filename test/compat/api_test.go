@@ -39,7 +39,6 @@ func TestGoAPIFindsBreaks(t *testing.T) {
 		{"DefaultMTU = 1500", "DefaultMTU = 1400", "podnet: DefaultMTU: value changed"},
 		{"\tClusterID ", "\tSiteID ", "cniserver: Config.SiteID: removed"},
 		{"\tFollowPods(", "\t// FollowPods(", "cniserver: Pods.FollowPods: added"},
-		{"type Reply = assess.Reply", "type Reply struct{ Sender string }", "trace: Reply: no longer has Sender"},
 		{"-- networks --", "-- nets --", "nets: "},
 	} {
 		released := bytes.ReplaceAll(intact, []byte(c.now), []byte(c.released))
@@ -107,9 +106,6 @@ func incompatibleChanges(snapshot []byte, current types.Importer) []string {
 		if err != nil {
 			changes = append(changes, file.Name+": package removed: "+err.Error())
 			continue
-		}
-		for _, change := range changesOfMovedTypes(before, after) {
-			changes = append(changes, file.Name+": "+change)
 		}
 		for _, change := range apidiff.Changes(before, after).Changes {
 			if !change.Compatible {

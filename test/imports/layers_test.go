@@ -26,7 +26,7 @@ var layers = []layer{
 	{"podnet"},
 	{"internal/config", "internal/annotation", "internal/installation", "internal/metrics/bynetwork", "internal/records", "internal/tracerow"},
 	{"internal/assess"},
-	{"dhcp", "vfio", "nbdb", "sbdb", "trace", "status", "networks", "cniserver/watcher", "controller/policy"},
+	{"internal/tracesocket", "dhcp", "vfio", "nbdb", "sbdb", "trace", "status", "networks", "cniserver/watcher", "controller/policy"},
 
 	// The node daemon.
 	{node + "cnierr", node + "fault", node + "netdev", node + "takeover", node + "adoption"},

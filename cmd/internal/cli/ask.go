@@ -15,8 +15,9 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/source/kube"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/tracesocket"
 )
 
 // controllerSocket is where the controller answers by default. It is an abstract address, since the
@@ -64,20 +65,20 @@ func (d *daemons) locate(ctx context.Context) (err error) {
 }
 
 // node asks a node's daemon.
-func (d daemons) node(ctx context.Context, name string, q trace.Question) ([]byte, error) {
+func (d daemons) node(ctx context.Context, name string, q assess.Question) ([]byte, error) {
 	if d.nodeSocket != "" || d.api == nil {
 		first, _, _ := strings.Cut(d.nodeSocket, ",") // the others are for comparison
-		return trace.Ask(ctx, cmp.Or(first, wire.SocketPath(d.pluginType)), q)
+		return tracesocket.Ask(ctx, cmp.Or(first, wire.SocketPath(d.pluginType)), q)
 	}
 	return d.exec(ctx, "node", name, q)
 }
 
 // controller asks the controller that leads. Others don't answer. Where each node is a zone, only its own
 // controller knows its ports.
-func (d daemons) controller(ctx context.Context, node string, q trace.Question) ([]byte, error) {
+func (d daemons) controller(ctx context.Context, node string, q assess.Question) ([]byte, error) {
 	if d.controllerSocket != "" {
 		first, _, _ := strings.Cut(d.controllerSocket, ",")
-		return trace.Ask(ctx, first, q)
+		return tracesocket.Ask(ctx, first, q)
 	}
 	answer, err := d.exec(ctx, "controller", node, q)
 	if err == nil {
@@ -100,7 +101,7 @@ func (d daemons) hasZones(ctx context.Context) bool {
 }
 
 // exec asks a daemon, node or controller, in its pods on a node. Node "" stands for all.
-func (d daemons) exec(ctx context.Context, daemon, node string, q trace.Question) ([]byte, error) {
+func (d daemons) exec(ctx context.Context, daemon, node string, q assess.Question) ([]byte, error) {
 	if d.hidden != nil {
 		return nil, d.hidden
 	}
@@ -124,7 +125,7 @@ func (d daemons) exec(ctx context.Context, daemon, node string, q trace.Question
 }
 
 // execIn asks the daemon in one pod.
-func (d daemons) execIn(ctx context.Context, pod, daemon string, q trace.Question) ([]byte, error) {
+func (d daemons) execIn(ctx context.Context, pod, daemon string, q assess.Question) ([]byte, error) {
 	question, err := json.Marshal(q)
 	if err != nil {
 		return nil, err

@@ -13,7 +13,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/tracesocket"
 )
 
 // ControllerSocket is where the controller answers by default.
@@ -47,11 +48,11 @@ func askLocalDaemon(ctx context.Context, socket, pluginType string, arguments []
 	default:
 		return fmt.Errorf("%q must be node or controller", arguments[0])
 	}
-	var q trace.Question
+	var q assess.Question
 	if err := json.Unmarshal([]byte(arguments[1]), &q); err != nil {
 		return fmt.Errorf("question: %w", err)
 	}
-	answer, err := trace.Ask(ctx, socket, q)
+	answer, err := tracesocket.Ask(ctx, socket, q)
 	if err != nil {
 		return err
 	}

@@ -18,10 +18,10 @@ import (
 	v1 "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/internal/netcheck"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/cudn"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
 )
 
 // definition is the configuration of a network in one NAD.
@@ -71,9 +71,9 @@ func (d definition) parse(pluginType string) (*netcheck.Network, error) {
 	if err := config.Refusal(); err != nil {
 		return nil, fmt.Errorf("%s is rejected: %w", d.source(), err)
 	}
-	q := trace.Question{Namespace: d.namespace, Pod: trace.NoPod, NADKey: d.key(), Network: &trace.NetworkQuestion{Name: config.Conf.Name}}
+	q := assess.Question{Namespace: d.namespace, Pod: assess.NoPod, NADKey: d.key(), Network: &assess.NetworkQuestion{Name: config.Conf.Name}}
 	q.Locate(config.Conf)
-	evidence := trace.Evidence{Question: q, PluginType: config.PluginType, NADConfig: d.config, NADOwner: d.owner}
+	evidence := assess.Evidence{Question: q, PluginType: config.PluginType, NADConfig: d.config, NADOwner: d.owner}
 	return &netcheck.Network{Evidence: evidence, Source: d.source(), Conf: config.Conf}, nil
 }
 

@@ -18,20 +18,21 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/internal/netcheck"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/source/kube"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/tracesocket"
 )
 
 // usesSockets reports whether the node daemons are reached on this machine, and not through the API server.
 func (d daemons) usesSockets() bool { return d.nodeSocket != "" || d.api == nil }
 
 // askNode asks the daemon that nodesFor has found for a node.
-func (d daemons) askNode(ctx context.Context, node netcheck.Node, q trace.Question) (*trace.Node, error) {
+func (d daemons) askNode(ctx context.Context, node netcheck.Node, q assess.Question) (*assess.Node, error) {
 	if d.usesSockets() {
-		return answered[trace.Node](trace.Ask(ctx, node.Daemon, q))
+		return answered[assess.Node](tracesocket.Ask(ctx, node.Daemon, q))
 	}
-	return answered[trace.Node](d.execIn(ctx, node.Daemon, "node", q))
+	return answered[assess.Node](d.execIn(ctx, node.Daemon, "node", q))
 }
 
 // nodesFor returns the nodes on which to check a network, and adds the state of the daemons' pods to its facts.
@@ -121,10 +122,10 @@ func (d daemons) selectNodes(ctx context.Context, flags nodeFlags, withDaemon []
 // nodesOnSockets asks daemons for their nodes' names, on which the questions about a layer2 network depend. This
 // question names no network, so the daemons send no frame.
 func nodesOnSockets(ctx context.Context, network *netcheck.Network, sockets []string, flags nodeFlags) (nodes []netcheck.Node) {
-	q := trace.Question{Namespace: network.Namespace, Pod: trace.NoPod, NADKey: network.NADKey}
+	q := assess.Question{Namespace: network.Namespace, Pod: assess.NoPod, NADKey: network.NADKey}
 	for _, socket := range sockets {
 		limited, cancel := context.WithTimeout(ctx, flags.timeout)
-		answer, err := answered[trace.Node](trace.Ask(limited, socket, q))
+		answer, err := answered[assess.Node](tracesocket.Ask(limited, socket, q))
 		cancel()
 		node := netcheck.Node{Name: socket, Daemon: socket, Required: true, Err: err}
 		if err == nil {

@@ -13,8 +13,9 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/tracesocket"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
 )
 
 func networkDirectory(t *testing.T) string {
@@ -96,14 +97,14 @@ func TestNetworkCompletion(t *testing.T) {
 }
 
 // serveAnswers answers the questions of trace on a new socket, and returns its path.
-func serveAnswers[A trace.Node | trace.Controller](t *testing.T, answer func(context.Context, trace.Question) A) string {
+func serveAnswers[A assess.Node | assess.Controller](t *testing.T, answer func(context.Context, assess.Question) A) string {
 	t.Helper()
 	socket := filepath.Join(t.TempDir(), "s")
 	listener, err := net.Listen("unix", socket)
 	if err != nil {
 		t.Fatal(err)
 	}
-	server := &http.Server{Handler: trace.Handler(answer)}
+	server := &http.Server{Handler: tracesocket.Handler(answer)}
 	go server.Serve(listener)
 	t.Cleanup(func() { server.Close() })
 	return socket
@@ -112,12 +113,12 @@ func serveAnswers[A trace.Node | trace.Controller](t *testing.T, answer func(con
 // TestRejectedNetworkIsNotSentOn checks that a tenant's NAD that the controller rejects makes no node send on its VLAN.
 func TestRejectedNetworkIsNotSentOn(t *testing.T) {
 	var vlan atomic.Int64
-	node := serveAnswers(t, func(_ context.Context, q trace.Question) trace.Node {
+	node := serveAnswers(t, func(_ context.Context, q assess.Question) assess.Node {
 		vlan.Add(int64(q.VLAN))
-		return trace.Node{Name: "node1"}
+		return assess.Node{Name: "node1"}
 	})
-	controller := serveAnswers(t, func(context.Context, trace.Question) trace.Controller {
-		return trace.Controller{NADProblems: map[string]string{"ConflictingNetworkConfig": "vlanID differs"}}
+	controller := serveAnswers(t, func(context.Context, assess.Question) assess.Controller {
+		return assess.Controller{NADProblems: map[string]string{"ConflictingNetworkConfig": "vlanID differs"}}
 	})
 	out, err := printed(t, func() error {
 		return runTrace(t.Context(), []string{"network", "team/d", "--objects", networkDirectory(t), "--node-socket", node, "--controller-socket", controller})

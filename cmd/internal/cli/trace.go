@@ -24,8 +24,8 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podend"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/tracerow"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
 )
 
 // askTimeout is how long a daemon's answer may take, including the way there and back.
@@ -92,10 +92,10 @@ func checkAttachments(ctx context.Context, from cluster, d daemons, o traceOptio
 
 // tracedAttachment is what is printed for one attachment.
 type tracedAttachment struct {
-	Pod      string          `json:"pod"`
-	Network  string          `json:"network"`
-	Findings []trace.Finding `json:"findings"`
-	Packets  []trace.Finding `json:"packets,omitempty"`
+	Pod      string             `json:"pod"`
+	Network  string             `json:"network"`
+	Findings []tracerow.Finding `json:"findings"`
+	Packets  []tracerow.Finding `json:"packets,omitempty"`
 	// Needs is what the site must provide.
 	Needs []string `json:"needs,omitempty"`
 	// Assessment is the conclusion from all checks.
@@ -104,7 +104,7 @@ type tracedAttachment struct {
 
 // failure returns an error if a check has failed, or if some of the attachment's traffic is lost.
 func (t tracedAttachment) failure() error {
-	if stop := cmp.Or(trace.Stop(t.Findings), trace.Stop(t.Packets)); stop != nil {
+	if stop := cmp.Or(tracerow.Stop(t.Findings), tracerow.Stop(t.Packets)); stop != nil {
 		return fmt.Errorf("pod %s, network %s: failed at: %s", t.Pod, t.Network, stop.Place)
 	}
 	for _, f := range t.Assessment {
@@ -229,8 +229,8 @@ func withoutThoseOfOVNKubernetes(ctx context.Context, from cluster, pod *corev1.
 }
 
 // collect asks everybody who knows something about an attachment, at the same time.
-func collect(ctx context.Context, from cluster, d daemons, pod *corev1.Pod, key string, packet bool) trace.Evidence {
-	e := trace.Evidence{Question: trace.Question{Namespace: pod.Namespace, Pod: pod.Name, NADKey: key, Packet: packet}, Subject: pod}
+func collect(ctx context.Context, from cluster, d daemons, pod *corev1.Pod, key string, packet bool) assess.Evidence {
+	e := assess.Evidence{Question: assess.Question{Namespace: pod.Namespace, Pod: pod.Name, NADKey: key, Packet: packet}, Subject: pod}
 	e.Interface = podnic.Of(pod, podnet.AnnotationKeyOf(pod)).SelectedInterface(key)
 	e.Request = assess.UngrantedRequest(e)
 	namespace, name, _ := strings.Cut(podnet.NADName(key), "/")
@@ -251,10 +251,10 @@ func collect(ctx context.Context, from cluster, d daemons, pod *corev1.Pod, key 
 	defer cancel()
 	var all sync.WaitGroup
 	all.Go(func() {
-		e.Node, e.NodeError = answered[trace.Node](d.node(ctx, pod.Spec.NodeName, e.Question))
+		e.Node, e.NodeError = answered[assess.Node](d.node(ctx, pod.Spec.NodeName, e.Question))
 	})
 	all.Go(func() {
-		e.Controller, e.ControllerError = answered[trace.Controller](d.controller(ctx, pod.Spec.NodeName, e.Question))
+		e.Controller, e.ControllerError = answered[assess.Controller](d.controller(ctx, pod.Spec.NodeName, e.Question))
 	})
 	all.Go(func() {
 		// A user who may not read Events does without.

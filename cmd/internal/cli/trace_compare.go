@@ -12,14 +12,13 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/internal/netcheck"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
 )
 
 // nodesToCompare is how many other nodes are asked about a gateway that is silent, or answers only small packets.
 const nodesToCompare = 3
 
 // findWorkingNode returns another node on which a host answers what it doesn't answer on the pod's node, or "".
-func findWorkingNode(ctx context.Context, d daemons, e trace.Evidence) string {
+func findWorkingNode(ctx context.Context, d daemons, e assess.Evidence) string {
 	if e.Node == nil || e.Node.Reachability == nil || e.PhysicalNetwork == "" {
 		return ""
 	}
@@ -38,9 +37,9 @@ func findWorkingNode(ctx context.Context, d daemons, e trace.Evidence) string {
 	nodes = nodes[:min(len(nodes), nodesToCompare)]
 
 	q := e.Question
-	q.Pod = trace.NoPod
+	q.Pod = assess.NoPod
 	q.StaticOnly = true // so that the nodes send only an ARP probe
-	q.Network = &trace.NetworkQuestion{Neighbor: site.Peer}
+	q.Network = &assess.NetworkQuestion{Neighbor: site.Peer}
 	if isSmall {
 		q.Network.MTU = site.Passes + assess.SizeMargin
 	}
@@ -58,7 +57,7 @@ func findWorkingNode(ctx context.Context, d daemons, e trace.Evidence) string {
 }
 
 // isAnswered reports whether the neighbor of a question has answered a node, at the question's MTU if it has one.
-func isAnswered(q trace.NetworkQuestion, node *trace.Node) bool {
+func isAnswered(q assess.NetworkQuestion, node *assess.Node) bool {
 	if q.MTU == 0 {
 		return node.Network != nil && len(node.Network.Neighbors) > 0
 	}

@@ -11,9 +11,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/tracerow"
 )
 
 // tracePause is the time between two checks of trace --watch.
@@ -62,12 +63,14 @@ func printChanges(before, now []tracedAttachment, output string) error {
 
 // changedFindings returns an attachment's findings that have a new verdict or remedy, or count further dropped frames.
 // The evidence of other findings has times that change with each check.
-func changedFindings(before []tracedAttachment, now tracedAttachment) []trace.Finding {
-	shown := func(t tracedAttachment) []trace.Finding { return append(trace.Relevant(t.Findings), t.Packets...) }
+func changedFindings(before []tracedAttachment, now tracedAttachment) []tracerow.Finding {
+	shown := func(t tracedAttachment) []tracerow.Finding {
+		return append(tracerow.Relevant(t.Findings), t.Packets...)
+	}
 	known := shown(earlierTrace(before, now))
-	return slices.DeleteFunc(shown(now), func(f trace.Finding) bool {
-		return slices.ContainsFunc(known, func(old trace.Finding) bool {
-			if f.Place != trace.PlaceDrops && f.Place != trace.PlaceAudit {
+	return slices.DeleteFunc(shown(now), func(f tracerow.Finding) bool {
+		return slices.ContainsFunc(known, func(old tracerow.Finding) bool {
+			if f.Place != assess.PlaceDrops && f.Place != assess.PlaceAudit {
 				old.Evidence = f.Evidence
 			}
 			return old == f

@@ -13,8 +13,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
 )
 
 // progressInterval is the least time between two reports of progress.
@@ -27,7 +27,7 @@ const nodesOnOtherVLANs = 3
 // Asker says how to ask the nodes.
 type Asker struct {
 	// Ask asks one node's daemon.
-	Ask func(context.Context, Node, trace.Question) (*trace.Node, error)
+	Ask func(context.Context, Node, assess.Question) (*assess.Node, error)
 	// Parallel is how many nodes are asked at a time, and Timeout how long each may take.
 	Parallel int
 	Timeout  time.Duration
@@ -131,8 +131,8 @@ func (r *run) ask(ctx context.Context, node *Node) {
 }
 
 // noteServers adapts the next questions to the servers that have answered one node.
-func (r *run) noteServers(q trace.Question, servers []trace.Server) {
-	i := slices.IndexFunc(servers, func(s trace.Server) bool { return s.Offer.IsValid() })
+func (r *run) noteServers(q assess.Question, servers []assess.Server) {
+	i := slices.IndexFunc(servers, func(s assess.Server) bool { return s.Offer.IsValid() })
 	switch {
 	case len(servers) == 0:
 		r.unserved++

@@ -12,24 +12,23 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
 )
 
 // TestAssessment checks the impact, reason and first cause of the findings, and that the text fits a terminal.
 func TestAssessment(t *testing.T) {
-	untagged := func(a *trace.Node) {
-		a.Elsewhere = map[int]trace.Servers{0: {Servers: []trace.Server{offer("10.9.0.1", "10.9.0.7/24")}}}
+	untagged := func(a *assess.Node) {
+		a.Elsewhere = map[int]assess.Servers{0: {Servers: []assess.Server{offer("10.9.0.1", "10.9.0.7/24")}}}
 	}
 	unused := func(n *Network, _ []Node) { n.Controller.SegmentUnused = true }
-	holderIsServed := func(a *trace.Node) { a.LeaseHolder = &trace.Reply{From: []netip.Addr{gateway}} }
-	passes := func(size int) func(*trace.Node) {
-		return func(a *trace.Node) {
-			a.Reachability = &trace.Reachability{Verdict: "reachable", Reason: podevent.LargePacketsLost, Peer: gateway, Passes: size, Causes: []trace.Cause{assess.GatewayMTU, assess.SwitchMTU}}
+	holderIsServed := func(a *assess.Node) { a.LeaseHolder = &assess.Reply{From: []netip.Addr{gateway}} }
+	passes := func(size int) func(*assess.Node) {
+		return func(a *assess.Node) {
+			a.Reachability = &assess.Reachability{Verdict: "reachable", Reason: podevent.LargePacketsLost, Peer: gateway, Passes: size, Causes: []assess.Cause{assess.GatewayMTU, assess.SwitchMTU}}
 		}
 	}
-	cutOff := func(a *trace.Node) {
+	cutOff := func(a *assess.Node) {
 		a.Servers.Servers = nil
-		a.Reachability = &trace.Reachability{Verdict: "unreachable", Reason: podevent.SiteUnreachable, Peer: gateway, Silent: true, Causes: []trace.Cause{assess.SwitchPort, assess.GatewayDown}}
+		a.Reachability = &assess.Reachability{Verdict: "unreachable", Reason: podevent.SiteUnreachable, Peer: gateway, Silent: true, Causes: []assess.Cause{assess.SwitchPort, assess.GatewayDown}}
 	}
 	for name, test := range map[string]struct {
 		config  string
@@ -42,7 +41,7 @@ func TestAssessment(t *testing.T) {
 		"known clients only":    {localnetConfig, []change{everywhere(noServer), everywhere(untagged), on(2, holderIsServed)}, "advice NoDHCPOffer"},
 		"one node is cut off":   {localnetConfig, []change{on(2, cutOff)}, "outage DHCPServerSilent switch-port"},
 		"all nodes are cut off": {localnetConfig, []change{everywhere(cutOff), everywhere(hasLeases)}, "outage SiteUnreachable unknown"},
-		"uplink is down":        {localnetConfig, []change{on(3, noServer), on(3, uplinks(trace.Device{Name: "eth1", Down: true}))}, "outage SiteUnreachable uplink-down"},
+		"uplink is down":        {localnetConfig, []change{on(3, noServer), on(3, uplinks(assess.Device{Name: "eth1", Down: true}))}, "outage SiteUnreachable uplink-down"},
 		"room for a VLAN tag":   {localnetConfig, []change{everywhere(passes(1400)), on(1, passes(1404))}, "advice LargePacketsLost unknown"},
 		"another type":          {localnetConfig, []change{func(n *Network, _ []Node) { n.Controller.PluginType = "ovn-dhcp" }}, "outage WrongPluginType"},
 		"standby lacks a VLAN":  {layer2Config, []change{on(2, noNeighbor)}, "at-risk SiteUnreachable switch-port"},

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/uplink"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
 )
 
 func TestConclusion(t *testing.T) {
@@ -22,11 +22,11 @@ func TestConclusion(t *testing.T) {
 	rejected := func(n *Network, _ []Node) {
 		n.Controller.NADProblems = map[string]string{podevent.InvalidNetworkConfig: "x"}
 	}
-	holder := func(r trace.Reply) change { return on(1, func(a *trace.Node) { a.LeaseHolder = &r }) }
-	cutOff := on(1, func(a *trace.Node) {
-		a.Reachability = &trace.Reachability{Verdict: "unreachable", Reason: podevent.SiteUnreachable}
+	holder := func(r assess.Reply) change { return on(1, func(a *assess.Node) { a.LeaseHolder = &r }) }
+	cutOff := on(1, func(a *assess.Node) {
+		a.Reachability = &assess.Reachability{Verdict: "unreachable", Reason: podevent.SiteUnreachable}
 	})
-	moved := on(3, func(a *trace.Node) { a.MovedFrom = &uplink.Settings{PhysicalNetwork: "physnet"} })
+	moved := on(3, func(a *assess.Node) { a.MovedFrom = &uplink.Settings{PhysicalNetwork: "physnet"} })
 	for name, test := range map[string]struct {
 		changes []change
 		text    string
@@ -37,11 +37,11 @@ func TestConclusion(t *testing.T) {
 		"no controller runs":         {[]change{noAnswer, noControllerPod}, "OUTAGE: ControllerNotReady", true},
 		"embedded controller":        {[]change{noAnswer}, "unknown: controller\n3 nodes: 3 ok", false},
 		"rejected NAD":               {[]change{rejected}, "OUTAGE: InvalidNetworkConfig", true},
-		"known client is ignored":    {[]change{everywhere(noServer), holder(trace.Reply{SilentServer: gateway})}, "OUTAGE: DHCPServerSilent", true},
-		"no known client has asked":  {[]change{everywhere(noServer), holder(trace.Reply{})}, "AT RISK: DHCPServerSilent", true},
-		"known client is cut off":    {[]change{everywhere(noServer), holder(trace.Reply{SilentServer: gateway}), cutOff}, "AT RISK: DHCPServerSilent", true},
+		"known client is ignored":    {[]change{everywhere(noServer), holder(assess.Reply{SilentServer: gateway})}, "OUTAGE: DHCPServerSilent", true},
+		"no known client has asked":  {[]change{everywhere(noServer), holder(assess.Reply{})}, "AT RISK: DHCPServerSilent", true},
+		"known client is cut off":    {[]change{everywhere(noServer), holder(assess.Reply{SilentServer: gateway}), cutOff}, "AT RISK: DHCPServerSilent", true},
 		"edited VLAN":                {[]change{everywhere(noServer), moved}, "from physical network physnet, untagged", true},
-		"no carrier":                 {[]change{on(3, noServer), on(3, uplinks(trace.Device{Name: "eth1", Down: true}))}, "FAILED: uplink on node3", true},
+		"no carrier":                 {[]change{on(3, noServer), on(3, uplinks(assess.Device{Name: "eth1", Down: true}))}, "FAILED: uplink on node3", true},
 	} {
 		network := newNetwork(t, localnetConfig)
 		nodes := healthyNodes(network, 3)

@@ -10,7 +10,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/tracerow"
 )
 
 // Report is the result of a check. It is the output of -o json.
@@ -36,14 +36,14 @@ type Report struct {
 // NodeReport is the row of one node.
 type NodeReport struct {
 	Node string `json:"node"`
-	// Verdict is the worst one of the findings, or trace.Skipped for a node that isn't meant to have the network.
-	Verdict  trace.Verdict `json:"verdict"`
-	Findings []Finding     `json:"findings"`
+	// Verdict is the worst one of the findings, or assess.Skipped for a node that isn't meant to have the network.
+	Verdict  assess.Verdict `json:"verdict"`
+	Findings []Finding      `json:"findings"`
 }
 
 // Finding is the result of one check.
 type Finding struct {
-	trace.Finding
+	tracerow.Finding
 	// Value is what the table shows, such as the bridge or the MTU.
 	Value string `json:"value,omitempty"`
 }
@@ -74,22 +74,22 @@ func rowsOf(checks []assess.NetworkCheck) (rows []Finding) {
 // Err returns an error if a check has failed, or if no node was checked.
 func (r Report) Err() error {
 	for _, f := range r.Findings {
-		if f.Verdict == trace.Failed {
+		if f.Verdict == assess.Failed {
 			return fmt.Errorf("network %s: failed at: %s", r.Network, f.Place)
 		}
 	}
 	counts := r.counts()
-	if counts[trace.Failed] > 0 {
-		return fmt.Errorf("network %s: failed on %d of %s", r.Network, counts[trace.Failed], plaintext.Count(len(r.Nodes), "node"))
+	if counts[assess.Failed] > 0 {
+		return fmt.Errorf("network %s: failed on %d of %s", r.Network, counts[assess.Failed], plaintext.Count(len(r.Nodes), "node"))
 	}
-	if counts[trace.Skipped] == len(r.Nodes) {
+	if counts[assess.Skipped] == len(r.Nodes) {
 		return fmt.Errorf("network %s: no node was checked", r.Network)
 	}
 	return nil
 }
 
-func (r Report) counts() map[trace.Verdict]int {
-	counts := map[trace.Verdict]int{}
+func (r Report) counts() map[assess.Verdict]int {
+	counts := map[assess.Verdict]int{}
 	for _, node := range r.Nodes {
 		counts[node.Verdict]++
 	}

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"text/tabwriter"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
 )
 
 const (
@@ -27,7 +27,7 @@ const (
 func (r Report) Text(onlyProblems bool, width int) string {
 	var notes, findings, conclusion string
 	for _, p := range r.problems() {
-		isFinding := p.Verdict == trace.Failed || p.Verdict == trace.Warning
+		isFinding := p.Verdict == assess.Failed || p.Verdict == assess.Warning
 		if isFinding {
 			findings += finding.Text([]finding.Finding{p.finding()}, r.time, width)
 		} else {
@@ -55,7 +55,7 @@ func (r Report) needs(width int) string {
 
 func (r Report) table(onlyProblems bool) string {
 	rows := slices.DeleteFunc(slices.Clone(r.Nodes), func(n NodeReport) bool {
-		return onlyProblems && (n.Verdict == trace.OK || n.Verdict == trace.Skipped)
+		return onlyProblems && (n.Verdict == assess.OK || n.Verdict == assess.Skipped)
 	})
 	if len(rows) == 0 {
 		return ""
@@ -86,9 +86,9 @@ func (n NodeReport) cell(place string) string {
 	}
 	value := plaintext.Shorten(plaintext.Escape(n.Findings[i].Value), maxValue)
 	switch n.Findings[i].Verdict {
-	case trace.Failed, trace.Warning:
+	case assess.Failed, assess.Warning:
 		return cmp.Or(value, "error") + " (!)"
-	case trace.Unknown:
+	case assess.Unknown:
 		return cmp.Or(value, "?")
 	}
 	return cmp.Or(value, "-")
@@ -97,7 +97,7 @@ func (n NodeReport) cell(place string) string {
 func (r Report) summary() string {
 	counts := r.counts()
 	var parts []string
-	for _, verdict := range []trace.Verdict{trace.OK, trace.Warning, trace.Unknown, trace.Failed, trace.Skipped} {
+	for _, verdict := range []assess.Verdict{assess.OK, assess.Warning, assess.Unknown, assess.Failed, assess.Skipped} {
 		if counts[verdict] > 0 {
 			parts = append(parts, fmt.Sprintf("%d %s", counts[verdict], verdict))
 		}
@@ -108,8 +108,8 @@ func (r Report) summary() string {
 	return line("%s: %s", plaintext.Count(len(r.Nodes), "node"), strings.Join(parts, ", "))
 }
 
-func mark(verdict trace.Verdict) string {
-	if verdict == trace.Failed {
+func mark(verdict assess.Verdict) string {
+	if verdict == assess.Failed {
 		return "FAILED"
 	}
 	return string(verdict)

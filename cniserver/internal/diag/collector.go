@@ -22,8 +22,8 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/panics"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
 )
 
 const (
@@ -53,7 +53,7 @@ type Collector struct {
 	drops       *drops.Monitor
 	site        *reachability.Monitor
 	prober      *probe.Prober
-	check       func(context.Context, state.Attachment) *trace.Check
+	check       func(context.Context, state.Attachment) *assess.Check
 }
 
 // Config is what a Collector needs.
@@ -74,7 +74,7 @@ type Config struct {
 	Site                  *reachability.Monitor
 	Prober                *probe.Prober
 	// Check runs a CNI CHECK.
-	Check func(context.Context, state.Attachment) *trace.Check
+	Check func(context.Context, state.Attachment) *assess.Check
 }
 
 // NewCollector returns a Collector for one node.
@@ -102,10 +102,10 @@ func NewCollector(cfg Config) *Collector {
 
 // Answer returns all that the node knows about an attachment, and tests whether its gateway and DHCP servers can be
 // reached.
-func (c *Collector) Answer(ctx context.Context, q trace.Question) (n trace.Node) {
+func (c *Collector) Answer(ctx context.Context, q assess.Question) (n assess.Node) {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
-	n = trace.Node{Name: c.node, Unprivileged: errorText(c.unprivileged), PluginError: c.pluginLookupError(), Add: c.recent.lastAdd(q)}
+	n = assess.Node{Name: c.node, Unprivileged: errorText(c.unprivileged), PluginError: c.pluginLookupError(), Add: c.recent.lastAdd(q)}
 	n.OVNVersion = c.ports.OVNVersion()
 	a, attached := c.findAttachment(q)
 	n.Attached = attached
@@ -203,7 +203,7 @@ func (c *Collector) Answer(ctx context.Context, q trace.Question) (n trace.Node)
 
 // segmentOf returns the VLAN or overlay that a request of the trace command names, or else the attachment's. The
 // question takes precedence because it reflects the NAD, and the controller applies changes of the NAD to running pods.
-func segmentOf(q trace.Question, a state.Attachment) state.Segment {
+func segmentOf(q assess.Question, a state.Attachment) state.Segment {
 	switch {
 	case q.Overlay != nil:
 		return state.Segment{Overlay: q.Overlay.Network}
@@ -214,7 +214,7 @@ func segmentOf(q trace.Question, a state.Attachment) state.Segment {
 }
 
 // probeVLAN sets the fields of n that are about a VLAN of a physical network.
-func (c *Collector) probeVLAN(ctx context.Context, here state.Segment, expectsServer bool, n *trace.Node) {
+func (c *Collector) probeVLAN(ctx context.Context, here state.Segment, expectsServer bool, n *assess.Node) {
 	var err error
 	n.Bridge, err = c.vswitch.PhysicalBridge(ctx, here.PhysicalNetwork)
 	if err != nil {
@@ -236,7 +236,7 @@ func errorText(err error) string {
 }
 
 // findAttachment returns the newest attachment that a request of the trace command is about, if its ADD has succeeded.
-func (c *Collector) findAttachment(q trace.Question) (found state.Attachment, ok bool) {
+func (c *Collector) findAttachment(q assess.Question) (found state.Attachment, ok bool) {
 	for _, a := range c.attachments.All() {
 		if a.State == state.Live && a.Namespace == q.Namespace && a.Pod == q.Pod && a.NADKey == q.NADKey && (!ok || a.Replaces(found)) {
 			found, ok = a, true
@@ -259,7 +259,7 @@ func (c *Collector) pluginLookupError() string {
 
 // probeGateway resolves the next hop from the pod's interface and address. It returns nil if no next hop is known, or
 // if a pod in audit mode doesn't have the address there.
-func (c *Collector) probeGateway(ctx context.Context, a state.Attachment, lease dhcp.Lease) *trace.Reply {
+func (c *Collector) probeGateway(ctx context.Context, a state.Attachment, lease dhcp.Lease) *assess.Reply {
 	netns, err := podif.OpenNetns(a.Netns)
 	if err != nil {
 		return unsent(err)
@@ -287,7 +287,7 @@ func (c *Collector) probeGateway(ctx context.Context, a state.Attachment, lease 
 	}
 	err = errors.Join(err, link.Close())
 	if err != nil {
-		return &trace.Reply{Error: err.Error(), Unsent: obstacleInPod(err)}
+		return &assess.Reply{Error: err.Error(), Unsent: obstacleInPod(err)}
 	}
-	return &trace.Reply{From: []netip.Addr{hop}, MAC: mac.String()}
+	return &assess.Reply{From: []netip.Addr{hop}, MAC: mac.String()}
 }

@@ -17,24 +17,23 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
 )
 
 // informTimeout is how long DHCP servers have to answer a DHCPINFORM.
 const informTimeout = 3 * time.Second
 
 // sendInform sends a DHCPINFORM from the pod's interface, and returns the servers that answer.
-func sendInform(ctx context.Context, a state.Attachment, lease dhcp.Lease) *trace.Reply {
+func sendInform(ctx context.Context, a state.Attachment, lease dhcp.Lease) *assess.Reply {
 	ctx, cancel := context.WithTimeout(a.WithFrameBudget(ctx), informTimeout)
 	defer cancel()
 	servers, err := dhcp.Inform(ctx, a.Netns, a.IfName, lease)
 	switch {
 	case len(servers) > 0:
-		return &trace.Reply{From: servers}
+		return &assess.Reply{From: servers}
 	case err != nil:
 		return unsent(err)
 	}
-	reply := &trace.Reply{Error: "no DHCP server answers"}
+	reply := &assess.Reply{Error: "no DHCP server answers"}
 	if lease.Addr.Contains(lease.Server) { // Some servers never answer a DHCPINFORM that comes through a relay.
 		reply.SilentServer = lease.Server
 	}
@@ -42,19 +41,19 @@ func sendInform(ctx context.Context, a state.Attachment, lease dhcp.Lease) *trac
 }
 
 // pingNextHop sends ICMP echo requests through the pod's kernel, from the leased address to the next hop.
-func pingNextHop(ctx context.Context, a state.Attachment, lease dhcp.Lease, hop netip.Addr) *trace.Reply {
+func pingNextHop(ctx context.Context, a state.Attachment, lease dhcp.Lease, hop netip.Addr) *assess.Reply {
 	switch err := probe.PingFromPod(ctx, a, lease.Addr.Addr(), hop); {
 	case errors.Is(err, rawlink.ErrNoAnswer):
-		return &trace.Reply{Error: err.Error()}
+		return &assess.Reply{Error: err.Error()}
 	case err != nil:
 		return unsent(err)
 	}
-	return &trace.Reply{From: []netip.Addr{hop}}
+	return &assess.Reply{From: []netip.Addr{hop}}
 }
 
 // unsent returns the result of a request that could not be sent.
-func unsent(err error) *trace.Reply {
-	return &trace.Reply{Error: err.Error(), Unsent: cmp.Or(obstacleInPod(err), assess.UnsentOther)}
+func unsent(err error) *assess.Reply {
+	return &assess.Reply{Error: err.Error(), Unsent: cmp.Or(obstacleInPod(err), assess.UnsentOther)}
 }
 
 // obstacleInPod returns the value of Reply.Unsent for an error of the pod's kernel, or "" for any other error.

@@ -12,11 +12,10 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/outcome"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
 )
 
 // examineSite tests the way to the site, and puts the result into the node's answer.
-func (c *Collector) examineSite(ctx context.Context, r reachability.Request, n *trace.Node) {
+func (c *Collector) examineSite(ctx context.Context, r reachability.Request, n *assess.Node) {
 	o, isOwn, err := c.site.Examine(ctx, r)
 	if err != nil {
 		n.SiteUntested = err.Error()
@@ -27,16 +26,16 @@ func (c *Collector) examineSite(ctx context.Context, r reachability.Request, n *
 	// Commands up to v0.5.0 read only Site.
 	switch {
 	case o.Reply == outcome.Passed:
-		n.Site = &trace.Reply{From: []netip.Addr{o.Peer}}
+		n.Site = &assess.Reply{From: []netip.Addr{o.Peer}}
 	case j.Verdict == sitereport.Unreachable:
-		n.Site = &trace.Reply{Error: j.Message()}
+		n.Site = &assess.Reply{Error: j.Message()}
 	}
 }
 
 // findOtherHolder asks whether another host has an attachment's address.
-func (c *Collector) findOtherHolder(ctx context.Context, a state.Attachment) *trace.Reply {
+func (c *Collector) findOtherHolder(ctx context.Context, a state.Attachment) *assess.Reply {
 	mac, err := c.site.FindOtherHolder(ctx, a)
-	return &trace.Reply{MAC: mac, Error: errorText(err)}
+	return &assess.Reply{MAC: mac, Error: errorText(err)}
 }
 
 // AskRelay reports whether a DHCP server answers the node on a segment.
@@ -50,8 +49,8 @@ func (c *Collector) AskRelay(ctx context.Context, on state.Segment) outcome.Resu
 
 // askAsLeaseHolder sends a DHCPINFORM from a pod that has a lease on a segment. It returns nil if no workload is known to have got
 // a lease there. After an edit of the network, only an answer shows that, since the lease may be from another VLAN.
-func (c *Collector) askAsLeaseHolder(ctx context.Context, on state.Segment) (reply *trace.Reply) {
-	var askAsMoved func() *trace.Reply
+func (c *Collector) askAsLeaseHolder(ctx context.Context, on state.Segment) (reply *assess.Reply) {
+	var askAsMoved func() *assess.Reply
 	for _, a := range c.attachments.All() {
 		lease, ok := c.leases.Get(a)
 		if !ok || !a.IsLive() || a.Segment() != on || !a.LeasesIPv4() || !lease.Server.IsValid() {
@@ -61,9 +60,9 @@ func (c *Collector) askAsLeaseHolder(ctx context.Context, on state.Segment) (rep
 		case !a.IsVM() && !a.HasFollowedEdit():
 			return sendInform(ctx, a, lease)
 		case !a.IsVM():
-			askAsMoved = func() *trace.Reply { return sendInform(ctx, a, lease) }
+			askAsMoved = func() *assess.Reply { return sendInform(ctx, a, lease) }
 		case !a.HasFollowedEdit():
-			reply = &trace.Reply{Error: "the node sends no DHCPINFORM for a guest"}
+			reply = &assess.Reply{Error: "the node sends no DHCPINFORM for a guest"}
 		}
 	}
 	if askAsMoved == nil {

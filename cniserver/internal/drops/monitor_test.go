@@ -26,7 +26,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/sampler"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
 )
 
 const ownMAC = "02:00:00:00:00:07"
@@ -255,7 +254,7 @@ func TestEventForReceivedPackets(t *testing.T) {
 }
 
 // receive lets port security drop a packet for the port each second, and returns what trace then gets.
-func (n *testNode) receive(seconds int) []trace.Drop {
+func (n *testNode) receive(seconds int) []assess.Drop {
 	for range seconds {
 		time.Sleep(time.Second)
 		n.locked(func() { n.inbound++ })
@@ -361,7 +360,7 @@ func TestAnswersToProbesDoNotHideOrProlongDrops(t *testing.T) {
 		n.send(packet, 1)
 		n.send(sampler.Sample{SourceMAC: ownMAC, Protocol: "ARP", Source: packet.Source, Destination: netip.IPv4Unspecified()}, 30)
 		n.want("after the answers", 0, 0, "")
-		if got := n.Trace(n.t.Context(), n.a)[0].Samples; len(got) != 1 || got[0] != trace.Frame(packet) {
+		if got := n.Trace(n.t.Context(), n.a)[0].Samples; len(got) != 1 || got[0] != assess.Frame(packet) {
 			n.t.Errorf("got the samples %v, want the packet", got)
 		}
 	})

@@ -22,8 +22,8 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/policy"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
 )
 
 // policyObject is a MultiNetworkPolicy or a NetworkQoS. It is immutable.
@@ -434,13 +434,13 @@ func (ps *Policies) store(o object.Ref, from *unstructured.Unstructured) (change
 }
 
 // OfPort returns the policies that apply to a port.
-func (ps *Policies) OfPort(k rowgroup.Key) (out []trace.Policy) {
+func (ps *Policies) OfPort(k rowgroup.Key) (out []assess.Policy) {
 	for _, group := range slices.Compact(ps.members.PortGroups(k)) { // a port can be in several port groups of a policy
 		p := ps.compiled.Get(group)
 		if p.policy() == nil {
 			continue
 		}
-		summary := trace.Policy{Name: group.Namespace() + "/" + group.Name()}
+		summary := assess.Policy{Name: group.Namespace() + "/" + group.Name()}
 		for _, d := range policy.Directions() {
 			if p.policy().Isolates(d) {
 				summary.Isolates = append(summary.Isolates, string(d))

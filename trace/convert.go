@@ -1,0 +1,38 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package trace
+
+import (
+	"encoding/json"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/tracerow"
+)
+
+// This package declares its released types itself, so that the facts in package assess can grow without becoming public.
+
+// convert returns a question or answer as the other package's type. Both have the same JSON, by which a command also reads the
+// answer of another version.
+func convert[To any](from any) (to To) {
+	data, _ := json.Marshal(from) // A value that no daemon could have sent counts as missing.
+	_ = json.Unmarshal(data, &to)
+	return to
+}
+
+func (e Evidence) facts() assess.Evidence {
+	return assess.Evidence{
+		Question: convert[assess.Question](e.Question), Subject: e.Subject, PluginType: e.PluginType,
+		NADConfig: e.NADConfig, NADError: e.NADError, NADOwner: e.NADOwner,
+		Events: e.Events, EventFacts: e.EventFacts,
+		Node: convert[*assess.Node](e.Node), NodeError: e.NodeError,
+		Controller: convert[*assess.Controller](e.Controller), ControllerError: e.ControllerError,
+		WorkingNode: e.WorkingNode,
+	}
+}
+
+func findingOf(row tracerow.Finding) Finding { return convert[Finding](row) }
+
+func findingsOf(rows []tracerow.Finding) []Finding { return convert[[]Finding](rows) }
+
+func rowsOf(findings []Finding) []tracerow.Finding { return convert[[]tracerow.Finding](findings) }
