@@ -35,6 +35,7 @@ func TestRareSites(t *testing.T) {
 	for name, seed := range map[string]uint64{
 		"a flow drops the only sender beside an idle NIC": 1905,
 		"only one of four workloads is left":              1335,
+		"a leaf and the gateway answer a guest's own ARP": 7445,
 	} {
 		t.Run(name, func(t *testing.T) {
 			simulateSeed(t, seed, failoverNoise, func(s *simulation) { s.testGeneratedSite(tally) })

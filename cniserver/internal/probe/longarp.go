@@ -29,7 +29,11 @@ func (s *Sender) ConfirmByLongARP(ctx context.Context, p Patience, hop Neighbor,
 		return false
 	}
 	hasAsked := rawlink.Await(ctx, ownRequests, readTime, func([]byte) bool { return true }) == nil
-	return !hasAsked || s.SendLongARP(ctx, p, hop, size)
+	if !hasAsked {
+		return true
+	}
+	s.DiscardLateReplies(ctx)
+	return s.SendLongARP(ctx, p, hop, size)
 }
 
 // shortARPFilter passes the ARP requests of ordinary length for an IPv4 address.
