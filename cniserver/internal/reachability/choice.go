@@ -6,7 +6,6 @@ package reachability
 import (
 	"cmp"
 	"maps"
-	"math/rand/v2"
 	"net/netip"
 	"slices"
 	"time"
@@ -101,7 +100,12 @@ func (s *subnet) backgroundOf(w workload) background {
 	slices.SortFunc(others, func(a, b workload) int {
 		return cmp.Or(compareBools(isSuspect(a), isSuspect(b)), cmp.Compare(a.Sequence, b.Sequence))
 	})
-	b.neighbors = []workload{others[0], others[1+rand.N(len(others)-1)]}
+	// The others take turns, until the site answers one of them.
+	next := slices.MinFunc(others[1:], func(a, b workload) int {
+		x, y := s.members[a.Key()].asNeighbor, s.members[b.Key()].asNeighbor
+		return cmp.Or(compareBools(!x.wasAnswered, !y.wasAnswered), x.time.Compare(y.time))
+	})
+	b.neighbors = []workload{others[0], next}
 	return b
 }
 

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
@@ -225,6 +226,9 @@ func (m *Monitor) askAsNeighbors(ctx context.Context, b background) outcome.Resu
 			if m.maySendFor(ctx, w, b) {
 				results[i] = m.isAnswered(ctx, w, comparing)
 			}
+			m.update(w.Attachment, func(_ *subnet, asked *member) {
+				asked.asNeighbor = neighborTest{time.Now(), results[i] == outcome.Passed}
+			})
 		})
 	}
 	tests.Wait()

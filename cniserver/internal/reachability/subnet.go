@@ -86,6 +86,8 @@ type member struct {
 	// passedOver is when the member last failed as the subnet's sender.
 	passedOver time.Time
 
+	// asNeighbor is the last comparison of another member with this one.
+	asNeighbor neighborTest
 	// isolation is a fault that only this member has. conflict is another host with its address.
 	isolation, conflict suspicion
 	// lastClaimant is the other MAC address that was last heard with the member's IP address.
@@ -103,6 +105,11 @@ type member struct {
 	asked, askedInVain requestRun
 	// published is the last result that was passed on.
 	published Result
+}
+
+type neighborTest struct {
+	time        time.Time
+	wasAnswered bool
 }
 
 func (m member) canSend() bool { return m.source.IsValid() && !m.mayBeReplaced() }
