@@ -15,7 +15,8 @@ import (
 
 // testOtherPluginType has a NAD that was written for another form of installation, so that the runtime never calls our plugin.
 func (l *remedyLab) testOtherPluginType() {
-	l.configure(map[string]any{"type": "ovn-dhcp"})
+	otherType := map[string]string{"ovn-dhcp": "ovn-k8s-cni-overlay", "ovn-k8s-cni-overlay": "ovn-dhcp"}
+	l.configure(map[string]any{"type": otherType[l.PluginType()]})
 	l.createPod()
 	l.waitForReport(0, l.traceNetworkArgs("default/"+l.lan.Name), fmt.Sprintf("change the NAD's type to %q", l.PluginType()))
 	l.applyRemedy()
