@@ -92,7 +92,8 @@ func (w *world) checkNoWorkingWorkloadListed() error {
 func isCalledCutOff(a status.Attachment) bool {
 	alarms := slices.DeleteFunc(slices.Clone(a.Findings), func(f finding.Finding) bool { return f.Impact == finding.Advice })
 	return len(alarms) == 0 || slices.ContainsFunc(alarms, func(f finding.Finding) bool {
-		return f.Impact == finding.Outage && slices.Contains(totalOutages, f.Reason)
+		isAboutStation := strings.HasPrefix(f.Message(), "station ") // The NIC's own pings say nothing about that.
+		return f.Impact == finding.Outage && !isAboutStation && slices.Contains(totalOutages, f.Reason)
 	})
 }
 
