@@ -1,0 +1,44 @@
+//go:build lab
+
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package e2e
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/manual"
+)
+
+// waitForManual runs a page's command of kubectl or the plugin as the administrator, until it prints what the page
+// shows. The command is split at spaces. more has arguments that only a lab needs, such as those of socketArgs.
+func (w kubeWorld) waitForManual(o manual.Output, more ...string) {
+	w.t.Helper()
+	admin, err := w.api.Kubeconfig("admin", "system:masters")
+	w.must(err)
+	dir := w.t.TempDir()
+	words := strings.Fields(o.Command)
+	program := kube.Tool(w.t, "kubectl")
+	args := slices.Concat(words[1:], []string{"--cache-dir", dir})
+	if words[1] == "ovn-dhcp" {
+		// Under this name, the program behaves as the plugin.
+		program = filepath.Join(dir, "kubectl-ovn_dhcp")
+		w.must(os.Symlink(w.plainProduct(), program))
+		args = words[2:]
+	}
+	args = slices.Concat(args, more, []string{"--kubeconfig", admin})
+	manual.Shows(w.t, o, func() string {
+		out, _ := w.Lab.Nodes[0].Command(w.t.Context(), program, args...).CombinedOutput() // Pages also show failures.
+		return string(out)
+	})
+}
+
+// socketArgs returns the arguments with which trace reaches the daemons for a node. A lab has no kubelet for pods/exec.
+func (w *world) socketArgs(node int) []string {
+	return []string{"--node-socket", w.CNISocket(node), "--controller-socket", w.controllerSockets(0, node)}
+}
