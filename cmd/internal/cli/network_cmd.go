@@ -151,8 +151,8 @@ func (c *traceCommand) runNetwork(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	if c.output == "json" {
-		return errors.Join(printJSON(report), report.Err())
+	if c.output.isDocument() {
+		return errors.Join(c.output.print(report), report.Err())
 	}
 	fmt.Print(report.Text(c.nodes.onlyProblems, outputWidth()))
 	return report.Err()

@@ -69,7 +69,7 @@ func TestTraceNetworkArguments(t *testing.T) {
 		{"network lan --node-timeout 0s", "", "--node-timeout: 0s"},
 		{"network lan -l a=(", "", `--selector: "a=("`},
 		{"network lan --gateway 224.0.0.1", "", `--gateway: "224.0.0.1"`},
-		{"network lan -o yaml", "", `-o: "yaml"`},
+		{"network lan -o wide", "", `-o: "wide"`},
 	} {
 		args := append(strings.Fields(test.line), "--objects", dir, "--node-socket", dir+"/none", "--controller-socket", dir+"/none")
 		out, err := printed(t, func() error { return runTrace(t.Context(), args) })

@@ -35,7 +35,8 @@ const askTimeout = 15 * time.Second
 type traceOptions struct {
 	kind            string // pod or vm
 	namespace, name string
-	network, output string
+	network         string
+	output          outputFormat
 	packet, watch   bool
 	tools           ovnTools
 }
@@ -116,12 +117,12 @@ func (t tracedAttachment) failure() error {
 }
 
 // report prints traces. Its error says where the first one stops that does.
-func report(traces []tracedAttachment, output string) (err error) {
+func report(traces []tracedAttachment, output outputFormat) (err error) {
 	for _, t := range slices.Backward(traces) {
 		err = cmp.Or(t.failure(), err)
 	}
-	if output == "json" {
-		return errors.Join(printJSON(traces), err)
+	if output.isDocument() {
+		return errors.Join(output.print(traces), err)
 	}
 	for _, t := range traces {
 		printLine(os.Stdout, "pod %s, network %s", t.Pod, t.Network)

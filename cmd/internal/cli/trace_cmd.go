@@ -65,7 +65,7 @@ $ trace network shop/lan -l node-role.kubernetes.io/worker`),
 	source.addObjects(cmd)
 	flags := cmd.Flags()
 	flags.StringVar(&c.network, "network", "", "Check only the NetworkAttachmentDefinition `[NAMESPACE/]NAME`")
-	flags.StringVarP(&c.output, "output", "o", "", "Output `format`: json, which includes all checks (default: text, up to the first failure)")
+	c.output.add(cmd, "Output `format`: json or yaml, which include all checks (default: text, up to the first failure)")
 	flags.StringVar(&c.daemons.pluginType, "plugin-type", "", "CNI plugin `type` that the daemons serve (default: ovn-dhcp if the network has that type, otherwise ovn-k8s-cni-overlay)")
 	flags.String("daemon-namespace", defaultNamespace, "Look for the daemons' pods in this `namespace`")
 	flags.StringVar(&c.daemons.nodeSocket, "node-socket", "", "Query the node daemon on this Unix `socket` instead of through the API server; separate several with commas, for a pod its own node's first")
@@ -74,7 +74,6 @@ $ trace network shop/lan -l node-role.kubernetes.io/worker`),
 	flags.BoolVarP(&c.watch, "watch", "w", false, "Repeat the checks until interrupted, and print what changes, such as newly dropped frames")
 	flags.StringVar(&c.tools.pod, "ovn-pod", "", "Run ovn-trace in `NAMESPACE/POD/CONTAINER` (default: on this machine, with the southbound database in $OVN_SB_DB)")
 	c.nodes.add(cmd, source)
-	completeFlag(cmd, "output", oneOf("json"))
 	completeFlag(cmd, "daemon-namespace", source.completeNamespaces)
 	completeFiles(cmd, "node-socket", "controller-socket")
 	return cmd
@@ -101,8 +100,8 @@ func (c *traceCommand) run(ctx context.Context, args []string) error {
 
 // open checks the output format, opens the source of the objects, and decides how to reach the daemons.
 func (c *traceCommand) open() (cluster, *kube.User, error) {
-	if c.output != "" && c.output != "json" {
-		return nil, nil, fmt.Errorf("flag -o: %q is not json", c.output)
+	if err := c.output.check(); err != nil {
+		return nil, nil, err
 	}
 	from, api, err := c.source.open()
 	if err != nil {

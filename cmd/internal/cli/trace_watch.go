@@ -22,7 +22,7 @@ const tracePause = 3 * time.Second
 
 // watchTraces repeats a check until ctx ends, and prints what has changed. It goes on after an error, because many remedies
 // replace the pod.
-func watchTraces(ctx context.Context, before []tracedAttachment, check func() ([]tracedAttachment, error), output string) error {
+func watchTraces(ctx context.Context, before []tracedAttachment, check func() ([]tracedAttachment, error), output outputFormat) error {
 	lastError := ""
 	for backoff.Sleep(ctx, tracePause) == nil {
 		now, err := check()
@@ -45,15 +45,18 @@ func watchTraces(ctx context.Context, before []tracedAttachment, check func() ([
 	return nil
 }
 
-// printChanges prints the changed findings. As JSON, it prints all if any has changed.
-func printChanges(before, now []tracedAttachment, output string) error {
+// printChanges prints the changed findings. As JSON or YAML, it prints all if any has changed.
+func printChanges(before, now []tracedAttachment, output outputFormat) error {
 	for _, t := range now {
 		changed := changedFindings(before, t)
 		if len(changed) == 0 {
 			continue
 		}
-		if output == "json" {
-			return printJSON(now)
+		if output == formatYAML {
+			fmt.Println("---")
+		}
+		if output.isDocument() {
+			return output.print(now)
 		}
 		printLine(os.Stdout, "%s pod %s, network %s", time.Now().Format(time.TimeOnly), t.Pod, t.Network)
 		fmt.Print(checkLines(changed, outputWidth()), finding.Text(newAdvice(before, t), time.Now(), outputWidth()))

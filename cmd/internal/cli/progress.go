@@ -1,0 +1,68 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"fmt"
+	"io"
+	"sync"
+	"time"
+)
+
+// progressInterval is the time before the first line of progress, and the least time between two lines.
+const progressInterval = 2 * time.Second
+
+// progress says what a command is doing once that takes long. Quick work prints nothing. Its methods are safe for
+// concurrent use, and do nothing on a nil pointer.
+type progress struct {
+	w io.Writer
+
+	mu               sync.Mutex
+	timer            *time.Timer
+	current, printed string
+	isStopped        bool
+}
+
+// startProgress begins to report to w, which is usually the standard error. Call stop before you print the result.
+func startProgress(w io.Writer) *progress {
+	p := &progress{w: w}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.timer = time.AfterFunc(progressInterval, p.report)
+	return p
+}
+
+// set replaces the line that is printed next, such as "asked 40 of 100 nodes".
+func (p *progress) set(format string, args ...any) {
+	if p == nil {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.current = fmt.Sprintf(format, args...)
+}
+
+func (p *progress) report() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.isStopped {
+		return
+	}
+	if p.current != p.printed {
+		printLine(p.w, "%s", p.current)
+		p.printed = p.current
+	}
+	p.timer.Reset(progressInterval)
+}
+
+// stop ends the reports. It may be called more than once.
+func (p *progress) stop() {
+	if p == nil {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.isStopped = true
+	p.timer.Stop()
+}
