@@ -3,12 +3,11 @@
 
 """MkDocs hooks that make a site of pages which are written for GitHub.
 
-The manual's pages are in the folders of docs/, and docs/README.md is their index. The other pages directly in docs/
-only forward links of earlier versions, so they stay out of the navigation and the search.
+The manual's pages are in the folders of docs/, and docs/README.md is their index. For the addresses that earlier
+versions name, the site has redirects, which redirects.txt lists.
 """
 
 import html
-import json
 import logging
 import os
 import posixpath
@@ -25,6 +24,15 @@ log.addFilter(warning_filter)
 
 LINK = re.compile(r"\]\(([^)\s]+)\)")
 TITLED_LINK = re.compile(r"\[([^]]+)" + LINK.pattern)
+
+# The script keeps the anchor, by which an alert names its section.
+REDIRECT = """<!DOCTYPE html>
+<meta charset="utf-8">
+<title>This page has moved</title>
+<link rel="canonical" href="{url}">
+<script>location.replace("{url}" + location.hash)</script>
+<a href="{url}">This page has moved.</a>
+"""
 
 
 def on_config(config):
@@ -72,18 +80,14 @@ def on_post_build(config):
     site = Path(config["site_dir"])
     shutil.copytree(os.environ["MERMAID"], site / "assets/mermaid", dirs_exist_ok=True)
     shutil.copy(Path(__file__).with_name("manual.css"), site / "assets")
-    hide_forwarding_pages(site / "search/search_index.json")
+    write_redirects(site)
     check_links(site.resolve())
 
 
-def hide_forwarding_pages(search_index):
-    def is_forwarding(entry):
-        page = urlsplit(entry["location"]).path
-        return "/" not in page and page not in ("", "index.html")
-
-    index = json.loads(search_index.read_text())
-    index["docs"] = [entry for entry in index["docs"] if not is_forwarding(entry)]
-    search_index.write_text(json.dumps(index))
+def write_redirects(site):
+    for line in Path(__file__).with_name("redirects.txt").read_text().splitlines()[1:]:
+        old, new = line.replace(".md", ".html").split()
+        (site / old).write_text(REDIRECT.format(url=get_relative_url(new, old)))
 
 
 def check_links(site):

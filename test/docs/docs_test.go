@@ -47,30 +47,31 @@ func TestIndex(t *testing.T) {
 	}
 }
 
-// TestReleasedLinks checks that the paths in the alerts and messages of earlier versions lead to the manual.
-func TestReleasedLinks(t *testing.T) {
-	released := readList(t, "test/docs/testdata/released-links.txt")
-	index := linksOf(t, "docs/README.md")
-	for _, link := range released {
-		if err := check(checkout, link); err != nil {
-			t.Error(err)
-			continue
-		}
-		page, anchor, hasAnchor := strings.Cut(link, "#")
-		forwards := func(target string) bool {
-			return path.Dir(target) != "docs" && (!hasAnchor || strings.HasSuffix(target, "#"+anchor))
-		}
-		if !slices.ContainsFunc(linksOf(t, page), forwards) {
-			t.Errorf("%s doesn't forward to the manual", link)
-		}
-		if slices.Contains(index, page) {
-			t.Errorf("docs/README.md links to %s, which only forwards", page)
+// TestPagesAreInFolders checks that no page lies directly in docs/, where the site's navigation would miss it.
+func TestPagesAreInFolders(t *testing.T) {
+	for _, page := range glob(t, "docs/*.md") {
+		if page != "docs/README.md" {
+			t.Errorf("%s belongs in a folder, or in docs/.site/redirects.txt if it only forwards", page)
 		}
 	}
-	for _, page := range glob(t, "docs/*.md") {
-		isReleased := slices.ContainsFunc(released, func(link string) bool { return strings.HasPrefix(link, page) })
-		if !isReleased && page != "docs/README.md" {
-			t.Errorf("%s belongs in a folder: the site hides the pages directly in docs/", page)
+}
+
+// TestReleasedLinks checks that the site redirects the paths in the alerts and messages of earlier versions to the manual.
+func TestReleasedLinks(t *testing.T) {
+	redirects := map[string]string{}
+	for _, line := range readList(t, "docs/.site/redirects.txt") {
+		from, to, _ := strings.Cut(line, " ")
+		redirects["docs/"+from] = "docs/" + to
+	}
+	for _, link := range readList(t, "test/docs/testdata/released-links.txt") {
+		page, _, _ := strings.Cut(link, "#")
+		target, isRedirected := redirects[page]
+		if !isRedirected {
+			t.Errorf("docs/.site/redirects.txt lacks %s", page)
+			continue
+		}
+		if err := check(checkout, strings.Replace(link, page, target, 1)); err != nil {
+			t.Errorf("the redirect of %s: %v", link, err)
 		}
 	}
 }
@@ -84,7 +85,8 @@ func TestReleasedPages(t *testing.T) {
 	}
 }
 
-// TestNamedPages checks the pages that today's messages, comments, alerts and templates name.
+// TestNamedPages checks the pages that today's messages, comments, alerts and templates name. A redirect
+// doesn't count, since only the site has it.
 func TestNamedPages(t *testing.T) {
 	named := 0
 	for _, file := range sourceFiles(t) {
@@ -97,9 +99,6 @@ func TestNamedPages(t *testing.T) {
 			link := match[1]
 			if err := check(checkout, link); err != nil {
 				t.Errorf("%s: %v", file, err)
-			}
-			if path.Dir(link) == "docs" && link != "docs/README.md" {
-				t.Errorf("%s names %s, which only forwards", file, link)
 			}
 		}
 	}
