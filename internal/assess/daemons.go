@@ -4,6 +4,7 @@
 package assess
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -37,9 +38,24 @@ func (d *Daemons) ZoneProblem(node string) string {
 	return fmt.Sprintf("zone %s has no working controller, so its ports and policies are not updated: %s", node, why)
 }
 
+// eachProblem calls add for each daemon that doesn't serve a node.
+func (d *Daemons) eachProblem(node string, add func(reason, observation string)) {
+	if why := noneReady(d.Nodes[node], podevent.NodeComponent, node); why != "" {
+		add(podevent.NodeDaemonNotReady, why+", so leases may not be renewed")
+	}
+	if why := d.controllerProblem(node); why != "" {
+		add(podevent.ControllerNotReady, cmp.Or(d.ZoneProblem(node), why+", so OVN may not be updated"))
+	}
+}
+
+// hasEmbeddedController reports whether the installation has no controller of its own.
+func (d *Daemons) hasEmbeddedController() bool {
+	return len(d.Controllers) == 0 && !d.IsDeployed && !d.HasZones
+}
+
 func (d *Daemons) controllerProblem(node string) string {
-	if len(d.Controllers) == 0 && !d.IsDeployed && !d.HasZones {
-		return "" // it is embedded in another program
+	if d.hasEmbeddedController() {
+		return ""
 	}
 	pods, ownZone := d.Controllers[node]
 	if !ownZone {

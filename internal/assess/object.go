@@ -65,7 +65,7 @@ func (a *attachment) objectResults() (results []Result) {
 	}
 	for _, p := range a.Controller.ObjectProblems {
 		r := Result{Place: string(p.subjectKind()), Verdict: Warning, Finding: OfObject(p)}
-		if closed := a.Controller.directionsClosedBy(p); len(closed) > 0 {
+		if closed := directionsClosedBy(p, a.Controller.Policies); len(closed) > 0 {
 			r = r.withImpact(finding.Outage).alsoSeen("it selects this pod, and no other policy allows any %s", strings.Join(closed, " or "))
 		}
 		results = append(results, r.withRemedies(finding.Remedy{Text: p.remedyFor(podnet.NADName(a.NADKey))}))

@@ -29,14 +29,14 @@ func policyEffectIn(direction string, policies []Policy) (effect policyEffect) {
 func (e policyEffect) deniesAll() bool { return len(e.isolating) > 0 && len(e.allowing) == 0 }
 
 // directionsClosedBy returns the directions in which nothing is allowed to the pod, because a policy has lost all its rules to a problem.
-func (c *Controller) directionsClosedBy(p ObjectProblem) (closed []string) {
+func directionsClosedBy(p ObjectProblem, policies []Policy) (closed []string) {
 	losesRules := p.Kind == "MultiNetworkPolicy" && (p.Reason == podevent.InvalidPolicy || p.Reason == podevent.InternalError)
-	i := slices.IndexFunc(c.Policies, func(policy Policy) bool { return policy.Name == p.Namespace+"/"+p.Name })
-	if !losesRules || i < 0 || len(c.Policies[i].Allows) > 0 {
+	i := slices.IndexFunc(policies, func(policy Policy) bool { return policy.Name == p.Namespace+"/"+p.Name })
+	if !losesRules || i < 0 || len(policies[i].Allows) > 0 {
 		return nil
 	}
-	for _, direction := range c.Policies[i].Isolates {
-		if policyEffectIn(direction, c.Policies).deniesAll() {
+	for _, direction := range policies[i].Isolates {
+		if policyEffectIn(direction, policies).deniesAll() {
 			closed = append(closed, strings.ToLower(direction))
 		}
 	}

@@ -4,9 +4,9 @@
 package assess
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 
 	corev1 "k8s.io/api/core/v1"
@@ -24,6 +24,10 @@ type Surroundings struct {
 	NADRefusal error
 	// Daemons is nil if nothing is known about their pods.
 	Daemons *Daemons
+	// Policies are those that select the attachment, and InvalidPolicies the problems of some of them. Without such a
+	// problem, Policies may be empty.
+	Policies        []Policy
+	InvalidPolicies []ObjectProblem
 	// HasNoKubelet says that nobody reports a failed ADD in an Event.
 	HasNoKubelet bool
 }
@@ -43,18 +47,40 @@ func Around(pod *corev1.Pod, nadKey string, s Surroundings, recorded []finding.F
 		add(podevent.InvalidNetworkConfig, s.NADRefusal.Error())
 	}
 	if d, node := s.Daemons, pod.Spec.NodeName; d != nil && node != "" {
-		if why := noneReady(d.Nodes[node], podevent.NodeComponent, node); why != "" {
-			add(podevent.NodeDaemonNotReady, why+", so leases may not be renewed")
-		}
-		if why := d.controllerProblem(node); why != "" {
-			add(podevent.ControllerNotReady, cmp.Or(d.ZoneProblem(node), why+", so OVN may not be updated"))
-		}
+		d.eachProblem(node, add)
 	}
+	findings = append(findings, s.blockingPolicies(pod)...)
 	isExplained := len(findings) > 0 || slices.ContainsFunc(recorded, isFault)
 	if s.HasNoKubelet && !isExplained && !read().hasEntry { // A failed ADD removes its entry.
 		add(podevent.NotAttached, "the CNI ADD has failed or is yet to come; trace shows its error")
 	}
 	return findings
+}
+
+// blockingPolicies returns a finding for each invalid policy that leaves a pod without traffic in some direction.
+func (s Surroundings) blockingPolicies(pod *corev1.Pod) (findings []finding.Finding) {
+	for _, p := range s.InvalidPolicies {
+		closed := directionsClosedBy(p, s.Policies)
+		if len(closed) == 0 {
+			continue
+		}
+		r := Result{Finding: OfObject(p)}.withImpact(finding.Outage)
+		r = r.alsoSeen("it selects pod %s, and no other policy allows any %s", pod.Name, strings.Join(closed, " or "))
+		findings = append(findings, r.withRemedies(finding.Remedy{Text: p.remedyFor(p.Network)}).Finding)
+	}
+	return findings
+}
+
+// WithListed adds to the conclusion of a trace that could not ask the daemons those findings of status that it lacks.
+func WithListed(traced, listed []finding.Finding) []finding.Finding {
+	all := slices.Clone(traced)
+	for _, f := range listed {
+		if !hasReason(traced, f.Reason) {
+			all = append(all, f)
+		}
+	}
+	finding.SortByImpact(all)
+	return all
 }
 
 func isFault(f finding.Finding) bool { return f.Impact != finding.Advice }

@@ -17,6 +17,9 @@ import (
 
 var headings = map[Impact]string{Outage: "OUTAGE", AtRisk: "AT RISK", Advice: "advice"}
 
+// Heading returns the words with which a finding of this impact begins in a terminal.
+func (i Impact) Heading() string { return headings[i] }
+
 // Text returns findings for a terminal of some width, each after an empty line. Changes are YAML at the left margin, so that
 // they can be copied.
 func Text(findings []Finding, now time.Time, width int) string {
@@ -34,7 +37,7 @@ func (f Finding) text(now time.Time, width int) string {
 		}
 		return plaintext.Wrap(fmt.Sprintf("  %-12s", label), text, width)
 	}
-	text := plaintext.Wrap(headings[f.Impact]+": ", fmt.Sprintf("%s (%s)", f.Reason, f.Subject), width)
+	text := plaintext.Wrap(f.Impact.Heading()+": ", fmt.Sprintf("%s (%s)", f.Reason, f.Subject), width)
 	for i, o := range f.Observations {
 		text += item(i > 0, "observed:", o.Text+o.age(now))
 	}

@@ -76,11 +76,15 @@ func newHealth() *health {
 	return &health{assess.Daemons{Nodes: map[string][]assess.DaemonPod{}, Controllers: map[string][]assess.DaemonPod{}}}
 }
 
-func (h *health) add(pod *corev1.Pod) {
-	p := assess.DaemonPod{Name: pod.Namespace + "/" + pod.Name}
-	p.IsReady = slices.ContainsFunc(pod.Status.Conditions, func(c corev1.PodCondition) bool {
+func isPodReady(pod *corev1.Pod) bool {
+	return slices.ContainsFunc(pod.Status.Conditions, func(c corev1.PodCondition) bool {
 		return c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue
 	})
+}
+
+func (h *health) add(pod *corev1.Pod) {
+	p := assess.DaemonPod{Name: pod.Namespace + "/" + pod.Name}
+	p.IsReady = isPodReady(pod)
 	p.IsFailing = pod.DeletionTimestamp == nil && slices.ContainsFunc(pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool {
 		return c.State.Running != nil && !c.Ready
 	})

@@ -16,8 +16,19 @@ import (
 
 // resourceArg is a pod or virtual machine that is named on the command line.
 type resourceArg struct {
-	kind            string // pod or vm
+	kind            string // pod, vm or addressKind
 	namespace, name string
+}
+
+// String returns the arguments that name a pod or virtual machine.
+func (r resourceArg) String() string { return r.kind + " " + r.namespace + "/" + r.name }
+
+// resourceOfPod returns a pod's virtual machine, or else the pod.
+func resourceOfPod(pod *corev1.Pod) resourceArg {
+	if vm := podnet.VMName(pod); vm != "" {
+		return resourceArg{kind: "vm", namespace: pod.Namespace, name: vm}
+	}
+	return resourceArg{kind: "pod", namespace: pod.Namespace, name: pod.Name}
 }
 
 // kindOf returns pod or vm for the names that kubectl has for these types, and "" for any other.
@@ -29,6 +40,14 @@ func kindOf(resourceType string) string {
 		return "vm"
 	}
 	return ""
+}
+
+// parseResourceOrAddress is like parseResource, and also accepts an IP or MAC address. sourceFlags.resolve finds its workload.
+func parseResourceOrAddress(args []string) (resourceArg, error) {
+	if len(args) == 1 && looksLikeAddress(args[0]) {
+		return resourceArg{kind: addressKind, name: args[0]}, nil
+	}
+	return parseResource(args)
 }
 
 // parseResource parses "POD", "TYPE/NAME" or "TYPE [NAMESPACE/]NAME".

@@ -76,6 +76,9 @@ func newRoot(plugin bool, daemons []*cobra.Command) *cobra.Command {
 	}
 	program := root.DisplayName()
 	root.Example = examples(program, `
+# Check the whole cluster
+$ health
+
 # List the pods of all namespaces with their addresses
 $ status -A
 
@@ -98,6 +101,7 @@ $ preflight`)
 	source.addKubernetes(root)
 	addVersion(root)
 	root.AddCommand(newStatus(program, source), newTrace(program, source), newPreflight(program, source))
+	root.AddCommand(newHealthCommand(program, source))
 	root.AddCommand(newAdopted(program, source), newRelease(program, source), newConvertRanges(program, source))
 	for _, cmd := range append([]*cobra.Command{newAsk()}, daemons...) {
 		cmd.Hidden = plugin

@@ -5,6 +5,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"hash/maphash"
 	"os"
@@ -30,14 +31,14 @@ type statusOptions struct {
 	daemonNamespace string
 	// selects reports whether a pod is listed. nil stands for all.
 	selects func(*corev1.Pod) bool
+	// address limits the list to the attachments that have or use it, unless it is nil. holders are those that do now.
+	address *assess.Address
+	holders []addressHolder
 }
 
 // listAttachments prints the attachments of pods.
 func listAttachments(ctx context.Context, from cluster, o statusOptions, printer status.Printer) error {
-	l := lister{ctx: ctx, from: from, watching: o.watch, selects: o.selects}
-	if api, ok := from.(*kube.User); ok {
-		l.health = &healthReader{api: api, namespace: o.daemonNamespace}
-	}
+	l := newLister(ctx, from, o)
 	hasMatched := false
 	wanted := func(a status.Attachment) bool {
 		matches := o.network == "" || isOnNetwork(a.Network, o.network)
@@ -47,6 +48,9 @@ func listAttachments(ctx context.Context, from cluster, o statusOptions, printer
 	if o.watch {
 		printWarnings(o.missingObjects(ctx, from))
 		return l.watch(o.namespace, o.node, wanted, printer)
+	}
+	if o.address != nil {
+		return errors.Join(printer.Print(l.attachmentsOfHolders(o.holders, o.node, wanted)), printer.End(l.unread))
 	}
 	l.begin(o.namespace)
 	if err := from.EachPod(ctx, o.namespace, o.node, func(pods []corev1.Pod) error {
@@ -72,8 +76,33 @@ type lister struct {
 	selects  func(*corev1.Pod) bool
 	problems status.Problems
 	health   *healthReader // nil for a directory
+	policies *policyReader // nil for a directory
 	nads     map[string]listedNAD
 	unread   []string
+	address  *assess.Address // as in statusOptions
+	// ignoresDeletedNADs keeps a NAD that a running pod selects, and that no longer exists, from counting as unread.
+	ignoresDeletedNADs bool
+}
+
+func newLister(ctx context.Context, from cluster, o statusOptions) *lister {
+	l := &lister{ctx: ctx, from: from, watching: o.watch, selects: o.selects, address: o.address}
+	if api, ok := from.(*kube.User); ok {
+		l.health = &healthReader{api: api, namespace: o.daemonNamespace}
+	}
+	return l
+}
+
+// attachmentsOfHolders returns the attachments that a search has found, without listing the pods again.
+func (l *lister) attachmentsOfHolders(holders []addressHolder, node string, wanted func(status.Attachment) bool) (found []status.Attachment) {
+	for i, h := range holders {
+		if i == 0 || h.Pod.Namespace != holders[i-1].Pod.Namespace {
+			l.begin(h.Pod.Namespace)
+		}
+		found = append(found, l.attachments(h.Pod, func(a status.Attachment) bool {
+			return a.Network == h.NADKey && (node == "" || a.Node == node) && wanted(a)
+		})...)
+	}
+	return found
 }
 
 // miss notes what can't be read, and why. While pods are watched, it says that at once, and only once.
@@ -92,6 +121,9 @@ func (l *lister) miss(format string, args ...any) {
 func (l *lister) begin(namespace string) {
 	l.nads, l.problems = map[string]listedNAD{}, status.Problems{}
 	l.readProblems(namespace, "")
+	if api, ok := l.from.(*kube.User); ok {
+		l.policies = &policyReader{api: api, namespace: namespace}
+	}
 	if dir, ok := l.from.(directorySource); ok {
 		for _, problem := range dir.FileProblems() {
 			l.miss("%s", problem)
@@ -150,7 +182,7 @@ func (l *lister) attachmentsOf(pod *corev1.Pod, problems status.Problems) []stat
 		if nad.blocks(pod) {
 			return true
 		}
-		if nad.err != nil {
+		if nad.err != nil && !(l.ignoresDeletedNADs && apierrors.IsNotFound(nad.err)) {
 			l.miss("NetworkAttachmentDefinition %s, so pods without an address on it are missing: %v", name, nad.err)
 		}
 		return nad.Ours
@@ -168,14 +200,25 @@ func (l *lister) attachments(pod *corev1.Pod, wanted func(status.Attachment) boo
 	found := l.attachmentsOf(pod, l.problems)
 	for i, a := range found {
 		config := l.nads[podnet.NADName(a.Network)]
-		if a.Lease == status.LeaseExternal || config.AttachedByOVNKubernetes(pod, a.Network) {
+		if !l.isOurs(pod, a) {
 			continue // neither our rules for NADs nor our daemons matter to it
 		}
 		_, isDirectory := l.from.(directorySource)
 		around := assess.Surroundings{LacksNAD: config.blocks(pod), NADRefusal: config.Refusal(), Daemons: l.daemons(), HasNoKubelet: isDirectory}
+		around.Policies, around.InvalidPolicies = l.policiesOf(pod, a)
 		found[i].AddFindings(assess.Around(pod, a.Network, around, a.Findings))
 	}
-	return slices.DeleteFunc(found, func(a status.Attachment) bool { return !wanted(a) })
+	return slices.DeleteFunc(found, func(a status.Attachment) bool { return !l.hasAddress(pod, a) || !wanted(a) })
+}
+
+// isOurs reports whether our daemons make an attachment, and not OVN-Kubernetes.
+func (l *lister) isOurs(pod *corev1.Pod, a status.Attachment) bool {
+	config, isRead := l.nads[podnet.NADName(a.Network)]
+	return a.Lease != status.LeaseExternal && !(isRead && config.AttachedByOVNKubernetes(pod, a.Network))
+}
+
+func (l *lister) hasAddress(pod *corev1.Pod, a status.Attachment) bool {
+	return l.address == nil || slices.ContainsFunc(assess.Holdings(pod, *l.address), func(h assess.Holding) bool { return h.NADKey == a.Network })
 }
 
 // watchPause is the time between the end of a watch and the next one.

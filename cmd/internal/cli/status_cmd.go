@@ -4,7 +4,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,6 +14,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/status"
 )
 
@@ -29,9 +29,10 @@ type statusCommand struct {
 func newStatus(program string, source *sourceFlags) *cobra.Command {
 	c := &statusCommand{source: source}
 	cmd := &cobra.Command{
-		Use:   "status [pod/NAME | vm/NAME]",
+		Use:   "status [pod/NAME | vm/NAME | IP | MAC]",
 		Short: "List pods with their addresses, leases and problems",
 		Long: `List the pods on networks with ipam.type dhcp, with their addresses, leases and problems.
+An IP or MAC address lists those that have it or were seen using it, in all namespaces unless you set -n.
 To find the cause of a problem, use trace.`,
 		Example: examples(program, `
 # List the pods of a namespace, with more columns
@@ -39,6 +40,9 @@ $ status -n shop -o wide
 
 # List the pods of all namespaces that have a problem
 $ status -A --problems
+
+# Find the workload that has a MAC address
+$ status 0a58.c000.0239
 
 # Watch the pods that have a label
 $ status -l app=web -w`),
@@ -85,8 +89,8 @@ func (c *statusCommand) run(ctx context.Context, args []string) error {
 		c.namespace = c.source.namespace(api)
 	}
 	if only.name != "" {
-		c.namespace = cmp.Or(only.namespace, c.namespace, "default")
-		_, err := find(ctx, from, only.kind, c.namespace, only.name)
+		only = c.source.locate(ctx, from, only)
+		err := c.narrowTo(ctx, from, only)
 		if c.watch && errors.Is(err, errNoLivePod) {
 			printLine(os.Stderr, "%v; still watching", err)
 		} else if err != nil {
@@ -97,7 +101,7 @@ func (c *statusCommand) run(ctx context.Context, args []string) error {
 		api.PodSelector = selector.String()
 	}
 	c.selects = func(pod *corev1.Pod) bool {
-		if only.name != "" {
+		if only.name != "" && only.kind != addressKind {
 			return resourceName(only.kind, pod) == only.name
 		}
 		return selector.Matches(labels.Set(pod.Labels))
@@ -105,13 +109,34 @@ func (c *statusCommand) run(ctx context.Context, args []string) error {
 	return listAttachments(ctx, from, c.statusOptions, printer)
 }
 
-// resource returns the pod or virtual machine that the arguments name, if any.
+// narrowTo limits the list to where a workload or an address is, and returns an error if there is none.
+func (c *statusCommand) narrowTo(ctx context.Context, from cluster, only resourceArg) error {
+	if only.kind != addressKind {
+		c.namespace = only.namespace
+		_, err := find(ctx, from, only.kind, only.namespace, only.name)
+		return err
+	}
+	address, err := assess.ParseAddress(only.name)
+	if err != nil {
+		return err
+	}
+	search := addressSearch{from: from, address: address, network: c.network, daemonNamespace: c.daemonNamespace}
+	if !c.allNamespaces {
+		search.namespace = only.namespace
+	}
+	c.holders, err = search.explain(ctx)
+	c.address = &address
+	c.namespace = search.namespace
+	return err
+}
+
+// resource returns the pod, virtual machine or address that the arguments name, if any.
 func (c *statusCommand) resource(args []string) (resourceArg, error) {
 	if len(args) == 0 {
 		return resourceArg{}, nil
 	}
-	if c.allNamespaces || c.selector != "" {
+	if c.allNamespaces && !looksLikeAddress(args[0]) || c.selector != "" {
 		return resourceArg{}, fmt.Errorf("unexpected argument %q: you can't combine a name with --all-namespaces or --selector", args[0])
 	}
-	return parseResource(args)
+	return parseResourceOrAddress(args)
 }

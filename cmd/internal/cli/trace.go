@@ -26,6 +26,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/tracerow"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/status"
 )
 
 // askTimeout is how long a daemon's answer may take, including the way there and back.
@@ -87,6 +88,7 @@ func checkAttachments(ctx context.Context, from cluster, d daemons, o traceOptio
 			Pod: pod.Namespace + "/" + pod.Name, Network: key, Findings: checks.Rows(), Packets: packets.Rows(), Needs: assess.Needs(e),
 			Assessment: slices.Concat(checks, packets).Findings(),
 		})
+		traces[len(traces)-1].addWhatTheAPIKnows(ctx, d, e)
 	}
 	return traces, nil
 }
@@ -101,6 +103,9 @@ type tracedAttachment struct {
 	Needs []string `json:"needs,omitempty"`
 	// Assessment is the conclusion from all checks.
 	Assessment []finding.Finding `json:"assessment"`
+	// NotAsked says that the user may not ask the daemons. Status then has the attachment as status lists it.
+	NotAsked bool               `json:"notAsked,omitempty"`
+	Status   *status.Attachment `json:"status,omitempty"`
 }
 
 // failure returns an error if a check has failed, or if some of the attachment's traffic is lost.

@@ -25,7 +25,7 @@ type traceCommand struct {
 func newTrace(program string, source *sourceFlags) *cobra.Command {
 	c := &traceCommand{source: source}
 	cmd := &cobra.Command{
-		Use:   "trace (pod/NAME | vm/NAME | pod [NAMESPACE/]NAME | vm [NAMESPACE/]NAME | network [NAMESPACE/]NAME)",
+		Use:   "trace (pod/NAME | vm/NAME | IP | MAC | pod [NAMESPACE/]NAME | vm [NAMESPACE/]NAME | network [NAMESPACE/]NAME)",
 		Short: "Find out why a pod or virtual machine has no address, or check a network on every node",
 		Long: `Check each step that a pod or virtual machine needs to get an address. The output shows the first
 check that fails and how to fix it. The exit status is 1 after a failure or an outage. For a layer2 network,
@@ -37,6 +37,9 @@ NetworkAttachmentDefinition, a ClusterUserDefinedNetwork, or the name in a netwo
 		Example: examples(program, `
 # Check a pod
 $ trace pod/web -n shop
+
+# Check the workload that has an address, in any namespace
+$ trace 192.0.2.57
 
 # Check one network of a virtual machine, and print all checks as JSON
 $ trace vm shop/db --network shop/lan -o json
@@ -80,7 +83,7 @@ $ trace network shop/lan -l node-role.kubernetes.io/worker`),
 }
 
 func (c *traceCommand) run(ctx context.Context, args []string) error {
-	resource, err := parseResource(args)
+	resource, err := parseResourceOrAddress(args)
 	if err != nil {
 		return err
 	}
@@ -92,9 +95,13 @@ func (c *traceCommand) run(ctx context.Context, args []string) error {
 		return fmt.Errorf("flag --ovn-pod: %q: must be NAMESPACE/POD/CONTAINER, and needs the Kubernetes API", c.tools.pod)
 	}
 	c.tools.api = api
+	resource, c.network, err = c.source.resolve(ctx, from, resource, c.network)
+	if err != nil {
+		return err
+	}
 	c.kind = resource.kind
 	c.name = resource.name
-	c.namespace = cmp.Or(resource.namespace, c.source.namespace(api), "default")
+	c.namespace = resource.namespace
 	return traceAttachments(ctx, from, c.daemons, c.traceOptions)
 }
 

@@ -16,9 +16,9 @@ import (
 
 // text returns the trace for a terminal. The conclusion comes last, where the reader is when the command ends.
 func (t tracedAttachment) text(now time.Time, width int) string {
-	text := checkLines(tracerow.Relevant(t.Findings), width)
-	if len(t.Packets) > 0 {
-		text += "packets from the pod's interface\n" + checkLines(t.Packets, width)
+	text := checkLines(t.shown(tracerow.Relevant(t.Findings)), width)
+	if packets := t.shown(t.Packets); len(packets) > 0 {
+		text += "packets from the pod's interface\n" + checkLines(packets, width)
 	}
 	if len(t.Needs) > 0 {
 		text += "the site must provide\n"
@@ -26,7 +26,7 @@ func (t tracedAttachment) text(now time.Time, width int) string {
 	for _, need := range t.Needs {
 		text += plaintext.Wrap("  * ", need, width)
 	}
-	return text + t.summary() + finding.Text(t.Assessment, now, width)
+	return text + t.unaskedLines(width) + t.summary() + finding.Text(t.Assessment, now, width)
 }
 
 // summary returns the line that ends the checks, unless something has failed.
@@ -35,7 +35,7 @@ func (t tracedAttachment) summary() string {
 		return row.Place == assess.PlaceDaemon && row.Verdict == assess.Unknown
 	}
 	switch {
-	case t.failure() != nil:
+	case t.failure() != nil, t.NotAsked:
 		return ""
 	case slices.ContainsFunc(t.Findings, isNotAsked):
 		return "nothing has failed, but most checks need the daemons, which were not asked\n"

@@ -51,7 +51,11 @@ func (u *User) DaemonNamespace(ctx context.Context, usual string) (string, error
 
 // EachDaemon calls see for the pods of node daemons and controllers in a namespace.
 func (u *User) EachDaemon(ctx context.Context, namespace string, see func(*corev1.Pod)) error {
-	options := metav1.ListOptions{LabelSelector: daemonSelector}
+	return u.eachLabeledPod(ctx, namespace, daemonSelector, see)
+}
+
+func (u *User) eachLabeledPod(ctx context.Context, namespace, selector string, see func(*corev1.Pod)) error {
+	options := metav1.ListOptions{LabelSelector: selector}
 	return eachPage(ctx, options, u.typed.CoreV1().Pods(namespace).List, func(pods *corev1.PodList) error {
 		for i := range pods.Items {
 			see(&pods.Items[i])

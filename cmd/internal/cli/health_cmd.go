@@ -1,0 +1,136 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
+)
+
+// healthPause is the least time between two checks of health --wait.
+const healthPause = 3 * time.Second
+
+// healthCommand has the flags of health.
+type healthCommand struct {
+	healthOptions
+	source                    *sourceFlags
+	output                    outputFormat
+	allNamespaces, full, wait bool
+	timeout                   time.Duration
+}
+
+func newHealthCommand(program string, source *sourceFlags) *cobra.Command {
+	c := &healthCommand{source: source}
+	cmd := &cobra.Command{
+		Use:   "health",
+		Short: "Sum up the daemons, networks, workloads, policies and grants on one screen",
+		Long: `Sum up the whole cluster from the Kubernetes API, without asking a daemon or sending a frame.
+With -n, check the daemons and that namespace, and leave out the grants.
+
+The exit status is 0 only if everything was read, no rollout is under way, and there is no outage or risk.`,
+		Example: examples(program, `
+# Check the cluster
+$ health
+
+# Wait until an upgrade is complete and everything works
+$ health --wait --timeout 10m`),
+		RunE: c.run,
+	}
+	c.output.add(cmd, "Output `format`: json or yaml, which include all networks and findings (default: text)")
+	flags := cmd.Flags()
+	flags.BoolVarP(&c.allNamespaces, "all-namespaces", "A", false, "Check all namespaces, which is the default without -n")
+	flags.BoolVar(&c.full, "full", false, "Print all networks and findings, even if they don't fit one screen")
+	flags.BoolVar(&c.wait, "wait", false, "Repeat the check until the cluster is healthy")
+	flags.DurationVar(&c.timeout, "timeout", 5*time.Minute, "Give up after this `duration`")
+	flags.String("daemon-namespace", defaultNamespace, "Look for the daemons' pods in this `namespace`")
+	completeFlag(cmd, "daemon-namespace", source.completeNamespaces)
+	return cmd
+}
+
+func (c *healthCommand) run(cmd *cobra.Command, args []string) error {
+	if len(args) > 0 {
+		return fmt.Errorf("unexpected argument %q: for one workload or network, use status or trace", args[0])
+	}
+	if c.timeout <= 0 {
+		return fmt.Errorf("flag --timeout: %v: must be positive", c.timeout)
+	}
+	if err := c.output.check(); err != nil {
+		return err
+	}
+	from, api, err := c.source.open()
+	if err != nil {
+		return err
+	}
+	c.daemonNamespace = chosenDaemonNamespace(cmd)
+	if !c.allNamespaces {
+		c.namespace = c.source.overrides.Context.Namespace
+	}
+	ctx, cancel := context.WithTimeout(cmd.Context(), c.timeout)
+	defer cancel()
+	if missing := missingInAPI(ctx, api, "namespace", c.namespace); missing != "" {
+		return fmt.Errorf("flag -n: %s", missing)
+	}
+	first := c.healthOptions
+	first.progress = startProgress(os.Stderr)
+	h := collectHealth(ctx, from, first)
+	if c.wait {
+		h = awaitHealth(ctx, h, first.progress, func() assess.Health { return collectHealth(ctx, from, c.healthOptions) })
+	}
+	first.progress.stop()
+	if cmd.Context().Err() != nil {
+		return errors.New("interrupted before the check was complete") // Main would take context.Canceled for success.
+	}
+	return c.report(h)
+}
+
+// awaitHealth repeats a check until it finds the cluster healthy, or ctx ends. It returns the last complete result.
+func awaitHealth(ctx context.Context, last assess.Health, p *progress, check func() assess.Health) assess.Health {
+	pause := healthPause
+	for last.State != assess.Healthy {
+		p.set("waiting, because %s", healthConclusion(last))
+		if backoff.Sleep(ctx, pause) != nil {
+			break
+		}
+		began := time.Now()
+		next := check()
+		if ctx.Err() != nil {
+			break
+		}
+		last = next
+		pause = max(healthPause, 3*time.Since(began)) // Each check lists all pods, which is work for a large cluster.
+	}
+	return last
+}
+
+func (c *healthCommand) report(h assess.Health) (err error) {
+	if h.State != assess.Healthy {
+		err = errors.New(healthConclusion(h))
+	}
+	if c.output.isDocument() {
+		return errors.Join(c.output.print(h), err)
+	}
+	fmt.Print(healthScreen{Health: h, now: time.Now(), width: outputWidth(), full: c.full}.text())
+	return err
+}
+
+// healthConclusion says in one line why a cluster is not healthy.
+func healthConclusion(h assess.Health) string {
+	why := "not everything could be read"
+	switch h.State {
+	case assess.Unhealthy:
+		why = plaintext.FirstFew(reasonsOfGroups(groupFindings(h.Findings)), 1)
+	case assess.NotReady:
+		why = plaintext.FirstFew(h.Pending, 1)
+	}
+	return fmt.Sprintf("the state is %s: %s", h.State, why)
+}

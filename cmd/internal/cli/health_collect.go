@@ -1,0 +1,200 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1alpha1"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podend"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/source/kube"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/status"
+)
+
+// healthOptions says what collectHealth reads. The zero value stands for the whole cluster.
+type healthOptions struct {
+	// namespace limits the workloads, NADs and policies, and leaves out the grants.
+	namespace       string
+	daemonNamespace string
+	progress        *progress
+}
+
+// collectHealth sums up an installation from the API alone. What it can't read is part of the result.
+func collectHealth(ctx context.Context, from cluster, o healthOptions) assess.Health {
+	c := &healthCollector{healthOptions: o, from: from}
+	c.facts.NADs = map[string]nadconfig.Config{}
+	c.api, _ = from.(*kube.User)
+	l := newLister(ctx, from, statusOptions{daemonNamespace: o.daemonNamespace})
+	l.ignoresDeletedNADs = true
+	o.progress.set("waiting for the API server")
+	var reading sync.WaitGroup
+	reading.Go(func() { c.readObjects(ctx) })
+	c.readAttachments(l)
+	c.facts.Daemons = l.daemons()
+	if c.facts.Daemons != nil {
+		c.readComponents(ctx, l.health.namespace)
+	}
+	reading.Wait()
+	for _, a := range c.facts.Attachments {
+		if _, isListed := c.facts.NADs[a.NAD]; isListed {
+			continue
+		}
+		nad := l.nad(a.NAD)
+		c.facts.NADs[a.NAD] = nad.Config
+		if !apierrors.IsNotFound(nad.err) {
+			c.miss("NetworkAttachmentDefinition "+a.NAD, nad.err)
+		}
+	}
+	c.facts.Unread = slices.Sorted(slices.Values(append(c.facts.Unread, l.unread...)))
+	return assess.OfCluster(time.Now(), c.facts)
+}
+
+// healthCollector reads the facts about a cluster. Its readers run side by side, and share only facts.Unread.
+type healthCollector struct {
+	healthOptions
+	from  cluster
+	api   *kube.User // nil for a directory
+	facts assess.Cluster
+	mu    sync.Mutex // for facts.Unread
+}
+
+// miss notes what could not be read, unless err is nil.
+func (c *healthCollector) miss(what string, err error) {
+	if err == nil {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.facts.Unread = append(c.facts.Unread, fmt.Sprintf("%s: %v", what, err))
+}
+
+func (c *healthCollector) readAttachments(l *lister) {
+	l.begin(c.namespace)
+	read := 0
+	c.miss("pods", c.from.EachPod(l.ctx, c.namespace, "", func(pods []corev1.Pod) error {
+		for i := range pods {
+			pod := &pods[i]
+			for _, a := range l.attachments(pod, func(a status.Attachment) bool { return l.isOurs(pod, a) }) {
+				c.facts.Attachments = append(c.facts.Attachments, assess.ListedAttachment{
+					Workload: resourceOfPod(pod).String(), NAD: podnet.NADName(a.Network), Node: a.Node, Server: a.Server, Works: a.Works(), Findings: a.Findings,
+				})
+			}
+		}
+		read += len(pods)
+		c.progress.set("read %s", plaintext.Count(read, "pod"))
+		return nil
+	}))
+}
+
+// readObjects reads everything but pods and their owners.
+func (c *healthCollector) readObjects(ctx context.Context) {
+	events := c.readObjectEvents(ctx)
+	add := func(object *unstructured.Unstructured, conditions []metav1.Condition) {
+		c.facts.Objects = append(c.facts.Objects, assess.ReportedObject{
+			Kind: object.GetKind(), Namespace: object.GetNamespace(), Name: object.GetName(), Generation: object.GetGeneration(),
+			Conditions: conditions, Events: events[corev1.ObjectReference{Namespace: object.GetNamespace(), UID: object.GetUID()}],
+		})
+	}
+	c.miss("NetworkAttachmentDefinitions", c.from.EachNAD(ctx, c.namespace, func(nad *unstructured.Unstructured) {
+		d := definitionOf(nad)
+		c.facts.NADs[d.key()] = d.read("")
+		add(nad, nil)
+	}))
+	if c.api == nil {
+		c.miss("daemons, policies and grants", errors.New("their state is only in the Kubernetes API"))
+		return
+	}
+	c.miss("MultiNetworkPolicies", c.api.EachWithConditions(ctx, policyKind, c.namespace, add))
+	c.miss("NetworkQoS objects", c.api.EachWithConditions(ctx, "NetworkQoS", c.namespace, add))
+	var nodes []*corev1.Node
+	err := c.api.EachNode(ctx, "", func(node *corev1.Node) { nodes = append(nodes, node) })
+	c.miss("nodes", err)
+	if err == nil { // A part of the list would make the other nodes look deleted.
+		c.facts.Nodes = nodes
+	}
+	if c.namespace != "" {
+		return
+	}
+	c.miss("NetworkGrants", c.api.EachWithConditions(ctx, v1alpha1.NetworkGrantKind, "", add))
+	err = c.api.EachClusterNetwork(ctx, func(network *unstructured.Unstructured) { add(network, nil) })
+	if !apierrors.IsNotFound(err) {
+		c.miss("ClusterUserDefinedNetworks", err)
+	}
+}
+
+// readObjectEvents returns the controller's warnings by the namespace and UID of their object.
+func (c *healthCollector) readObjectEvents(ctx context.Context) map[corev1.ObjectReference][]assess.Event {
+	if c.api == nil {
+		return nil
+	}
+	warnings, err := c.api.ObjectWarnings(ctx, c.namespace)
+	c.miss("Events of networks and policies", err)
+	events := map[corev1.ObjectReference][]assess.Event{}
+	for _, e := range warnings {
+		object := corev1.ObjectReference{Namespace: e.InvolvedObject.Namespace, UID: e.InvolvedObject.UID}
+		events[object] = append(events[object], assess.EventOf(&e))
+	}
+	return events
+}
+
+func (c *healthCollector) readComponents(ctx context.Context, namespace string) {
+	components := map[string]*assess.Component{}
+	named := func(app string) *assess.Component {
+		if components[app] == nil {
+			components[app] = &assess.Component{Name: app, Versions: map[string]int{}}
+		}
+		return components[app]
+	}
+	rollouts, err := c.api.Rollouts(ctx, namespace)
+	c.miss("DaemonSets and Deployments", err)
+	for _, r := range rollouts {
+		component := named(r.App)
+		component.Desired += r.Desired
+		component.IsUpdating = component.IsUpdating || r.IsUpdating
+	}
+	withRollout := sets.KeySet(components)
+	c.miss("the daemons' versions", c.api.EachComponentPod(ctx, namespace, func(pod *corev1.Pod) {
+		if pod.DeletionTimestamp != nil || podend.Completed(pod) {
+			return
+		}
+		c.facts.IsBesideOVNKubernetes = c.facts.IsBesideOVNKubernetes || runsBesideOVNKubernetes(pod)
+		component := named(pod.Labels[kube.AppLabel])
+		component.Versions[imageVersion(pod.Spec.Containers[0].Image)]++
+		if !withRollout.Has(component.Name) {
+			component.Desired++
+		}
+		if isPodReady(pod) {
+			component.Ready++
+		}
+	}))
+	for _, app := range slices.Sorted(maps.Keys(components)) {
+		c.facts.Components = append(c.facts.Components, *components[app])
+	}
+}
+
+// imageVersion returns the tag of an image, or else the beginning of its digest.
+func imageVersion(image string) string {
+	name, digest, _ := strings.Cut(path.Base(image), "@")
+	_, tag, _ := strings.Cut(name, ":")
+	return cmp.Or(tag, fmt.Sprintf("%.19s", digest), "latest")
+}

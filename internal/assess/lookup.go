@@ -1,0 +1,179 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package assess
+
+import (
+	"cmp"
+	"encoding/hex"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podend"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// Address is an IP or MAC address that somebody looks for. Exactly one field is set.
+type Address struct {
+	IP netip.Addr
+	// MAC is in lower case, with colons.
+	MAC string
+}
+
+func (a Address) String() string { return cmp.Or(a.MAC, a.IP.String()) }
+
+// ParseAddress parses an address as people paste it. An IP address may have a prefix length or a zone. A MAC address may
+// be written as by Linux, Windows (0A-58-0A-01-02-03), Cisco (0a58.0a01.0203), Huawei (0a58-0a01-0203), HP (0a580a-010203)
+// or macOS (a:58:a:1:2:3), or without separators.
+func ParseAddress(text string) (Address, error) {
+	if prefix, err := netip.ParsePrefix(text); err == nil {
+		return Address{IP: prefix.Addr().Unmap()}, nil
+	}
+	if ip, err := netip.ParseAddr(text); err == nil {
+		return Address{IP: ip.WithZone("").Unmap()}, nil
+	}
+	for _, separator := range []string{":", "-", "."} {
+		if mac := macOfGroups(strings.Split(text, separator)); mac != nil {
+			return Address{MAC: mac.String()}, nil
+		}
+	}
+	return Address{}, fmt.Errorf("%q is not a valid IP or MAC address", text)
+}
+
+// macOfGroups returns the MAC address that some groups of hexadecimal digits spell, or nil.
+func macOfGroups(groups []string) (mac net.HardwareAddr) {
+	const length = 6
+	for _, group := range groups {
+		if len(group) == 1 {
+			group = "0" + group
+		}
+		octets, err := hex.DecodeString(group)
+		if err != nil || len(octets)*len(groups) != length {
+			return nil
+		}
+		mac = append(mac, octets...)
+	}
+	return mac
+}
+
+// Holding says what an attachment has to do with an address.
+type Holding struct {
+	NADKey string
+	// How stands between the address and the workload in a sentence, as "was adopted by" does.
+	How string
+	// IsHeld says that the address is the workload's. Otherwise the workload has only had it, asked for it, or used it.
+	IsHeld bool
+}
+
+// Holdings returns those attachments of a pod whose entries show that it has or has used an address.
+func Holdings(pod *corev1.Pod, address Address) (holdings []Holding) {
+	if podend.Completed(pod) {
+		return nil
+	}
+	networks, _ := podnet.AnnotationKeyOf(pod).Networks(pod) // It has no keys if it can't be read.
+	for _, key := range networks.Keys() {
+		e, _, err := networks.Entry(key)
+		if err != nil || e.IPAMMode != podnet.IPAMTypeDHCP {
+			continue
+		}
+		if how, isHeld := RecordOf(pod, key, e).relationTo(address); how != "" {
+			holdings = append(holdings, Holding{NADKey: key, How: how, IsHeld: isHeld})
+		}
+	}
+	return holdings
+}
+
+// isEither reports whether the address is one of two, which may be zero values.
+func (a Address) isEither(ip netip.Addr, mac string) bool {
+	return a == Address{IP: ip} || a == Address{MAC: mac}
+}
+
+const (
+	howRejected = "was rejected for"
+	howFormer   = "was earlier leased to"
+)
+
+var howHeld = map[portaddr.Source]string{
+	portaddr.Lease:       "is the address of",
+	portaddr.DynamicIPv6: "is an address of",
+	portaddr.Static:      "is a static address of",
+	portaddr.Virtual:     "is a virtual IP of",
+	portaddr.Adopted:     "was adopted by",
+}
+
+var howNotHeld = map[portaddr.Phase]string{portaddr.Requested: "is requested by", portaddr.Rejected: howRejected, portaddr.Lost: howFormer}
+
+// relationTo returns the fields of a Holding. how is "" if the attachment has nothing to do with the address.
+func (r Record) relationTo(a Address) (how string, isHeld bool) {
+	for _, p := range r.PortProblems {
+		if !p.Advisory && a.isEither(p.Fact.Address, p.Fact.MAC) {
+			return howRejected, false
+		}
+	}
+	e := r.Entry
+	for _, listed := range portaddr.OfNIC(e, podnet.VMName(r.Pod) != "") {
+		if listed.Addr() == a.IP {
+			return cmp.Or(howNotHeld[listed.Phase], howHeld[listed.Source]), howNotHeld[listed.Phase] == ""
+		}
+	}
+	for _, s := range e.Stations {
+		if a.isEither(s.Addr.Addr(), s.MAC) {
+			return "is used by a station behind", e.Admission.Admits(s.MAC)
+		}
+	}
+	switch {
+	case a.MAC == e.MAC.String():
+		return "is the MAC address of", true
+	case a.IP == podnet.LinkLocal(e.MAC):
+		return "is derived from the MAC address of", true
+	case e.Static.Granted() && slices.Contains(e.Static.Privileges().VirtualMACs, a.MAC):
+		return "is a virtual MAC address of", true
+	}
+	return r.sightingOf(a), false
+}
+
+// sightingOf returns Holding.How for an address that the attachment doesn't have.
+func (r Record) sightingOf(a Address) string {
+	e := r.Entry
+	isRejected := func(claim podnet.RejectedClaim) bool { return a.isEither(claim.Addr, "") }
+	switch {
+	case r.hasAudited(a):
+		return "was seen in audit mode in frames from"
+	case e.Adoption != nil && slices.ContainsFunc(e.Adoption.Rejected, isRejected):
+		return howRejected
+	case a.isEither(e.DHCP.Former, ""), a.isEither(e.DHCP.Renewal.Lapsed, ""):
+		return howFormer
+	case a.isEither(e.DHCP.Source, "") && !a.IP.IsUnspecified():
+		return "was used by the DHCP client of"
+	}
+	for _, p := range r.NodeProblems {
+		if a.isEither(p.DHCP.Address, "") {
+			return howFormer
+		}
+		if a.isEither(p.Fact.Address, p.Fact.MAC) {
+			return "is named in the problem " + p.Reason + " of"
+		}
+	}
+	return ""
+}
+
+func (r Record) hasAudited(a Address) bool {
+	report := r.Audit.Report
+	if report == nil {
+		return false
+	}
+	for _, f := range report.Findings {
+		for _, s := range f.Samples {
+			if a.isEither(s.Source, s.SourceMAC) || a.isEither(s.Source, s.ARPSenderMAC) {
+				return true
+			}
+		}
+	}
+	return slices.ContainsFunc(report.MACs, func(mac string) bool { return a.isEither(report.Addrs[mac], mac) })
+}
