@@ -32,6 +32,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/trunk"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/panics"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/store"
@@ -53,7 +54,7 @@ const (
 )
 
 // Config is what a Server needs. All fields but AnnotationKey, ExternalDHCP, Probe, Learn, Representors,
-// MaxFrameRate, Allotted, Sysfs, Proc, AllowBorrowingManagedVFs, PluginDir, MaxPorts, OVNRunDir,
+// MaxFrameRate, Allotted, Sysfs, Proc, AllowBorrowingManagedVFs, PluginDir, MaxPorts, OVNRunDir, TrunkNamespaces,
 // UpdateNetworkStatus, PublishNodeAddresses, FollowNodes, GetNAD, NodeEvent, NoSiteProbes and Metrics are required.
 type Config struct {
 	// Socket is the path of the Unix socket to listen on. Its directory is created if need be, for root only.
@@ -117,6 +118,8 @@ type Config struct {
 	FollowNodes func(ctx context.Context, changed func(name string, node *corev1.Node), synced func()) error
 	// GetNAD reads a NetworkAttachmentDefinition, and returns the API server's errors. If it is nil, no VM can have a trunk.
 	GetNAD func(ctx context.Context, namespace, name string) (*unstructured.Unstructured, error)
+	// TrunkNamespaces are the namespaces whose NADs a VM's trunk may name besides those of its own. "*" stands for all.
+	TrunkNamespaces []string
 	// NodeEvent creates an Event on a Node. If it is nil, the Event about a segment is put on one of the pods there.
 	NodeEvent func(ctx context.Context, node, eventType, reason, message string) error
 	// NoSiteProbes keeps the server from measuring whether the site answers its workloads, except for the trace command.
@@ -136,6 +139,9 @@ func (c Config) check() error {
 	}
 	if err := c.AnnotationKey.Validate(); err != nil {
 		return fmt.Errorf("CNI server: AnnotationKey: %w", err)
+	}
+	if err := trunk.SharedNamespaces(c.TrunkNamespaces).Validate(); err != nil {
+		return fmt.Errorf("CNI server: TrunkNamespaces: %w", err)
 	}
 	if c.Learn != "" && !podnet.ValidLearn(c.Learn) {
 		return fmt.Errorf("CNI server: Learn: %q is not off, auto or all", c.Learn)

@@ -21,7 +21,7 @@ import (
 
 // readTrunk returns the configurations of the tagged VLANs that a pod asks for on a NIC, by their interfaces.
 func (p *addPreparer) readTrunk(ctx context.Context, pod *corev1.Pod, nic state.Attachment) (map[string]nadconfig.Config, error) {
-	vlans, err := requestedVLANs(pod, nic)
+	vlans, err := requestedVLANs(pod, nic, p.cfg.TrunkNamespaces)
 	if err != nil {
 		return nil, invalidRequest(pod, err)
 	}
@@ -68,7 +68,7 @@ func (p *addPreparer) readNAD(ctx context.Context, v trunk.VLAN) (*unstructured.
 }
 
 // requestedVLANs returns the VLANs that a pod asks for on a NIC. A mistake about any NIC is an error.
-func requestedVLANs(pod *corev1.Pod, nic state.Attachment) (own []trunk.VLAN, err error) {
+func requestedVLANs(pod *corev1.Pod, nic state.Attachment, shared trunk.SharedNamespaces) (own []trunk.VLAN, err error) {
 	vlans, err := trunk.Parse(pod.Annotations, pod.Namespace)
 	if len(vlans) == 0 || nic.IsTagged() {
 		return nil, err
@@ -83,6 +83,8 @@ func requestedVLANs(pod *corev1.Pod, nic state.Attachment) (own []trunk.VLAN, er
 		case !v.HasNICIn(selected) && guestRuns: // the NIC has been unplugged
 		case !v.HasNICIn(selected):
 			err = errors.New("the VM has no secondary network with this name in spec.networks; use the network's name there, not its NetworkAttachmentDefinition's")
+		case !shared.Allows(v, pod.Namespace):
+			err = fmt.Errorf("NetworkAttachmentDefinition %s is not in the VM's namespace; use one that is, or have an administrator add %s to the node daemon's --trunk-namespaces", v.NADKey, v.Namespace)
 		case v.IsNADIn(selected):
 			err = fmt.Errorf("the VM already has an interface on %s", v.NADKey)
 		case isOwn && nic.HasVF():

@@ -17,6 +17,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp/cnirpc"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/trunk"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -76,6 +77,10 @@ func addNodeFlags(flags *common) *cniserver.Config {
 	flags.set.BoolVar(&cfg.Probe, "probe", false, probeUsage+"; applies to pods, not to virtual machines")
 	flags.set.BoolVar(&cfg.NoSiteProbes, "no-site-probes", false, "don't measure whether the site answers, except for trace; migrations to this node are then not checked")
 	flags.set.BoolVar(&cfg.UpdateNetworkStatus, "update-network-status", false, "keep the addresses in Multus' network-status annotation current; the admission policy must allow it, so use the chart value updateNetworkStatus or the kustomize component network-status")
+	flags.set.Func("trunk-namespaces", "comma-separated `namespaces` whose NADs the trunk of any virtual machine may name; use Multus' globalNamespaces, or * if its namespace isolation is off (default: only the virtual machine's own namespace)", func(value string) (err error) {
+		cfg.TrunkNamespaces, err = trunk.ParseSharedNamespaces(value)
+		return err
+	})
 	cfg.Representors = map[string]string{}
 	flags.set.Func("representor", "map a virtual function's PCI address to its representor, as `PCI=IFNAME`, if the daemon can't detect it; you can repeat this flag", func(value string) error {
 		pci, ifname, ok := strings.Cut(value, "=")

@@ -22,7 +22,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// Annotation maps the names of a VM's NICs to lists of NADs, as in {"lan": ["dmz", "db"]}.
+// Annotation maps the names of a VM's NICs to lists of NADs, as in {"lan": ["dmz", "shared/db"]}.
 const Annotation = "ovn-dhcp-ipam/trunks"
 
 // MaxVLANs is the most tagged VLANs that a VM can have on all of its NICs together.
@@ -54,7 +54,8 @@ type VLAN struct {
 	NIC string
 }
 
-// Parse returns the VLANs in a pod's annotations.
+// Parse returns the VLANs in a pod's annotations. Like a network selection, they are only a request: the ADD decides whether the
+// pod may use the NADs of other namespaces (SharedNamespaces).
 func Parse(annotations map[string]string, namespace string) ([]VLAN, error) {
 	value := strings.TrimSpace(annotations[Annotation])
 	if value == "" {
@@ -69,23 +70,33 @@ func Parse(annotations map[string]string, namespace string) ([]VLAN, error) {
 	for _, nic := range slices.Sorted(maps.Keys(byNIC)) {
 		hash := fmt.Sprintf("%x", sha256.Sum256([]byte(nic)))[:hashLength]
 		for i, name := range byNIC[nic] {
-			name = strings.TrimPrefix(name, namespace+"/")
-			if err := checkNext(vlans, name); err != nil {
+			selection := selectionOf(name, namespace)
+			if err := checkNext(vlans, selection, namespace); err != nil {
 				return nil, fmt.Errorf("annotation %s: NIC %.100q: invalid value %.200q: %w", Annotation, nic, name, err)
 			}
-			selection := podnet.Selection{Namespace: namespace, Name: name, NADKey: namespace + "/" + name, Interface: fmt.Sprintf("%s-t%02d", hash, i)}
+			selection.Interface = fmt.Sprintf("%s-t%02d", hash, i)
 			vlans = append(vlans, VLAN{selection, nic})
 		}
 	}
 	return vlans, nil
 }
 
+// selectionOf reads NAME or NAMESPACE/NAME.
+func selectionOf(written, podNamespace string) podnet.Selection {
+	namespace, name, isQualified := strings.Cut(written, "/")
+	if !isQualified {
+		namespace = podNamespace
+		name = written
+	}
+	return podnet.Selection{Namespace: namespace, Name: name, NADKey: namespace + "/" + name}
+}
+
 // checkNext returns an error if a NAD can't be added to a VM's VLANs.
-func checkNext(vlans []VLAN, name string) error {
+func checkNext(vlans []VLAN, next podnet.Selection, podNamespace string) error {
 	switch {
-	case len(validation.IsDNS1123Subdomain(name)) > 0: // only Multus knows which other namespaces a pod may use
-		return errors.New("must be the name of a NetworkAttachmentDefinition in the VM's own namespace")
-	case slices.ContainsFunc(vlans, func(v VLAN) bool { return v.Name == name }):
+	case len(validation.IsDNS1123Subdomain(next.Name)) > 0, next.Namespace != podNamespace && !isNamespace(next.Namespace):
+		return errors.New("must be the NAME or NAMESPACE/NAME of a NetworkAttachmentDefinition")
+	case slices.ContainsFunc(vlans, func(v VLAN) bool { return v.NADKey == next.NADKey }):
 		return errors.New("it is listed twice")
 	case len(vlans) == MaxVLANs:
 		return fmt.Errorf("a VM can have at most %d tagged VLANs", MaxVLANs)

@@ -18,7 +18,9 @@ func TestParseRejects(t *testing.T) {
 		`lan: dmz`:                                   "must be a JSON object",
 		`{"lan": "dmz"}`:                             "must be a JSON object",
 		`{"lan": [], "lan": ["dmz"]}`:                "one list",
-		`{"lan": ["other/dmz"]}`:                     "own namespace",
+		`{"lan": ["other/dmz/1"]}`:                   "NAMESPACE/NAME",
+		`{"lan": ["../dmz"]}`:                        "NAMESPACE/NAME",
+		`{"lan": ["/dmz"]}`:                          "NAMESPACE/NAME",
 		`{"lan": ["dmz"], "wan": ["ns/dmz"]}`:        "listed twice",
 		`{"lan": [` + strings.Join(many, ",") + `]}`: "at most 100",
 	} {
@@ -28,12 +30,40 @@ func TestParseRejects(t *testing.T) {
 	}
 }
 
+func TestSharedNamespaces(t *testing.T) {
+	vlans, err := Parse(map[string]string{Annotation: `{"lan": ["dmz", "default/dmz", "other/dmz"]}`}, "ns")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for list, want := range map[string]string{
+		"":               "ns/dmz",
+		"infra, default": "ns/dmz default/dmz",
+		"*":              "ns/dmz default/dmz other/dmz",
+	} {
+		shared, err := ParseSharedNamespaces(list)
+		var allowed []string
+		for _, v := range vlans {
+			if shared.Allows(v, "ns") {
+				allowed = append(allowed, v.NADKey)
+			}
+		}
+		if got := strings.Join(allowed, " "); got != want || err != nil {
+			t.Errorf("%q: got %q and %v, want %q", list, got, err, want)
+		}
+	}
+	for _, list := range []string{"team-*", "a,,b", "default/dmz"} {
+		if _, err := ParseSharedNamespaces(list); err == nil {
+			t.Errorf("%q is accepted", list)
+		}
+	}
+}
+
 func FuzzParse(f *testing.F) {
-	f.Add(`{"nic1": ["dmz", "ns/db"]}`)
+	f.Add(`{"nic1": ["dmz", "ns/db", "other/db"]}`)
 	f.Fuzz(func(t *testing.T, value string) {
 		vlans, _ := Parse(map[string]string{Annotation: value}, "ns")
 		for _, v := range vlans {
-			if !IsVLAN(v.Interface) || v.Namespace != "ns" || v.NIC == "nic1" && ParentOf(v.Interface) != "podbaffdcb099b" {
+			if !IsVLAN(v.Interface) || !isNamespace(v.Namespace) || strings.Count(v.NADKey, "/") != 1 || v.NIC == "nic1" && ParentOf(v.Interface) != "podbaffdcb099b" {
 				t.Errorf("got %+v", v)
 			}
 		}
