@@ -4,6 +4,7 @@
 #
 #   ovn26.sh          does what ovn25.sh does, with the pinned OVN 26.03
 #   ovn26.sh newest   does so with the OVN that Debian sid has today
+#   ovn26.sh next     does so with that of Debian experimental, if it is newer
 #   ovn26.sh pin      moves the pin to sid's packages, by rewriting this file
 #
 # No stable Debian has OVN 26.03, so the pin names files of sid. Their libraries
@@ -81,6 +82,15 @@ fill_newest() {
 	assemble
 }
 
+fill_next() {
+	configure sid
+	sed -i 'p; s/ sid / experimental /' apt/sources.list
+	apt-get -q update >&2
+	listed_files -t experimental >files
+	download "$site" <files
+	assemble
+}
+
 fill_pinned() {
 	pinned_files >files || fail "no packages are pinned for $(dpkg --print-architecture)"
 	configure
@@ -134,6 +144,10 @@ newest)
 	fill() { fill_newest; }
 	cached ovn-newest
 	;;
+next)
+	fill() { fill_next; }
+	cached ovn-next
+	;;
 pin) move_pin ;;
-*) fail "\"$1\" is neither newest nor pin" ;;
+*) fail "\"$1\" is not newest, next or pin" ;;
 esac
