@@ -113,7 +113,7 @@ func configOfVLAN(nad *unstructured.Unstructured, pluginType string) (config nad
 		return config, fmt.Errorf("it must have type %s and ipam.type dhcp", pluginType)
 	case config.Conf == nil:
 		return config, config.Refusal()
-	case config.Conf.DeviceID != "" || nad.GetAnnotations()["k8s.v1.cni.cncf.io/resourceName"] != "":
+	case config.Conf.DeviceID != "" || nadconfig.NamesDevices(nad.GetAnnotations()):
 		return config, errors.New("it is for virtual functions, which can't be part of a trunk")
 	case len(config.OtherPlugins.Plugins) > 0:
 		return config, errors.New("it chains other plugins, which would not run for a tagged VLAN")

@@ -115,9 +115,10 @@ func (l *loop) answer(db Database, q assess.Question) assess.Controller {
 	if !l.state.Serves(k.NAD()) || !l.state.Exists(rowgroup.Network(l.state.NetworkOf(k))) {
 		out.NADProblems = l.problems.Messages(object.NAD(k.NAD()))
 	}
-	delete(out.NADProblems, ReasonUnknownKey)      // it refuses nothing
-	delete(out.NADProblems, ReasonUnknownGateway)  // nor does this; Uplink shows it
-	delete(out.NADProblems, ReasonUnmappedGateway) // nor does this; UnmappedGateways shows it
+	delete(out.NADProblems, ReasonUnknownKey)        // it refuses nothing
+	delete(out.NADProblems, ReasonUnknownGateway)    // nor does this; Uplink shows it
+	delete(out.NADProblems, ReasonUnmappedGateway)   // nor does this; UnmappedGateways shows it
+	delete(out.NADProblems, ReasonWrongResourceName) // nor does this; the NAD shows it
 	if q.Overlay != nil {
 		out.Zones, out.UnmappedGateways = l.state.DescribeGateways(q.Overlay.Network)
 	}

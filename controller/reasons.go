@@ -17,6 +17,8 @@ const (
 	ReasonUnmappedGateway = podevent.UnmappedGatewayNode // "UnmappedGatewayNode"
 	// ReasonUnknownKey: the configuration in a NAD has keys without effect. The NAD is served.
 	ReasonUnknownKey = podevent.UnknownNetworkConfigKey // "UnknownNetworkConfigKey"
+	// ReasonWrongResourceName means that a NAD names another extended resource than that of its own segment.
+	ReasonWrongResourceName = podevent.WrongResourceName // "WrongResourceName"
 	// ReasonConflictingConfig: a NAD's settings conflict with another NAD's, or with the network in use.
 	ReasonConflictingConfig = podevent.ConflictingNetworkConfig // "ConflictingNetworkConfig"
 	// ReasonNameCollision: rows would have the names of other rows. Different names of networks and

@@ -540,6 +540,14 @@ const (
 	// Remedy: Delete or [correct](configuration.md#misspelled-and-unknown-keys) them.
 	UnknownNetworkConfigKey = "UnknownNetworkConfigKey"
 
+	// The network names another [resource](../guides/scheduling.md) than that of its own VLAN, for example after an edit of the VLAN.
+	// New workloads and migrations may stay pending. Running workloads are not affected.
+	//
+	// Type: Warning
+	// Object: NetworkAttachmentDefinition
+	// Remedy: Put the name from the message into the annotation, on the ClusterUserDefinedNetwork if there is one. Then recreate the pending pods.
+	WrongResourceName = "WrongResourceName"
+
 	// A grant of static ranges or privileges is invalid, and [has no effect](grants.md#mistakes). Other grants still work.
 	//
 	// Type: Warning

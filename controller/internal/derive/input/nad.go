@@ -47,6 +47,8 @@ type NAD struct {
 	warning string
 	// misplaced names the annotations that have no effect.
 	misplaced string
+	// wrongResource says why nodes don't offer the resource that the NAD names.
+	wrongResource string
 	// OtherPlugins describes the plugins that are chained with ours.
 	OtherPlugins nadconfig.OtherPlugins
 	// HasDevices means that each attachment gets a device, such as a virtual function, from a device plugin.
@@ -72,7 +74,8 @@ func parseNAD(u *unstructured.Unstructured, pluginType string) *NAD {
 		n.misplaced = strings.Join(warnings, "; ")
 	}
 	n.OtherPlugins = read.OtherPlugins
-	n.HasDevices = u.GetAnnotations()["k8s.v1.cni.cncf.io/resourceName"] != ""
+	n.HasDevices = nadconfig.NamesDevices(u.GetAnnotations())
+	n.wrongResource = read.ResourceMistake(nadconfig.NamedResource(u.GetAnnotations()))
 	return n
 }
 
@@ -102,7 +105,7 @@ func (n *NAD) CompareAge(other *NAD) int {
 
 func (n *NAD) same(other *NAD) bool {
 	return n.config == other.config && n.created.Equal(other.created) && n.HasDevices == other.HasDevices && n.misplaced == other.misplaced &&
-		maps.Equal(n.Source.GetLabels(), other.Source.GetLabels()) &&
+		n.wrongResource == other.wrongResource && maps.Equal(n.Source.GetLabels(), other.Source.GetLabels()) &&
 		equality.Semantic.DeepEqual(n.Source.GetOwnerReferences(), other.Source.GetOwnerReferences())
 }
 
@@ -111,6 +114,9 @@ func (n *NAD) ConfigKeyProblems() []problem.Problem {
 	var problems []problem.Problem
 	if n.HasInvalidJSONKey() {
 		problems = append(problems, problem.New(object.NAD(n.Name), podevent.InvalidNetworkConfig, "new attachments are rejected: "+n.Err.Error()))
+	}
+	if n.wrongResource != "" {
+		problems = append(problems, problem.New(object.NAD(n.Name), podevent.WrongResourceName, n.wrongResource))
 	}
 	for _, warning := range []string{n.warning, n.misplaced} {
 		if warning != "" {
