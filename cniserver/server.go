@@ -24,6 +24,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/hostaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leasewatch"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/offering"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/portlimit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/reconcile"
@@ -55,7 +56,7 @@ const (
 
 // Config is what a Server needs. All fields but AnnotationKey, ExternalDHCP, Probe, Learn, Representors,
 // MaxFrameRate, Allotted, Sysfs, Proc, AllowBorrowingManagedVFs, PluginDir, MaxPorts, OVNRunDir, TrunkNamespaces,
-// UpdateNetworkStatus, PublishNodeAddresses, FollowNodes, GetNAD, NodeEvent, NoSiteProbes and Metrics are required.
+// UpdateNetworkStatus, PublishNodeAddresses, FollowNodes, GetNAD, NodeEvent, NodeResources, NoSiteProbes and Metrics are required.
 type Config struct {
 	// Socket is the path of the Unix socket to listen on. Its directory is created if need be, for root only.
 	Socket string
@@ -122,6 +123,8 @@ type Config struct {
 	TrunkNamespaces []string
 	// NodeEvent creates an Event on a Node. If it is nil, the Event about a segment is put on one of the pods there.
 	NodeEvent func(ctx context.Context, node, eventType, reason, message string) error
+	// NodeResources lets the node offer the extended resources that NADs name. If it is nil, the node offers none.
+	NodeResources NodeResources
 	// NoSiteProbes keeps the server from measuring whether the site answers its workloads, except for the trace command.
 	NoSiteProbes bool
 	// Metrics is where the server's metrics are registered. If it is nil, they are not registered.
@@ -181,6 +184,7 @@ type Server struct {
 	monitor         *attachmentMonitor
 	bugs            *panicReporter
 	starts          *starts.Tracker
+	offerer         *offering.Offerer
 	// unconnected holds the keys of the attachments for which a GuestNotConnected Event was created.
 	unconnected sync.Map
 	// hiddenNetns holds the attachments whose network namespace was hidden when Run began.
@@ -276,6 +280,9 @@ func (s *Server) Run(ctx context.Context) error {
 	g.Go(func() error { return s.reconciler.Run(ctx) })
 	g.Go(func() error { return s.ipv6.Run(ctx) })
 	g.Go(func() error { return s.site.Run(ctx) })
+	if s.offerer != nil {
+		g.Go(func() error { return s.offerer.Run(ctx) })
+	}
 	s.attachments.Survey(s.recordLease)
 	g.Go(func() error { return s.starts.Run(ctx) })
 	g.Go(func() error { return s.cfg.Pods.FollowPods(ctx, s.cfg.NodeName, s.onPodUpdate) })

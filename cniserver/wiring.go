@@ -138,6 +138,7 @@ func (s *Server) createComponents() (err error) {
 		vswitch: s.vswitch, pods: pods, leases: s.leases, attachments: s.attachments, timeout: cfg.InstallTimeout, log: cfg.Log,
 		polls: state.Pacer{AtOnce: pollsAtOnce, LongestTurn: longestPollTurn}, isNodeBusy: s.adds.isBusy, announcer: s.announcer,
 	}
+	s.offerer = s.newOfferer(prober)
 	s.leaseWatch = s.newLeaseWatch(prober)
 	s.monitor = &attachmentMonitor{attachments: s.attachments, pods: s.pods, inspect: s.inspect, leases: s.leaseWatch.Problems, measured: s.site.ResultOf, recorded: map[podEntry]findings{}}
 	s.starts = starts.NewTracker(pods.GetPod)

@@ -106,6 +106,7 @@ func newServer(ctx context.Context, cfg *cniserver.Config, flags *common, from s
 	cfg.FollowNodes = from.nodes
 	if from.kube != nil {
 		cfg.NodeEvent = from.kube.NodeEvent
+		cfg.NodeResources = from.kube.NodeResources()
 	}
 	var err error
 	if cfg.NodeName == "" {

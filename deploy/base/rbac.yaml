@@ -19,10 +19,10 @@ rules:
 - apiGroups: [""]
   resources: [events]
   verbs: [list, create]
-# The VLANs of trunks, which Multus doesn't know.
+# The VLANs of trunks, which Multus doesn't know, and the resources that the node is to offer.
 - apiGroups: [k8s.cni.cncf.io]
   resources: [network-attachment-definitions]
-  verbs: [get]
+  verbs: [get, list, watch]
 # Whether a virtual machine really sends its guest to another namespace. Everything else works without it.
 - apiGroups: [kubevirt.io]
   resources: [virtualmachineinstances, virtualmachineinstancemigrations]
@@ -31,11 +31,11 @@ rules:
 - apiGroups: [resource.k8s.io]
   resources: [resourceslices]
   verbs: [list]
-# Whether the cluster has OVN-Kubernetes, and whether the node's addresses are published.
+# Whether the cluster has OVN-Kubernetes, what the node has published, and whether a VLAN works on another node.
 - apiGroups: [""]
   resources: [nodes]
   verbs: [list, watch]
-# The annotation with these addresses.
+# The node's addresses and network resources.
 - apiGroups: [""]
   resources: [nodes/status]
   verbs: [patch]

@@ -154,6 +154,7 @@ kubernetes() {
 		--service-account-signing-key-file "$keys/tokens.key" --service-cluster-ip-range 10.96.0.0/24 \
 		--authorization-mode Node,RBAC --enable-admission-plugins NodeRestriction --allow-privileged \
 		--feature-gates MutatingAdmissionPolicy=true --runtime-config admissionregistration.k8s.io/v1beta1=true \
+		--audit-policy-file "$here/audit-policy.yaml" --audit-log-path "$CLUSTER/log/audit.log" \
 		--kubelet-preferred-address-types InternalIP \
 		--enable-aggregator-routing --proxy-client-cert-file "$keys/aggregator.crt" --proxy-client-key-file "$keys/aggregator.key" \
 		--requestheader-client-ca-file "$keys/ca.crt" --requestheader-allowed-names aggregator \

@@ -7,6 +7,7 @@ package install
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"log/slog"
 	"strings"
@@ -15,21 +16,26 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/nodeaddr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/noderesource"
 	source "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/source/kube"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 )
 
-// testNodeAdmission checks that the daemon of node n1 keeps its addresses published, and can change nothing else of a Node.
+// testNodeAdmission checks that the daemon of node n1 keeps its addresses and resources published, and can change nothing else
+// of a Node.
 func testNodeAdmission(t *testing.T, plane *kube.ControlPlane, daemon *kubernetes.Clientset) {
 	nodes := plane.Client.CoreV1().Nodes()
 	register := func(name string) {
 		node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Annotations: map[string]string{"kept": "yes"}}}
+		node.Labels = map[string]string{"kept": "yes"}
+		node.Status.Capacity = corev1.ResourceList{"cpu": resource.MustParse("2"), "memory": resource.MustParse("1Gi")}
 		if _, err := nodes.Create(t.Context(), node, metav1.CreateOptions{}); err != nil {
 			t.Fatal(err)
 		}
@@ -43,7 +49,15 @@ func testNodeAdmission(t *testing.T, plane *kube.ControlPlane, daemon *kubernete
 		{"n1", `{"metadata":{"annotations":{"kept":null}}}`, "of the annotations only"},
 		{"n1", `{"metadata":{"labels":{"a":"b"}}}`, "labels"},
 		{"n1", `{"metadata":{"ownerReferences":[{"apiVersion":"v1","kind":"Node","name":"gone","uid":"1"}]}}`, "nor owners may be changed"},
-		{"n1", `{"status":{"phase":"Terminated"}}`, "neither status"},
+		{"n1", `{"status":{"phase":"Terminated"}}`, "of the status only"},
+		{"n2", `{"status":{"capacity":{"ovn-dhcp-ipam.io/physnet.7":1}}}`, "another node"},
+		{"n1", `{"metadata":{"labels":{"kept":null}}}`, "of the labels only"},
+		{"n1", `{"metadata":{"labels":{"kept":"no"}}}`, "of the labels only"},
+		{"n1", `{"status":{"capacity":{"cpu":1,"ovn-dhcp-ipam.io/physnet.7":1}}}`, "of the status only"},
+		{"n1", `{"status":{"capacity":null}}`, "of the status only"},
+		{"n1", `{"status":{"allocatable":{"cpu":null}}}`, "of the status only"},
+		{"n1", `{"status":{"allocatable":{"example.com/gpu":1}}}`, "of the status only"},
+		{"n1", `{"status":{"conditions":[{"type":"Ready","status":"False"}]}}`, "of the status only"},
 	} {
 		poll.Eventually(t, func() error { // the API server begins to apply a policy some time after it is made
 			dryRun := metav1.PatchOptions{DryRun: []string{metav1.DryRunAll}}
@@ -54,6 +68,9 @@ func testNodeAdmission(t *testing.T, plane *kube.ControlPlane, daemon *kubernete
 			return nil
 		})
 	}
+
+	setAllResources(t, daemon, "1")
+	setAllResources(t, daemon, nil)
 
 	const value = `[{"mac":"02:00:00:00:00:01"}]`
 	var publishing sync.WaitGroup
@@ -71,6 +88,23 @@ func testNodeAdmission(t *testing.T, plane *kube.ControlPlane, daemon *kubernete
 	}
 	register("n1")
 	poll.Eventually(t, isPublished)
+}
+
+// setAllResources writes or removes the most resources that a node can have, which must fit into the policy's budget.
+func setAllResources(t *testing.T, daemon *kubernetes.Clientset, value any) {
+	resources := map[corev1.ResourceName]any{}
+	labels := map[string]any{noderesource.AsksLabel("n2"): value}
+	for vlan := range noderesource.MaxResources {
+		name := corev1.ResourceName(fmt.Sprint(noderesource.Prefix, "physnet.", vlan))
+		resources[name] = value
+		labels[noderesource.AnsweredLabel(name)] = value
+	}
+	patch, err := json.Marshal(map[string]any{
+		"metadata": map[string]any{"labels": labels, "annotations": map[string]any{noderesource.Annotation: value}},
+		"status":   map[string]any{"capacity": resources, "allocatable": resources},
+	})
+	must(t, err)
+	must(t, source.ForClients(daemon, nil, slog.Default()).NodeResources().PatchNodeStatus(t.Context(), "n1", patch))
 }
 
 // allowDeletingNode gives the node daemon the right to delete a Node. Without that right, the admission plugin

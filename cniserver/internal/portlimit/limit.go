@@ -75,6 +75,8 @@ type network struct {
 	// label is the network's value for the metric label physical_network: see state.Segment.Label.
 	label string
 	ports map[string]bool
+	// supposed is a number of further ports, with which freePorts tries out how many fit.
+	supposed int
 	// uplinks is how many uplinks of overlays its bridge has. Open vSwitch's database doesn't have their VLANs.
 	uplinks int
 	// routers are OVN-Kubernetes' gateway routers on its bridge.
@@ -89,7 +91,7 @@ func (l portLimit) broadcastCosts(networks map[string]network) map[segment]int {
 	uplinks := map[string]int{}
 	routers := map[string]vswitch.GatewayRouters{}
 	for _, n := range networks {
-		ports := len(n.ports)
+		ports := len(n.ports) + n.supposed
 		if ports == 0 {
 			continue
 		}
@@ -138,17 +140,25 @@ func (l portLimit) routerNote(routers vswitch.GatewayRouters, s segment) string 
 	return fmt.Sprintf("; OVN-Kubernetes' gateway routers (%d) count as %d of these ports, so another VLAN has more room", routers.Count, l.routerCost(routers.Count))
 }
 
+// exceededSegment returns a segment whose cost has grown beyond an enforced limit.
+func (l portLimit) exceededSegment(before, after map[segment]int) (segment, bool) {
+	for s, count := range after {
+		if l.enforced && count > l.ports && count > before[s] {
+			return s, true
+		}
+	}
+	return segment{}, false
+}
+
 // admitPort adds a port to one of the networks. It returns an error if that takes any segment beyond an enforced limit.
 // A port that the network already has costs nothing.
 func (l portLimit) admitPort(networks map[string]network, name, port string) (warning string, err error) {
 	before := l.broadcastCosts(networks)
 	networks[name].ports[port] = true
 	after := l.broadcastCosts(networks)
-	for s, count := range after {
-		if l.enforced && count > l.ports && count > before[s] {
-			return "", fmt.Errorf("%w: its attachments on %s count as %d ports, and the limit is %d (%s); this one would make %d, and with too many Open vSwitch drops broadcasts for all of them; "+
-				"run the pod on another node, or change the node daemon's --max-ports%s", ErrFull, s, before[s], l.ports, l.origin, count, l.routerNote(networks[name].routers, s))
-		}
+	if s, isExceeded := l.exceededSegment(before, after); isExceeded {
+		return "", fmt.Errorf("%w: its attachments on %s count as %d ports, and the limit is %d (%s); this one would make %d, and with too many Open vSwitch drops broadcasts for all of them; "+
+			"run the pod on another node, or change the node daemon's --max-ports%s", ErrFull, s, before[s], l.ports, l.origin, after[s], l.routerNote(networks[name].routers, s))
 	}
 	s := networks[name].segment
 	if l.enforced || l.ports == 0 || after[s] < l.ports {

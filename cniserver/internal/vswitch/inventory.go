@@ -50,6 +50,12 @@ func (in Inventory) Bridge(physicalNetwork string) string {
 	return bridge
 }
 
+// HasBridge reports whether a bridge exists.
+func (in Inventory) HasBridge(name string) bool {
+	_, err := findBridge(in.session, name)
+	return err == nil
+}
+
 // Uplinks returns how many uplinks of overlays each physical bridge has. A gateway node has an uplink even without a pod
 // on the overlay.
 func (in Inventory) Uplinks() map[string]int {

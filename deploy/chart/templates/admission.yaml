@@ -111,7 +111,7 @@ spec:
   policyName: ovn-dhcp-ipam-annotation
   validationActions: [Deny]
 ---
-# A node's daemon publishes that node's addresses, and may change nothing else of any Node.
+# A node's daemon publishes that node's addresses and network resources, and may change nothing else of any Node.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -129,19 +129,34 @@ spec:
     expression: 'oldObject.metadata.?annotations.orValue({})'
   - name: after
     expression: 'object.metadata.?annotations.orValue({})'
+  - name: labels
+    expression: '[oldObject.metadata.?labels.orValue({}), object.metadata.?labels.orValue({})]'
+  # As maps, the two statuses can be compared in all fields, including those of later Kubernetes versions.
+  - name: statuses
+    expression: '[dyn(oldObject.status), dyn(object.status)]'
   validations:
   - expression: request.userInfo.?extra["authentication.kubernetes.io/node-name"].orValue([]) == [object.metadata.name]
     message: the daemon runs on another node
   - expression: >-
-      variables.after.all(k, k == "ovn-dhcp-ipam/node-addresses" || k in variables.before && variables.before[k] == variables.after[k]) &&
-      variables.before.all(k, k in variables.after)
-    message: of the annotations only ovn-dhcp-ipam/node-addresses may be changed
+      variables.after.all(k, k in ["ovn-dhcp-ipam/node-addresses", "ovn-dhcp-ipam/network-resources"] ||
+      k in variables.before && variables.before[k] == variables.after[k]) &&
+      variables.before.all(k, k == "ovn-dhcp-ipam/network-resources" || k in variables.after)
+    message: of the annotations only ovn-dhcp-ipam/node-addresses and ovn-dhcp-ipam/network-resources may be changed
   - expression: >-
-      object.?status == oldObject.?status &&
-      object.metadata.?labels.orValue({}) == oldObject.metadata.?labels.orValue({}) &&
+      variables.labels.all(labels, labels.all(k,
+      k.startsWith("answered.ovn-dhcp-ipam.io/") || k.startsWith("asks.ovn-dhcp-ipam.io/") ||
+      variables.labels.all(other, k in other && other[k] == labels[k])))
+    message: of the labels only answered.ovn-dhcp-ipam.io/* and asks.ovn-dhcp-ipam.io/* may be changed
+  - expression: >-
+      variables.statuses.all(status, status.all(field, field in ["capacity", "allocatable"] ?
+      status[field].all(k, k.startsWith("ovn-dhcp-ipam.io/") ||
+      variables.statuses.all(other, field in other && k in other[field] && other[field][k] == status[field][k])) :
+      variables.statuses.all(other, field in other && other[field] == status[field])))
+    message: of the status only the resources ovn-dhcp-ipam.io/* may be changed
+  - expression: >-
       object.metadata.?finalizers.orValue([]) == oldObject.metadata.?finalizers.orValue([]) &&
       object.metadata.?ownerReferences.orValue([]) == oldObject.metadata.?ownerReferences.orValue([])
-    message: neither status nor labels nor finalizers nor owners may be changed
+    message: neither finalizers nor owners may be changed
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

@@ -290,6 +290,7 @@ func usesOf() map[string]map[string]use {
 				}
 				return err
 			}},
+			"list network-attachment-definitions": followResourceNADs, "watch network-attachment-definitions": followResourceNADs,
 			"get namespaces": {"identify the cluster", func(ctx context.Context, _ *rightsWorld, c *Client) error {
 				_, err := c.ClusterID(ctx)
 				return err
@@ -390,6 +391,27 @@ var recordAdoption = use{"record an adopted address", func(ctx context.Context, 
 		return errors.New("the watch doesn't show the deletion")
 	}
 	return nil
+}}
+
+var followResourceNADs = use{"follow the NADs that name resources", func(ctx context.Context, w *rightsWorld, c *Client) error {
+	seen := make(chan string, 100)
+	var following sync.WaitGroup
+	defer following.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	following.Go(func() {
+		_ = c.NodeResources().FollowNADs(ctx, func(_, name string, _ *unstructured.Unstructured) { seen <- name }, func() { seen <- "synced" })
+	})
+	if err := await(ctx, seen, "synced"); err != nil {
+		return err
+	}
+	nad := &unstructured.Unstructured{Object: map[string]any{"apiVersion": nadResource.GroupVersion().String(), "kind": kindNAD}}
+	nad.SetName(w.name())
+	nad.SetAnnotations(map[string]string{"k8s.v1.cni.cncf.io/resourceName": "ovn-dhcp-ipam.io/physnet.7"})
+	if _, err := w.cluster.Dynamic.Resource(nadResource).Namespace("default").Create(ctx, nad, metav1.CreateOptions{}); err != nil {
+		return err
+	}
+	return await(ctx, seen, nad.GetName())
 }}
 
 // readKubeVirt asks for an object of KubeVirt, whose CRDs the cluster lacks.

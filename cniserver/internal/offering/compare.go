@@ -1,0 +1,111 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package offering
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/noderesource"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/outcome"
+)
+
+const (
+	// challengeTimeout is how long a witness has for its reply, and replyInterval how often its Node is read meanwhile.
+	challengeTimeout = 20 * time.Second
+	replyInterval    = 2 * time.Second
+	// witnessInterval is how often a node that is cut off reads its witness's Node.
+	witnessInterval = time.Minute
+	// longestSearchPause limits the growing pause between two searches for a witness.
+	longestSearchPause = 5 * time.Minute
+	// retryAfter is how long a proof that was not replaced isn't challenged again.
+	retryAfter = 10 * time.Minute
+)
+
+// witnessSearch is what a tester remembers about other nodes during one silence.
+type witnessSearch struct {
+	next time.Time
+	// unanswered has the times of the challenges that were in vain.
+	unanswered map[noderesource.Challenge]time.Time
+}
+
+func (s *witnessSearch) isWorthAsking(w witness) bool {
+	return time.Since(s.unanswered[w.challenge()]) >= retryAfter
+}
+
+// compare keeps, replaces or gives up the witness of a silent node. Nothing changes while the API fails.
+func (t *tester) compare(ctx context.Context) {
+	err := t.updateWitness(ctx)
+	if err != nil && !errors.Is(err, errNoTurn) && ctx.Err() == nil {
+		t.cfg.Log.Warn("can't compare the node with others; its network resource stays as it is", "resource", t.name, "err", err)
+	}
+}
+
+func (t *tester) updateWitness(ctx context.Context) error {
+	old := t.current()
+	isCutOff := old.Withheld == noderesource.CutOff
+	if isCutOff {
+		// The witness need not be answered any more. An outage of the gateway doesn't repair this node.
+		w, err := t.witnesses.read(ctx, old.Witness, t.name, witnessInterval)
+		if err != nil || w.isUsable {
+			return err
+		}
+	}
+	if t.last == outcome.Failed && (isCutOff || !time.Now().Before(t.search.next)) {
+		isDecided, err := t.findDifference(ctx)
+		if err != nil || isDecided {
+			return err
+		}
+	}
+	if isCutOff {
+		t.update(func(r *noderesource.Report) { *r = noderesource.Report{Peer: r.Peer} })
+	}
+	return nil
+}
+
+// findDifference reports false if no other node can show that it is answered now.
+func (t *tester) findDifference(ctx context.Context) (isDecided bool, err error) {
+	candidates, err := t.witnesses.find(ctx, t.name, t.search.isWorthAsking)
+	if err != nil {
+		return false, err
+	}
+	t.search.next = time.Now().Add(min(time.Since(t.since)/2, longestSearchPause))
+	defer t.update(func(r *noderesource.Report) { r.Challenge = noderesource.Challenge{} })
+	for _, candidate := range candidates {
+		w, hasPassed, err := t.challenge(ctx, candidate)
+		if err != nil {
+			return false, fmt.Errorf("wait for the test of node %s: %w", candidate.node, err)
+		}
+		if !hasPassed {
+			continue
+		}
+		if t.test(ctx, w.Peer) == outcome.Failed {
+			t.onCutOff(w)
+		}
+		return true, nil
+	}
+	return false, nil
+}
+
+// challenge has another node test the segment, and returns its new report.
+func (t *tester) challenge(ctx context.Context, old witness) (w witness, hasPassed bool, err error) {
+	t.update(func(r *noderesource.Report) { r.Challenge = old.challenge() })
+	for start := time.Now(); time.Since(start) < challengeTimeout; {
+		if err := backoff.Sleep(ctx, replyInterval); err != nil {
+			return w, false, err
+		}
+		w, err = t.witnesses.read(ctx, old.node, t.name, replyInterval)
+		if err != nil || w.Proof != old.Proof {
+			return w, w.isAnswered(), err
+		}
+	}
+	if t.search.unanswered == nil {
+		t.search.unanswered = map[noderesource.Challenge]time.Time{}
+	}
+	t.search.unanswered[old.challenge()] = time.Now()
+	return w, false, nil
+}

@@ -1,0 +1,23 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cniserver
+
+import (
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/offering"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
+)
+
+// NodeResources is the part of the Kubernetes API through which a node offers extended resources for its networks.
+type NodeResources interface{ offering.API }
+
+// newOfferer returns nil if the node offers no resources.
+func (s *Server) newOfferer(prober *probe.Prober) *offering.Offerer {
+	if s.cfg.NodeResources == nil {
+		return nil
+	}
+	return offering.New(offering.Config{
+		Node: s.cfg.NodeName, ClusterID: s.cfg.ClusterID, PluginType: s.cfg.PluginType, NoProbes: s.cfg.NoSiteProbes,
+		API: s.cfg.NodeResources, Rooms: s.ports.Rooms, Prober: prober, Workloads: s.site, Log: s.cfg.Log,
+	})
+}

@@ -1,0 +1,74 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package kube
+
+import (
+	"context"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/fields"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/tools/cache"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/noderesource"
+)
+
+// NodeResources implements cniserver.NodeResources.
+type NodeResources struct{ client *Client }
+
+// NodeResources returns what a node daemon needs to offer resources.
+func (c *Client) NodeResources() NodeResources { return NodeResources{c} }
+
+// FollowNADs reports only the NADs that name one of our resources, and keeps no others in memory.
+func (r NodeResources) FollowNADs(ctx context.Context, changed func(namespace, name string, nad *unstructured.Unstructured), synced func()) error {
+	nads := r.client.follow(kindNAD, &unstructured.Unstructured{}, r.client.objects(nadResource))
+	nads.trim = func(object any) any {
+		nad, ok := object.(*unstructured.Unstructured)
+		if !ok || !noderesource.IsOurs(nad.GetAnnotations()[noderesource.NADAnnotation]) {
+			return nil
+		}
+		return trim(nad)
+	}
+	nads.filled = synced
+	nads.changed = func(namespace, name string) {
+		nad, _ := nads.object(namespace, name).(*unstructured.Unstructured)
+		changed(namespace, name, nad)
+	}
+	return nads.run(ctx)
+}
+
+// FollowNodes reports the selected Nodes with their resources.
+func (r NodeResources) FollowNodes(ctx context.Context, selected metav1.ListOptions, changed func(*corev1.Node)) error {
+	from := cache.NewFilteredListWatchFromClient(r.client.typed.CoreV1().RESTClient(), "nodes", "", func(options *metav1.ListOptions) {
+		options.FieldSelector = selected.FieldSelector
+		options.LabelSelector = selected.LabelSelector
+	})
+	nodes := r.client.follow("Node", &corev1.Node{}, from)
+	nodes.trim = func(object any) any { return object }
+	nodes.filled = func() {}
+	nodes.changed = func(_, name string) {
+		if node, exists := nodes.object("", name).(*corev1.Node); exists {
+			changed(node)
+		}
+	}
+	return nodes.run(ctx)
+}
+
+// ListNodes returns one page of Nodes.
+func (r NodeResources) ListNodes(ctx context.Context, options metav1.ListOptions) (*corev1.NodeList, error) {
+	return r.client.typed.CoreV1().Nodes().List(ctx, options)
+}
+
+// PatchNodeStatus applies a JSON merge patch.
+func (r NodeResources) PatchNodeStatus(ctx context.Context, node string, patch []byte) error {
+	_, err := r.client.typed.CoreV1().Nodes().Patch(ctx, node, types.MergePatchType, patch, metav1.PatchOptions{}, "status")
+	return err
+}
+
+// ListPodsOn returns the pods that are bound to a node now.
+func (r NodeResources) ListPodsOn(ctx context.Context, node string) (*corev1.PodList, error) {
+	return r.client.typed.CoreV1().Pods("").List(ctx, metav1.ListOptions{FieldSelector: fields.OneTermEqualSelector("spec.nodeName", node).String()})
+}
