@@ -25,6 +25,8 @@ type cluster interface {
 	NADOwner(ctx context.Context, namespace, name string) *metav1.OwnerReference
 	EachWarning(ctx context.Context, namespace, name string, see func(*corev1.Event)) error
 	EachNAD(ctx context.Context, namespace string, see func(*unstructured.Unstructured)) error
+	EachPolicy(ctx context.Context, namespace string, see func(*unstructured.Unstructured)) error
+	NamespaceLabels(ctx context.Context, name string) (map[string]string, error)
 	EachClusterNetwork(ctx context.Context, see func(*unstructured.Unstructured)) error
 }
 

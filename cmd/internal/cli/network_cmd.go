@@ -75,7 +75,7 @@ func checkTraceFlags(cmd *cobra.Command, isNetwork bool) error {
 	misplaced := []string{"node", "selector", "gateway", "parallel", "node-timeout", "problems"}
 	only := `"trace network"`
 	if isNetwork {
-		misplaced = []string{"network", "packet", "ovn-pod", "watch"}
+		misplaced = []string{"network", "packet", "ovn-pod", "watch", "to"}
 		only = "a pod or virtual machine"
 	}
 	if i := slices.IndexFunc(misplaced, cmd.Flags().Changed); i >= 0 {

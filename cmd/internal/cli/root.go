@@ -42,6 +42,9 @@ func Main(name string, daemons ...*cobra.Command) int {
 	if err == nil || errors.Is(err, context.Canceled) && ctx.Err() != nil {
 		return 0
 	}
+	if status, ok := errors.AsType[exitStatus](err); ok {
+		return int(status)
+	}
 	prefix := "error:"
 	if name == Program {
 		prefix = Program + ":"

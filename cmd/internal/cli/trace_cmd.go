@@ -20,6 +20,7 @@ type traceCommand struct {
 	source  *sourceFlags
 	daemons daemons
 	nodes   nodeFlags
+	to      string
 }
 
 func newTrace(program string, source *sourceFlags) *cobra.Command {
@@ -62,6 +63,9 @@ $ trace network shop/lan -l node-role.kubernetes.io/worker`),
 			if isNetwork {
 				return c.runNetwork(cmd.Context(), args)
 			}
+			if cmd.Flags().Changed("to") {
+				return c.runConnection(cmd, args)
+			}
 			return c.run(cmd.Context(), args)
 		},
 	}
@@ -77,6 +81,7 @@ $ trace network shop/lan -l node-role.kubernetes.io/worker`),
 	flags.BoolVarP(&c.watch, "watch", "w", false, "Repeat the checks until interrupted, and print what changes, such as newly dropped frames")
 	flags.StringVar(&c.tools.pod, "ovn-pod", "", "Run ovn-trace in `NAMESPACE/POD/CONTAINER` (default: on this machine, with the southbound database in $OVN_SB_DB)")
 	c.nodes.add(cmd, source)
+	c.addConnectionFlag(cmd, program)
 	completeFlag(cmd, "daemon-namespace", source.completeNamespaces)
 	completeFiles(cmd, "node-socket", "controller-socket")
 	return cmd

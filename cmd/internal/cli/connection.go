@@ -1,0 +1,157 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+
+	"github.com/spf13/cobra"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/internal/conncheck"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/policyquery"
+)
+
+// The exit statuses of "trace --to" for a connection that is not allowed. An error has the status 1, as in all commands.
+const (
+	exitDenied  exitStatus = 2
+	exitUnknown exitStatus = 3
+)
+
+// addConnectionFlag adds --to, with its part of the help.
+func (c *traceCommand) addConnectionFlag(cmd *cobra.Command, program string) {
+	cmd.Flags().StringVar(&c.to, "to", "", "Check whether policies allow a connection to `HOST[:PORT[/PROTOCOL]]`; HOST is pod/[NAMESPACE/]NAME, vm/[NAMESPACE/]NAME or an IP address")
+	completeFlag(cmd, "to", c.source.completeDestination)
+	cmd.Long += `
+
+With --to, trace says whether MultiNetworkPolicies allow a new connection, and names the policy and
+rule at each end. The protocol is tcp (the default), udp or sctp; without a port, it checks a ping.
+It reads only Kubernetes objects and sends no packet. The exit status is 0 if the connection is
+allowed, 2 if it is wholly or partly denied, 3 if that is unknown, and 1 after an error.`
+	cmd.Example += "\n\n" + examples(program, `
+# Check whether policies let one virtual machine connect to another
+$ trace vm/app --to vm/db:5432
+
+# Check whether they let a pod ask a DNS server
+$ trace pod/web --to 192.0.2.53:53/udp`)
+}
+
+func (c *traceCommand) runConnection(cmd *cobra.Command, args []string) error {
+	misplaced := []string{"packet", "ovn-pod", "watch"}
+	if i := slices.IndexFunc(misplaced, cmd.Flags().Changed); i >= 0 {
+		return fmt.Errorf("flags --to and --%s can't be used together", misplaced[i])
+	}
+	source, err := parseHost(args)
+	if err != nil {
+		return err
+	}
+	destination, err := parseDestination(c.to)
+	if err != nil {
+		return fmt.Errorf("flag --to: %q: %w", c.to, err)
+	}
+	paths, err := c.collectPaths(cmd.Context(), source, destination)
+	switch {
+	case cmd.Context().Err() != nil:
+		return errors.New("interrupted") // The context's own error would give the exit status of an allowed connection.
+	case errors.Is(err, conncheck.ErrNotOnNetwork):
+		return fmt.Errorf("flag --network: %q: %w", c.network, err)
+	case err != nil:
+		return err
+	}
+	return reportConnection(assess.JudgeConnection(destination.service, paths), c.output)
+}
+
+func (c *traceCommand) collectPaths(ctx context.Context, source hostArg, destination destinationArg) ([]assess.PathFacts, error) {
+	from, api, err := c.open()
+	if err != nil {
+		return nil, err
+	}
+	if source.workload.kind == addressKind { // such as a MAC address
+		if source.workload, c.network, err = c.source.resolve(ctx, from, source.workload, c.network); err != nil {
+			return nil, err
+		}
+	}
+	progress := startProgress(os.Stderr)
+	defer progress.stop()
+	progress.set("reading pods and policies")
+
+	q := conncheck.Question{Service: destination.service, PluginType: c.daemons.pluginType}
+	if c.network != "" {
+		q.UsesNetwork = func(nadKey string) bool { return isOnNetwork(nadKey, c.network) }
+	}
+	namespace := cmp.Or(c.source.namespace(api), "default")
+	if q.From, err = source.target(ctx, from, namespace); err != nil {
+		return nil, err
+	}
+	if q.To, err = destination.target(ctx, from, namespace); err != nil {
+		return nil, fmt.Errorf("flag --to: %w", err)
+	}
+	return conncheck.Collect(ctx, from, q)
+}
+
+// target reads the pod of a workload. It is no error if the user may not do that.
+func (h hostArg) target(ctx context.Context, from cluster, namespace string) (conncheck.Target, error) {
+	t := conncheck.Target{Address: h.addr, Namespace: cmp.Or(h.workload.namespace, namespace)}
+	if h.addr.IsValid() {
+		return t, nil
+	}
+	pod, err := find(ctx, from, h.workload.kind, t.Namespace, h.workload.name)
+	if apierrors.IsForbidden(err) {
+		t.Unread = conncheck.ReadError("the pods of namespace "+t.Namespace, err)
+		return t, nil
+	}
+	t.Pod = pod
+	return t, err
+}
+
+// reportConnection prints a result, and returns its exit status.
+func reportConnection(result assess.Connection, output outputFormat) error {
+	if !output.isDocument() {
+		fmt.Print(connectionText(result, outputWidth()))
+	} else if err := output.print(result); err != nil {
+		return err
+	}
+	switch result.Verdict {
+	case assess.AccessAllowed:
+		return nil
+	case assess.AccessUnknown:
+		return exitUnknown
+	}
+	return exitDenied
+}
+
+func connectionText(result assess.Connection, width int) (text string) {
+	service := fmt.Sprintf("%s port %d", result.Protocol, result.Port)
+	if result.Protocol == policyquery.ICMP {
+		service = "ping"
+	}
+	for _, path := range result.Paths {
+		text += plaintext.Line(fmt.Sprintf("%s from %s to %s", service, endpointText(path.Source.Endpoint), endpointText(path.Destination.Endpoint))) + "\n"
+		text += plaintext.Wrap(fmt.Sprintf("  egress   %-7s  ", path.Source.Verdict), path.Source.Message, width)
+		text += plaintext.Wrap(fmt.Sprintf("  ingress  %-7s  ", path.Destination.Verdict), path.Destination.Message, width)
+		for _, note := range path.Notes {
+			text += plaintext.Wrap("  note: ", note, width)
+		}
+	}
+	return text + result.Summary() + "\n"
+}
+
+func endpointText(e assess.Endpoint) string {
+	switch {
+	case e.VM != "":
+		return fmt.Sprintf("vm %s/%s (%s on %s)", e.Namespace, e.VM, e.Address, e.Network)
+	case e.Pod != "":
+		return fmt.Sprintf("pod %s/%s (%s on %s)", e.Namespace, e.Pod, e.Address, e.Network)
+	case e.Address.IsValid():
+		return e.Address.String()
+	}
+	return "a workload in namespace " + e.Namespace
+}
