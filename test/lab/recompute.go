@@ -76,7 +76,7 @@ func (l *Lab) CheckRecompute(ctx context.Context) error {
 func (l *Lab) inputs(ctx context.Context) (string, error) {
 	var lines []string
 	for _, z := range l.Zones {
-		rows, nbErr := z.Nbctl(ctx, strings.Fields("--format=csv -- --columns=ports list Port_Group -- --columns=addresses list Address_Set "+
+		rows, nbErr := z.Nbctl(ctx, strings.Fields("--format=csv -- --columns=name,ports list Port_Group -- --columns=name,addresses list Address_Set "+
 			"-- list Logical_Switch -- list Logical_Switch_Port -- list ACL -- list QoS")...)
 		bindings, sbErr := z.Sbctl(ctx, "--format=csv", "--columns=logical_port,chassis,additional_chassis,virtual_parent", "list", "Port_Binding")
 		if err := errors.Join(nbErr, sbErr); err != nil {
