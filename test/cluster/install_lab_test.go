@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"slices"
 	"strings"
@@ -183,10 +184,15 @@ func commands(t *testing.T, document, section string) string {
 	}
 	_, text, _ := strings.Cut(string(data), "\n## "+section+"\n")
 	text, _, _ = strings.Cut(text, "\n## ")
-	blocks := strings.Split(text, "\n```\n")
 	var script strings.Builder
-	for i := 1; i < len(blocks); i += 2 {
-		script.WriteString(blocks[i] + "\n")
+	for _, block := range regexp.MustCompile("(?ms)^```(\\w*)\n(.*?)^```$").FindAllStringSubmatch(text, -1) {
+		language := block[1]
+		for line := range strings.Lines(block[2]) {
+			command, hasPrompt := strings.CutPrefix(line, "$ ")
+			if language == "" || language == "console" && hasPrompt {
+				script.WriteString(command)
+			}
+		}
 	}
 	if script.Len() == 0 {
 		t.Fatalf("section %q of %s has no commands", section, document)

@@ -19,6 +19,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/manual"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
@@ -67,6 +68,11 @@ func TestCNIDHCPDaemon(t *testing.T) {
 		})
 	}
 	h.t = t
+	netns := h.addNetns("of-guide")
+	_, err := h.call("ADD", h.conf("macvlan", "eth0", nil), netns)
+	h.must(err)
+	shown := manual.Output{Page: "docs/guides/cni-dhcp-daemon.md", Command: "ip -brief -4 address show net1", Varies: []string{`net1\S*`}}
+	manual.Shows(h.t, shown, func() string { return h.runIn(netns, "ip", strings.Fields(shown.Command)[1:]...) })
 	h.stopAndAssertSocketRemoved()
 }
 

@@ -17,21 +17,18 @@ import (
 
 // waitForManual runs a page's command of kubectl or the plugin as the administrator, until it prints what the page
 // shows. The command is split at spaces. more has arguments that only a lab needs, such as those of socketArgs.
-func (w kubeWorld) waitForManual(o manual.Output, more ...string) {
+func (w *world) waitForManual(o manual.Output, more ...string) {
 	w.t.Helper()
-	admin, err := w.api.Kubeconfig("admin", "system:masters")
-	w.must(err)
 	dir := w.t.TempDir()
 	words := strings.Fields(o.Command)
-	program := kube.Tool(w.t, "kubectl")
-	args := slices.Concat(words[1:], []string{"--cache-dir", dir})
-	if words[1] == "ovn-dhcp" {
-		// Under this name, the program behaves as the plugin.
-		program = filepath.Join(dir, "kubectl-ovn_dhcp")
-		w.must(os.Symlink(w.plainProduct(), program))
-		args = words[2:]
+	program := filepath.Join(dir, "kubectl-ovn_dhcp") // Under this name, the program behaves as the plugin.
+	w.must(os.Symlink(w.plainProduct(), program))
+	args := words[2:]
+	if words[1] != "ovn-dhcp" {
+		program = kube.Tool(w.t, "kubectl")
+		args = slices.Concat(words[1:], []string{"--cache-dir", dir})
 	}
-	args = slices.Concat(args, more, []string{"--kubeconfig", admin})
+	args = slices.Concat(args, more, []string{w.sourceFlag})
 	manual.Shows(w.t, o, func() string {
 		out, _ := w.Lab.Nodes[0].Command(w.t.Context(), program, args...).CombinedOutput() // Pages also show failures.
 		return string(out)

@@ -19,6 +19,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/manual"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
@@ -107,4 +108,14 @@ func TestSiteOverlayPage(t *testing.T) {
 			awaitLeases()
 		})
 	}
+	w.startPageServer(lab.ServerDnsmasq)
+	pod := w.Pod(example.Namespace, example.Name, 1, "uid-example")
+	pod.Annotations = example.Annotations
+	w.callCNI(1, w.prepareAdd(pod, w.lan))
+	w.waitForManual(manual.Output{
+		Page:    "docs/guides/layer2.md",
+		Command: "kubectl ovn-dhcp trace pod default/blue-web",
+		Await:   []string{"all in order"},
+		Only:    []string{"ok +(gateway node|next hop|DHCP server) ", "^all in order"},
+	}, w.socketArgs(1)...)
 }

@@ -18,6 +18,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/manual"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
@@ -71,6 +72,12 @@ func TestPolicyLogging(t *testing.T) {
 	addresses := fmt.Sprintf("nw_src=%s,nw_dst=%s,", web.addr, db.addr)
 	w.waitForACLLine(web, db, "tcp/22", false, denied, addresses, "tp_dst=22,")
 	w.waitForACLLine(web, db, "tcp/5432", true, allowed, addresses, "tp_dst=5432,")
+	logLine := manual.Output{
+		Page:    "docs/guides/policy-logging.md",
+		Command: "grep -m1 'verdict=drop.*tp_dst=22,' /var/log/ovn/ovn-controller.log",
+		Varies:  []string{`\|\d+\|`, `pinctrl\d+`, `tp_src=\d+`},
+	}
+	manual.Shows(t, logLine, func() string { return w.aclLines(denied, "tp_dst=22,")[0] })
 
 	// A flood gets the meter's first burst, and then its rate. The markers keep it from overflowing a queue.
 	const bursts, burst = 20, 50

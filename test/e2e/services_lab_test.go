@@ -29,6 +29,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/manual"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/shipped"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
@@ -62,6 +63,12 @@ func TestServices(t *testing.T) {
 	w.waitForEndpoints(e.Leased().Addr().String() + " db")
 	w.setReady(db)
 	w.waitForEndpoints(e.Leased().Addr().String() + " db ready")
+	w.waitForManual(manual.Output{
+		Page:    "docs/guides/services.md",
+		Command: "kubectl get endpointslices --selector kubernetes.io/service-name=db",
+		Await:   []string{e.Leased().Addr().String()},
+		Varies:  []string{`db-\S+`},
+	})
 	second := w.startWriter("second")
 
 	t.Log("the server changes the address")

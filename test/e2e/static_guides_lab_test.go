@@ -6,15 +6,13 @@
 package e2e
 
 import (
+	"net/netip"
 	"os"
 	"regexp"
 	"strings"
 	"testing"
 
-	"sigs.k8s.io/yaml"
-
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
@@ -34,21 +32,45 @@ func (w kubeWorld) followGuide(file string) (others []string) {
 	return blocks[1:]
 }
 
-// TestGrantGuides follows the three guides whose pods need a grant, while the controller keeps running.
-func TestGrantGuides(t *testing.T) {
+// TestGuidesWithGrants follows the guides whose pods need a grant, on the ClusterUserDefinedNetwork of the quickstart.
+func TestGuidesWithGrants(t *testing.T) {
 	t.Parallel()
-	w := newKubeWorld(t, site.Options{Form: string(installation.InPlace), Lab: lab.Options{DNSMasqArgs: routerAdvertisementArgs}})
-	w.enableIPv6(nil)
-	gateway := w.Lab.Phys.Gateway.String()
-	w.must(runCommand(w.Lab.InPhys(t.Context(), "ip", "route", "add", "198.51.100.1/32", "via", "10.1.192.20")))
-	pod := w.podWithStaticAddresses("default", "all", 0, "", "")
-	for _, guide := range []string{"static-addresses.md", "virtual-ips.md", "appliances.md"} {
-		w.must(yaml.UnmarshalStrict([]byte(w.followGuide(guide)[0]), pod)) // adds the guide's annotations
+	useForm(t, installation.InPlace, needsOurNADs)
+	w := newKubeWorld(t, site.Options{Form: string(installation.InPlace)})
+	w.must(w.Delete("nad", "default", "lan"))
+	w.applyFile("../../deploy/examples/network.yaml")
+	w.joinClusterNetwork("lan")
+	host := w.Lab.Phys.Gateway.String()
+	follow := func(guide string) (netns string, addr netip.Prefix) {
+		grant := w.guideObject(guide, "NetworkGrant")
+		// The grant's comment says how to name such a network.
+		named := regexp.MustCompile(`write (\{.*\})\.\n  network: .*`)
+		w.applyGrant(named.ReplaceAllString(grant, "\n  network: $1"))
+		return w.startGuidePod(w.guidePod(guide), w.lan)
 	}
-	call := w.prepareAdd(pod, w.lan)
-	w.callCNI(0, call)
-	w.runIn(call.ContainerID, "sh", "-ec", "ip addr add 10.1.192.30/32 dev net1; ip addr add 198.51.100.1/32 dev net1")
-	for _, source := range []string{"10.1.192.20", "10.1.192.30", "198.51.100.1"} {
-		w.waitForPing(call.ContainerID, "-I", source, gateway)
+
+	ldap, _ := follow("static-addresses.md")
+	w.waitForPing(ldap, "-I", "10.1.192.20", host)
+	w.waitForGuideStatus("static-addresses.md", "ldap", "10.1.192.20/24 static")
+
+	proxy, _ := follow("virtual-ips.md")
+	second := w.guidePod("virtual-ips.md")
+	second.Name = "proxy2"
+	w.startGuidePod(second, w.lan)
+	w.runIn(proxy, "ip", "address", "add", "10.1.192.30/32", "dev", "net1")
+	w.waitForPing(proxy, "-I", "10.1.192.30", host)
+	w.waitForGuideStatus("virtual-ips.md", "-l app=proxy", "+10.1.192.30")
+
+	vpn, addr := follow("appliances.md")
+	w.waitForGuideStatus("appliances.md", "vpn", ">10.8.0.0/16")
+	w.runInPhys("ip route add 10.8.0.0/16 via " + addr.Addr().String())
+	w.runIn(vpn, "ip", "address", "add", "10.8.0.1/32", "dev", "net1")
+	w.waitForPing(vpn, "-I", "10.8.0.1", host)
+
+	for _, grant := range []string{"static", "proxy", "appliances"} {
+		w.deleteObject("NetworkGrant", "", grant)
 	}
+	follow("gateway.md")
+	w.waitForReachable("10.1.192.254")
+	w.waitForGuideStatus("gateway.md", "firewall", "10.1.192.254/24,>0.0.0.0/0")
 }

@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -41,6 +42,9 @@ type Output struct {
 // steadyFor is how long an output must stay the same before an update writes it.
 const steadyFor = 3 * time.Second
 
+// labNotice matches a line that status prints only because a lab's daemons don't run in pods.
+var labNotice = regexp.MustCompile(`(?m)^ *not read: the daemons' pods, .* has none\n`)
+
 // pages keeps parallel scenarios from reading or writing a page while another one updates it.
 var pages sync.Mutex
 
@@ -55,7 +59,7 @@ func Shows(t testing.TB, o Output, run func() string) {
 	var previous string
 	var since time.Time
 	poll.Eventually(t, func() error {
-		whole := run()
+		whole := labNotice.ReplaceAllString(run(), "")
 		for _, text := range o.Await {
 			if !strings.Contains(oneLine(whole), oneLine(text)) {
 				return fmt.Errorf("%s: %q doesn't say %q:\n%s", o.Page, o.Command, text, whole)
@@ -66,7 +70,7 @@ func Shows(t testing.TB, o Output, run func() string) {
 		if essence == "" {
 			return fmt.Errorf("%s: %q prints nothing to show:\n%s", o.Page, o.Command, whole)
 		}
-		if essence == withoutVarying(shown, o.Varies) {
+		if essence == withoutVarying(labNotice.ReplaceAllString(shown, ""), o.Varies) {
 			return nil
 		}
 		if essence != previous {

@@ -1,0 +1,231 @@
+//go:build lab
+
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package e2e
+
+import (
+	"encoding/json"
+	"net/netip"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/yaml"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/manual"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+)
+
+// TestGuides follows the tutorials and the guides that need no grant, in one lab, and checks the output that they show.
+func TestGuides(t *testing.T) {
+	t.Parallel()
+	const reservation = "--dhcp-host=02:00:00:00:00:50,10.1.192.50"
+	o := site.Options{
+		NodeArgs:       []string{representor},
+		ControllerArgs: []string{"--leader-elect=false"},
+		Lab:            lab.Options{Nodes: 2, DNSMasqArgs: append([]string{reservation}, routerAdvertisementArgs...)},
+	}
+	addAPI(t, &o)
+	w := newNICIn(t, o).w
+	w.followTutorials()
+	w.followNetworkGuide()
+	w.followPodGuides()
+	w.followQoSGuide()
+	machine := w.followVMGuides()
+	w.followIPv6Guide()
+	w.followOutageGuide(machine)
+}
+
+func (w *world) followTutorials() {
+	const firstDay = "docs/getting-started/first-day.md"
+	w.startGuidePod(w.podOfKubectlRun("web", "lan"), w.lan)
+	for _, page := range []string{"docs/getting-started/quickstart.md", firstDay} {
+		w.waitForManual(manual.Output{Page: page, Command: "kubectl ovn-dhcp status", Await: []string{"bound"}})
+	}
+	w.waitForManual(manual.Output{
+		Page:    firstDay,
+		Command: "kubectl ovn-dhcp trace pod default/web",
+		Await:   []string{"all in order"},
+		Only:    []string{"ok +(DHCP server|lease|address|port security|policies) ", "^all in order"},
+	}, w.socketArgs(0)...)
+
+	mistyped := w.putFurtherNAD("default", "mistyped", map[string]any{"name": "mistyped", "vlanID": 4001})
+	call := w.prepareAdd(w.podOfKubectlRun("stuck", "mistyped"), mistyped)
+	add := w.post(call)
+	w.waitForManual(manual.Output{
+		Page:    firstDay,
+		Command: "kubectl ovn-dhcp trace pod default/stuck",
+		Await:   []string{"wrong VLAN?"},
+		Only:    []string{"^OUTAGE", "^  what to do:"},
+	}, w.socketArgs(0)...)
+	w.must(add.Close())
+	call.Command = "DEL"
+	w.callCNI(0, call)
+	w.must(w.Delete("pod", "default", "stuck"))
+	w.must(w.Delete("nad", "default", "mistyped"))
+}
+
+func (w *world) followNetworkGuide() {
+	mappings := manual.Output{Page: "docs/guides/networks.md", Command: "ovs-vsctl get Open_vSwitch . external_ids:ovn-bridge-mappings"}
+	manual.Shows(w.t, mappings, func() string { return w.vsctl(0, strings.Fields(mappings.Command)[1:]...) })
+	const vlan = 31 // A lab's further VLANs end at 255.
+	_, _, err := w.Lab.AddSiteVLAN(w.t.Context(), vlan)
+	w.must(err)
+	cameras := w.guideNetwork("networks.md")
+	cameras.Config["vlanID"] = vlan
+	w.must(w.PutNetwork(cameras))
+	w.startGuidePod(w.podOfKubectlRun("camera", "cameras"), cameras)
+	w.waitForGuideStatus("networks.md", "camera", "10.2.31.")
+}
+
+func (w *world) followPodGuides() {
+	w.startGuidePod(w.guidePod("fixed-address.md"), w.lan)
+	w.waitForGuideStatus("fixed-address.md", "postgres", "02:00:00:00:00:50 10.1.192.50/24 bound")
+
+	twice := w.guidePod("pod-interfaces.md")
+	netns, _ := w.startGuidePod(twice, w.lan)
+	w.callCNI(0, w.AttachAs("ADD", twice, w.lan, netns, "net2"))
+	w.waitForGuideStatus("pod-interfaces.md", "twice", "default/lan/1")
+
+	fast := w.guideNetwork("sr-iov.md")
+	w.must(w.PutNetwork(fast))
+	fast.Config["deviceID"] = vfAddress // Multus adds this.
+	w.startGuidePod(w.guidePod("sr-iov.md"), fast)
+	w.waitForManual(manual.Output{
+		Page:    "docs/guides/sr-iov.md",
+		Command: "kubectl ovn-dhcp trace pod default/stream",
+		Await:   []string{"ok lease"},
+		Only:    []string{"ok +(network|lease|port security) "},
+	}, w.socketArgs(0)...)
+}
+
+func (w *world) followQoSGuide() {
+	label := []byte(`{"metadata": {"labels": {"tenant": "blue"}}}`)
+	_, err := kubeWorld{w, w.controlPlane}.nads().Patch(w.t.Context(), "lan", types.MergePatchType, label, metav1.PatchOptions{})
+	w.must(err)
+	w.apply(w.guideObject("qos.md", "NetworkQoS"))
+	w.waitForManual(manual.Output{
+		Page:    "docs/guides/qos.md",
+		Command: "kubectl describe networkqoses backups",
+		Await:   []string{"Status: True"},
+		Only:    []string{"^  Conditions:"},
+		Varies:  []string{`Type: \S*Ready-In-Zone-.*`}, // The form of installation decides which zones follow.
+	})
+}
+
+// followVMGuides starts and migrates a virtual machine, and returns it stopped.
+func (w *world) followVMGuides() *kubevirt.Machine {
+	from := worldNode{w, 0}
+	to := worldNode{w, 1}
+	machine := w.machineOf(w.guideObject("virtual-machines.md", "VirtualMachine"))
+	launch := func(pod *corev1.Pod, suffix string) *vm {
+		pod.Name = "virt-launcher-db-" + suffix // status sorts by name, so that must not be random.
+		w.must(w.PutPod(pod))
+		v := w.prepareSandbox(machine, pod, w.nodeOf(pod))
+		v.mac, v.addr = resultAddresses(w.t, w.callCNI(v.node, v.call))
+		return v
+	}
+	source := launch(machine.Start(from.name()), "4kq7d")
+	guest := w.bootGuestOnline(source)
+	w.waitForGuideStatus("virtual-machines.md", "vm/db", "bound")
+
+	target := launch(machine.Target(from.name(), to.name()), "9cj5x")
+	w.waitForGuideStatus("live-migration.md", "vm/db", "standby")
+	migration, err := guest.PrepareMigration(w.t.Context(), w.Lab, target.netns, target.call.IfName)
+	w.must(err)
+	announced, err := migration.Move()
+	w.must(err)
+	<-announced
+	to.markMigrationCompleted(target)
+	from.deleteLauncher(source, corev1.PodSucceeded)
+	w.waitForGuestReachable(guest, source.addr)
+	w.waitForManual(manual.Output{Page: "docs/guides/live-migration.md", Command: "kubectl ovn-dhcp status vm/db", Skip: 1, Await: []string{"address -"}})
+	w.must(guest.Stop(w.t.Context()))
+	to.deleteLauncher(target, corev1.PodSucceeded)
+	return machine
+}
+
+func (w *world) followIPv6Guide() {
+	w.enableIPv6(nil)
+	w.startGuidePod(w.podOfKubectlRun("dual", "lan"), w.lan)
+	w.waitForGuideStatus("ipv6.md", "dual", ",2001:db8:1:")
+}
+
+func (w *world) followOutageGuide(machine *kubevirt.Machine) {
+	w.must(json.Unmarshal([]byte("{"+w.guideText("dhcp-outages.md", "`(\"ipam\": .*)`")+"}"), &w.lan.Config))
+	w.must(w.PutNetwork(w.lan))
+	before := w.startVM(machine, 0)
+	w.waitForStoredLease(before)
+	w.must(w.Lab.DHCP.Stop())
+	worldNode{w, 0}.deleteLauncher(before, corev1.PodSucceeded)
+	w.waitForGuestReachable(w.bootGuestOnline(w.startVM(machine, 0)), before.addr)
+	w.waitForGuideStatus("dhcp-outages.md", "vm/db", "StartedOnStoredLease")
+}
+
+// guideText returns the first group of a regular expression's first match in a guide.
+func (w *world) guideText(guide, pattern string) string {
+	w.t.Helper()
+	page, err := os.ReadFile("../../docs/guides/" + guide)
+	w.must(err)
+	match := regexp.MustCompile(pattern).FindSubmatch(page)
+	if match == nil {
+		w.t.Fatalf("nothing in %s matches %q", guide, pattern)
+	}
+	return string(match[1])
+}
+
+// guideObject returns a guide's first manifest of a kind.
+func (w *world) guideObject(guide, kind string) string {
+	w.t.Helper()
+	return w.guideText(guide, "```yaml\n(apiVersion: .*\nkind: "+kind+"\n[^`]*)```")
+}
+
+// guidePod returns a guide's first pod, on the first node.
+func (w *world) guidePod(guide string) *corev1.Pod {
+	w.t.Helper()
+	pod := w.Pod("default", "", 0, "")
+	w.must(yaml.UnmarshalStrict([]byte(w.guideObject(guide, "Pod")), pod))
+	return pod
+}
+
+// guideNetwork returns a guide's first NAD, with the world's plugin type.
+func (w *world) guideNetwork(guide string) site.Network {
+	w.t.Helper()
+	var nad struct {
+		Metadata metav1.ObjectMeta
+		Spec     struct{ Config string }
+	}
+	w.must(yaml.Unmarshal([]byte(w.guideObject(guide, "NetworkAttachmentDefinition")), &nad))
+	network := site.Network{Namespace: nad.Metadata.Namespace, Name: nad.Metadata.Name}
+	w.must(json.Unmarshal([]byte(nad.Spec.Config), &network.Config))
+	network.Config["type"] = w.PluginType()
+	return network
+}
+
+func (w *world) podOfKubectlRun(name, nad string) *corev1.Pod {
+	pod := w.Pod("default", name, 0, "")
+	pod.Annotations = map[string]string{podnet.SelectionAnnotation: nad}
+	return pod
+}
+
+func (w *world) startGuidePod(pod *corev1.Pod, network site.Network) (netns string, addr netip.Prefix) {
+	w.t.Helper()
+	call := w.prepareAdd(pod, network)
+	result := w.callCNI(0, call)
+	return call.ContainerID, netip.MustParsePrefix(result.IPs[0].Address.String())
+}
+
+// waitForGuideStatus waits until status, with these arguments, prints what a guide shows.
+func (w *world) waitForGuideStatus(guide, args string, await ...string) {
+	w.t.Helper()
+	w.waitForManual(manual.Output{Page: "docs/guides/" + guide, Command: "kubectl ovn-dhcp status " + args, Await: await})
+}
