@@ -68,6 +68,14 @@ func newMonitoredWorld(t *testing.T, o site.Options) *monitoredWorld {
 	w.writeConfig("alerts.yaml", shortenWaits(string(rules)))
 	w.writeConfig("prometheus.yaml", prometheusConfig)
 	w.setTargets(w.controller, w.node)
+	w.startPrometheus()
+	return w
+}
+
+// startPrometheus runs Prometheus with the world's prometheus.yaml, and waits until it has scraped both daemons.
+func (w *monitoredWorld) startPrometheus() {
+	t := w.t
+	t.Helper()
 	cmd := exec.CommandContext(t.Context(), "prometheus", "--web.listen-address", w.prometheus,
 		"--config.file", filepath.Join(w.dir, "prometheus.yaml"), "--storage.tsdb.path", filepath.Join(w.dir, "data"))
 	process, err := lab.StartProcess(cmd, filepath.Join(w.dir, "prometheus.log"))
@@ -79,7 +87,6 @@ func newMonitoredWorld(t *testing.T, o site.Options) *monitoredWorld {
 		}
 	})
 	w.waitForSeries("sum(up) == 2")
-	return w
 }
 
 // shortenWaits makes the rules on findings wait for seconds instead of minutes. TestEveryFindingHasAnAlert checks the real times.
