@@ -59,8 +59,8 @@ func metricsPage(t *testing.T) string {
 
 const cliIntroduction = `# Commands and flags
 
-The program ~ovn-dhcp-ipam~ has all of these commands. The [kubectl plugin](../operations/kubectl.md) runs ~adopted~, ~preflight~,
-~release~, ~status~ and ~trace~ as ~kubectl ovn-dhcp COMMAND~. To pass a flag to a daemon in a cluster, add it to the [chart value](chart-values.md)
+The program ~ovn-dhcp-ipam~ has all of these commands. The [kubectl plugin](../operations/kubectl.md) runs the
+[commands for users](#commands-for-users) as ~kubectl ovn-dhcp COMMAND~. To pass a flag to a daemon in a cluster, add it to the [chart value](chart-values.md)
 ~node.args~, ~controller.args~ or ~services.args~.
 
 You can write a flag with one dash or two. An invalid value is rejected with an error that names the flag.

@@ -60,7 +60,7 @@ func lookAtNetwork(a *attachment) Result {
 		return failed(a.changeNetwork(""), "NetworkAttachmentDefinition %s is rejected for new attachments: %v", nad, refusal)
 	}
 	if c := a.Controller; c != nil && len(c.NADProblems) > 0 {
-		return failed("see kubectl describe net-attach-def; docs/operations/troubleshooting.md explains the reasons", "NetworkAttachmentDefinition %s is rejected: %s", nad, list(c.NADProblems))
+		return failed("see kubectl describe net-attach-def; docs/reference/events.md explains the reasons", "NetworkAttachmentDefinition %s is rejected: %s", nad, list(c.NADProblems))
 	}
 	if a.Node != nil && !a.siteAnswers() { // the site may have moved together with the network
 		moved := a.layout.moved(conf, a.Node)

@@ -40,7 +40,7 @@ func TestTroubleshootingPage(t *testing.T) {
 		w.waitForManual(manual.Output{
 			Page:    page,
 			Command: "kubectl ovn-dhcp trace pod/cache",
-			Await:   []string{"OUTAGE: " + podevent.SiteUnreachable},
+			Await:   []string{"OUTAGE: " + podevent.SiteUnreachable, "why: the node's switch port"},
 			Only:    []string{"^OUTAGE"},
 		}, w.nodeSockets(1), "--controller-socket", w.controllerSockets(0, 1))
 	}
