@@ -26,9 +26,11 @@ import (
 )
 
 // httpServer returns the server for CNI calls and the requests of the trace command. Ending ctx cancels the calls.
-func (s *Server) httpServer(ctx context.Context) *http.Server {
+// Captures end earlier, with running.
+func (s *Server) httpServer(ctx, running context.Context) *http.Server {
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST "+tracesocket.Path, s.serveTrace)
+	mux.Handle("POST "+tracesocket.CapturePath, tracesocket.CaptureHandler(running, s.captures.Capture))
 	mux.Handle("/", s)
 	return &http.Server{
 		Handler:           mux,

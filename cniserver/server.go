@@ -286,7 +286,7 @@ func (s *Server) Run(ctx context.Context) error {
 	s.attachments.Survey(s.recordLease)
 	g.Go(func() error { return s.starts.Run(ctx) })
 	g.Go(func() error { return s.cfg.Pods.FollowPods(ctx, s.cfg.NodeName, s.onPodUpdate) })
-	server := s.httpServer(calls)
+	server := s.httpServer(calls, ctx)
 	s.serving.Store(true)
 	defer s.serving.Store(false)
 	g.Go(func() error {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/announce"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/auditing"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/capturing"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/diag"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/fault"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/filter"
@@ -49,6 +50,7 @@ type attacher struct {
 	macChecker  *leases.MACChecker
 	guests      *guest.Tracker
 	ipv6        *ipv6.Tracker
+	captures    *capturing.Capturer
 	recent      *diag.RecentAdds
 	times       *prometheus.HistogramVec // of the steps
 	log         *slog.Logger
@@ -75,7 +77,7 @@ func (s *attacher) steps(netns *podif.Netns) []addStep {
 		{"open record", s.createRecord, s.leases.ReleaseUnlessRetrying},
 		{"announce MAC", s.pods.PublishMAC, s.withdrawMAC},
 		{assess.StepAwaitGrant, s.ovn.unlessPortRejected(s.static.AwaitGrant), nil},
-		{"plug", inPod(s.interfaces.Plug), s.interfaces.Unplug},
+		{"plug", inPod(s.plug), s.unplug},
 		{"install guard", inPod(s.filters.Install), s.filters.Remove},
 		{"join trunk", func(_ context.Context, a *state.Add) error { return podif.JoinTrunk(a.Attachment) }, nil},
 		{"join OVS", s.vswitch.AddPort, s.vswitch.RemovePort},
@@ -116,6 +118,20 @@ func (s *attacher) withdrawMAC(ctx context.Context, a state.Attachment) error {
 		s.vswitch.FlushLearnedMACs(a.Segment())
 	}
 	return err
+}
+
+// plug gives the pod its interface. A running capture gets it at once, so that it misses no frame of the ADD.
+func (s *attacher) plug(ctx context.Context, a *state.Add, netns *podif.Netns) error {
+	if err := s.interfaces.Plug(ctx, a, netns); err != nil {
+		return err
+	}
+	s.captures.Plugged(ctx, a.Attachment)
+	return nil
+}
+
+func (s *attacher) unplug(ctx context.Context, a state.Attachment) error {
+	s.captures.Unplugging(a)
+	return s.interfaces.Unplug(ctx, a)
 }
 
 // acquireLease gets the ADD's lease. Repeating messages that are only queued would use up the frame budget, and so delay

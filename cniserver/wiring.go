@@ -12,6 +12,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/announce"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/auditing"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/capturing"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/diag"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/drops"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/filter"
@@ -131,6 +132,9 @@ func (s *Server) createComponents() (err error) {
 		Node: cfg.NodeName, ClusterID: cfg.ClusterID, Unprivileged: checkPrivilege(s.missing),
 		PluginDir: cfg.PluginDir, PluginType: cfg.PluginType, Ports: s.ports, Filters: s.filters, Drops: s.drops,
 		Recent: s.recent, Attachments: s.attachments, Switch: s.vswitch, Leases: s.leases, Check: s.checkForTrace, Site: s.site, Prober: prober,
+	})
+	s.captures = capturing.New(capturing.Config{
+		Node: cfg.NodeName, Attachments: s.attachments, LeaseOf: leaseOf, Uplinks: s.vswitch.UplinkMembers, Log: cfg.Log,
 	})
 
 	s.announcer = announce.New(s.attachments, opener, prober, s.syncer.ExpectedEntry)

@@ -70,6 +70,7 @@ lab procps sysctl
 lab openssl openssl
 lab prometheus promtool
 lab runc runc
+lab tshark tshark
 race gcc gcc
 race libc6-dev /usr/include/stdlib.h
 system xz-utils xz

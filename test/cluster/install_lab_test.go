@@ -52,6 +52,7 @@ func TestInstall(t *testing.T) {
 	unchanged(t, web)
 	t.Run("confinement", testConfinement)
 	firstDay(t, checkout)
+	t.Run("capture", func(t *testing.T) { testCapture(t, checkout, web[0]) })
 	t.Run("VFIO enabled", enableVFIO)
 	waitForRenewal()
 	unchanged(t, web)

@@ -38,7 +38,7 @@ var layers = []layer{
 	{node + "filter", node + "probe"},
 	{node + "portsync"},
 	{node + "leases"},
-	{node + "announce", node + "auditing", node + "ipv6", node + "leasewatch", node + "offering", node + "reachability", node + "static"},
+	{node + "announce", node + "auditing", node + "capturing", node + "ipv6", node + "leasewatch", node + "offering", node + "reachability", node + "static"},
 	{node + "diag", node + "guest"},
 	{"cniserver"},
 

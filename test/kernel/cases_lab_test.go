@@ -30,6 +30,8 @@ var listedCases = slices.Concat(
 	casesOf("./cniserver/watcher", "TestWatchLab", "TestForgeryLab", "TestFloodLab", "TestGoneLab", "TestStationsShareSocketLab"),
 	// The sampler's filter for more addresses than the kernel has room for.
 	casesOf("./internal/net/sampler", "TestLongListsLab"),
+	// The filter of a capture, and the VLAN tags in auxiliary data.
+	casesOf("./cniserver/internal/capturing", "TestFilterLab"),
 	// Address notifications from other namespaces.
 	casesOf("./cniserver/internal/ipv6", "TestAddressEvents"),
 	// The link settings and the nftables table that isolate the node's port.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/capture"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/tracesocket"
 )
 
@@ -23,9 +24,9 @@ const ControllerSocket = controllerSocket
 func newAsk() *cobra.Command {
 	var socket, pluginType string
 	cmd := &cobra.Command{
-		Use:   "ask (node | controller) QUESTION",
-		Short: "Query a daemon on this machine (used by trace)",
-		Long:  "Query a daemon on this machine about a pod. trace runs this command in the daemons' pods.\nThe question and the answer are JSON.",
+		Use:   "ask (node | controller | capture) QUESTION",
+		Short: "Query a daemon on this machine (used by trace and capture)",
+		Long:  "Query a daemon on this machine about a pod. trace and capture run this command in the daemons' pods.\nThe question and the answer are JSON. A capture ends when the standard input closes or falls silent.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return askLocalDaemon(cmd.Context(), socket, pluginType, args)
 		},
@@ -37,16 +38,23 @@ func newAsk() *cobra.Command {
 
 func askLocalDaemon(ctx context.Context, socket, pluginType string, arguments []string) error {
 	if len(arguments) != 2 {
-		return errors.New("two arguments are needed: ask node|controller QUESTION")
+		return errors.New("two arguments are needed: ask node|controller|capture QUESTION")
 	}
 	switch {
 	case socket != "":
-	case arguments[0] == "node":
+	case arguments[0] == "node", arguments[0] == "capture":
 		socket = wire.SocketPath(pluginType)
 	case arguments[0] == "controller":
 		socket = controllerSocket
 	default:
-		return fmt.Errorf("%q must be node or controller", arguments[0])
+		return fmt.Errorf("%q must be node, controller or capture", arguments[0])
+	}
+	if arguments[0] == "capture" {
+		var r capture.Request
+		if err := json.Unmarshal([]byte(arguments[1]), &r); err != nil {
+			return fmt.Errorf("question: %w", err)
+		}
+		return relayCapture(ctx, captureAtSocket(socket, r), os.Stdin, os.Stdout)
 	}
 	var q assess.Question
 	if err := json.Unmarshal([]byte(arguments[1]), &q); err != nil {

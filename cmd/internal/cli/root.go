@@ -105,6 +105,7 @@ $ preflight`)
 	addVersion(root)
 	root.AddCommand(newStatus(program, source), newTrace(program, source), newPreflight(program, source))
 	root.AddCommand(newHealthCommand(program, source))
+	root.AddCommand(newCapture(program, source))
 	root.AddCommand(newAdopted(program, source), newRelease(program, source), newConvertRanges(program, source))
 	for _, cmd := range append([]*cobra.Command{newAsk()}, daemons...) {
 		cmd.Hidden = plugin

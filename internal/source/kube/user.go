@@ -8,6 +8,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"strings"
 
 	authorizationv1 "k8s.io/api/authorization/v1"
@@ -181,21 +182,41 @@ func (u *User) EachWarning(ctx context.Context, namespace, name string, see func
 
 // Exec runs a command in a container of a pod, or in its only one if container is "", and returns the output.
 func (u *User) Exec(ctx context.Context, namespace, pod, container string, command ...string) ([]byte, error) {
-	request := u.typed.CoreV1().RESTClient().Post().Resource("pods").Namespace(namespace).Name(pod).SubResource("exec").
-		VersionedParams(&corev1.PodExecOptions{Container: container, Command: command, Stdout: true, Stderr: true}, scheme.ParameterCodec)
-	executor, err := remotecommand.NewWebSocketExecutor(u.config, "GET", request.URL().String())
-	if err != nil {
+	var stdout bytes.Buffer
+	if err := u.Stream(ctx, namespace, pod, container, nil, &stdout, command...); err != nil {
 		return nil, err
 	}
-	var stdout, stderr bytes.Buffer
-	err = executor.StreamWithContext(ctx, remotecommand.StreamOptions{Stdout: &stdout, Stderr: &stderr})
+	return stdout.Bytes(), nil
+}
+
+// commandError is the failure of a command that has said why on its standard error.
+type commandError struct {
+	message string
+	exit    error
+}
+
+func (e commandError) Error() string { return e.message }
+
+func (e commandError) Unwrap() error { return e.exit }
+
+// Stream is like Exec, but copies the command's input and output while it runs. stdin may be nil. The end of ctx closes the
+// connection, which doesn't end the command.
+func (u *User) Stream(ctx context.Context, namespace, pod, container string, stdin io.Reader, stdout io.Writer, command ...string) error {
+	request := u.typed.CoreV1().RESTClient().Post().Resource("pods").Namespace(namespace).Name(pod).SubResource("exec").
+		VersionedParams(&corev1.PodExecOptions{Container: container, Command: command, Stdin: stdin != nil, Stdout: true, Stderr: true}, scheme.ParameterCodec)
+	executor, err := remotecommand.NewWebSocketExecutor(u.config, "GET", request.URL().String())
+	if err != nil {
+		return err
+	}
+	var stderr bytes.Buffer
+	err = executor.StreamWithContext(ctx, remotecommand.StreamOptions{Stdin: stdin, Stdout: stdout, Stderr: &stderr})
 	if err != nil && stderr.Len() > 0 { // the command has run
-		return nil, fmt.Errorf("exec in pod %s/%s: %s", namespace, pod, strings.TrimSpace(stderr.String()))
+		return fmt.Errorf("exec in pod %s/%s: %w", namespace, pod, commandError{strings.TrimSpace(stderr.String()), err})
 	}
 	if err != nil {
-		return nil, fmt.Errorf("exec in pod %s/%s: %w", namespace, pod, cmp.Or(u.mayExec(ctx, namespace), err))
+		return fmt.Errorf("exec in pod %s/%s: %w", namespace, pod, cmp.Or(u.mayExec(ctx, namespace), err))
 	}
-	return stdout.Bytes(), nil
+	return nil
 }
 
 // mayExec returns the API's error if the user may not run commands in the pods of a namespace.

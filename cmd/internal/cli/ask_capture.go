@@ -1,0 +1,118 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	utilexec "k8s.io/client-go/util/exec"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/capture"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/tracesocket"
+)
+
+// When the client of an exec goes away, containerd leaves the process running, and only closes its standard input. If the
+// client's machine vanishes, even that waits for TCP to give up. So the client keeps writing to that input, and "ask capture"
+// ends when the input closes or falls silent.
+const (
+	heartbeatInterval = 5 * time.Second
+	heartbeatTimeout  = 30 * time.Second
+	// captureEndTimeout is how long the last records of a capture may take.
+	captureEndTimeout = 10 * time.Second
+)
+
+// captureStream copies the records of one node's capture to out, as tracesocket.Capture does.
+type captureStream func(ctx context.Context, stop <-chan struct{}, out io.Writer) error
+
+func captureAtSocket(socket string, r capture.Request) captureStream {
+	return func(ctx context.Context, stop <-chan struct{}, out io.Writer) error {
+		return tracesocket.Capture(ctx, socket, r, stop, out)
+	}
+}
+
+// captureInPod runs "ask capture" in the pod of a node's daemon.
+func (d daemons) captureInPod(node string, r capture.Request) captureStream {
+	return func(ctx context.Context, stop <-chan struct{}, out io.Writer) error {
+		request, err := json.Marshal(r)
+		if err != nil {
+			return err
+		}
+		pods, err := d.api.PodsNamed(ctx, d.namespace, Program+"-node", node)
+		if err != nil {
+			return err
+		}
+		if len(pods) == 0 {
+			return fmt.Errorf("namespace %s has no running pod of %s-node on this node", d.namespace, Program)
+		}
+		answer := &usedWriter{Writer: out}
+		err = d.api.Stream(ctx, d.namespace, pods[0], "", heartbeats{stop}, answer, Program, "ask", "--plugin-type", d.pluginType, "capture", string(request))
+		// A program that knows the command reports even its errors as records.
+		if exit, ok := errors.AsType[utilexec.CodeExitError](err); ok && exit.Code == 1 && !answer.isUsed {
+			return fmt.Errorf("%w (%w)", tracesocket.ErrNoCapture, err)
+		}
+		return err
+	}
+}
+
+// usedWriter notes whether anything was written.
+type usedWriter struct {
+	io.Writer
+	isUsed bool
+}
+
+func (w *usedWriter) Write(data []byte) (int, error) {
+	w.isUsed = w.isUsed || len(data) > 0
+	return w.Writer.Write(data)
+}
+
+// heartbeats is a reader that yields a byte now and then, until stop is closed.
+type heartbeats struct{ stop <-chan struct{} }
+
+func (h heartbeats) Read(data []byte) (int, error) {
+	select {
+	case <-h.stop:
+		return 0, io.EOF
+	case <-time.After(heartbeatInterval):
+		return copy(data, "\n"), nil
+	}
+}
+
+// relayCapture copies a capture to out for as long as heartbeats arrive on in. It returns even if nobody reads out any
+// more. That can leave goroutines blocked, so the process has to exit then.
+func relayCapture(ctx context.Context, stream captureStream, in io.Reader, out io.Writer) error {
+	present, leave := context.WithCancel(ctx)
+	defer leave()
+	go func() {
+		defer leave()
+		silence := time.AfterFunc(heartbeatTimeout, leave)
+		defer silence.Stop()
+		for beat := make([]byte, 64); ; silence.Reset(heartbeatTimeout) {
+			if _, err := in.Read(beat); err != nil {
+				return
+			}
+		}
+	}()
+	ended := make(chan error, 1)
+	go func() {
+		defer leave()
+		answer := &usedWriter{Writer: out}
+		err := stream(ctx, present.Done(), answer)
+		if err != nil && !answer.isUsed {
+			err = json.NewEncoder(out).Encode(capture.Failure(err))
+		}
+		ended <- err
+	}()
+	<-present.Done()
+	select {
+	case err := <-ended:
+		return err
+	case <-time.After(captureEndTimeout):
+		return errors.New("the client is gone")
+	}
+}

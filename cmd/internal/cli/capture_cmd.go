@@ -1,0 +1,168 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/capture"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podend"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// captureCommand has the flags of capture.
+type captureCommand struct {
+	source        *sourceFlags
+	daemons       daemons
+	request       capture.Request
+	network, file string
+}
+
+func newCapture(program string, source *sourceFlags) *cobra.Command {
+	c := &captureCommand{source: source}
+	cmd := &cobra.Command{
+		Use:   "capture (pod/NAME | vm/NAME | pod [NAMESPACE/]NAME | vm [NAMESPACE/]NAME | ADDRESS)",
+		Short: "Show the DHCP, ARP and neighbor discovery of a pod or virtual machine, at its port and at the uplink",
+		Long: `Show the DHCP, ARP and neighbor discovery of a pod or virtual machine. Each frame appears at the
+workload's port and at the node's uplink, so you can see where an exchange stops. The capture follows
+a pod whose start keeps failing, and a virtual machine that restarts or migrates.
+
+It ends when you interrupt it, or with --duration or --count. It needs the same permissions as trace.`,
+		Example: examples(program, `
+# See whether a pod's DHCP requests leave the node, and whether a server answers
+$ capture pod/web -n shop
+
+# Save all frames of a virtual machine for one minute
+$ capture vm/db --all-frames --duration 1m -w db.pcapng
+
+# Watch one of its networks in Wireshark
+$ capture vm/db --network lan -w - | wireshark -k -i -`),
+		ValidArgsFunction: source.completeResource,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			c.daemons.namespace = chosenDaemonNamespace(cmd)
+			return c.run(cmd.Context(), args)
+		},
+	}
+	source.addObjects(cmd)
+	flags := cmd.Flags()
+	flags.StringVar(&c.network, "network", "", "Capture only on the NetworkAttachmentDefinition `[NAMESPACE/]NAME`")
+	flags.BoolVar(&c.request.AllFrames, "all-frames", false, "Also capture all other frames that the workload sends, or that are addressed to it")
+	flags.StringVarP(&c.file, "write", "w", "", "Also write the frames to this `file` as pcapng; - writes them to the standard output instead of the text")
+	flags.DurationVar(&c.request.Duration, "duration", 10*time.Minute, "End after this time, at most 1h")
+	flags.IntVarP(&c.request.Count, "count", "c", 100_000, "End after this `number` of frames, at most 1000000")
+	flags.StringVar(&c.daemons.pluginType, "plugin-type", "", "CNI plugin `type` that the daemons serve (default: ovn-dhcp if the network has that type, otherwise ovn-k8s-cni-overlay)")
+	flags.String("daemon-namespace", defaultNamespace, "Look for the daemons' pods in this `namespace`")
+	flags.StringVar(&c.daemons.nodeSocket, "node-socket", "", "Reach the node daemon on this Unix `socket` instead of through the API server; separate several with commas")
+	completeFlag(cmd, "daemon-namespace", source.completeNamespaces)
+	completeFiles(cmd, "write", "node-socket")
+	return cmd
+}
+
+func (c *captureCommand) run(ctx context.Context, args []string) error {
+	if err := c.request.CheckLimits(); err != nil {
+		return fmt.Errorf("flag --%w", err)
+	}
+	if c.file == "-" && term.IsTerminal(int(os.Stdout.Fd())) {
+		return errors.New(`flag --write: "-": the standard output is a terminal; pipe it to a program, or name a file`)
+	}
+	workload, err := parseResourceOrAddress(args)
+	if err != nil {
+		return err
+	}
+	from, api, err := c.source.open()
+	if err != nil {
+		return err
+	}
+	c.daemons.api = api
+	if dir, ok := from.(directorySource); ok {
+		dir.SetPluginType(c.daemons.pluginType)
+	}
+	workload, c.network, err = c.source.resolve(ctx, from, workload, c.network)
+	if err != nil {
+		return err
+	}
+	pod, err := find(ctx, from, workload.kind, workload.namespace, workload.name)
+	if err != nil {
+		return err
+	}
+	if err := c.completeRequest(ctx, newNADCache(from), workload, pod); err != nil {
+		return err
+	}
+	nodes, err := c.chooseNodes(ctx, from, workload, pod)
+	if err != nil {
+		return err
+	}
+	out := &captureOutput{workload: workload.String(), path: c.file, stdout: os.Stdout, stderr: os.Stderr}
+	return runCapture(ctx, c.request, nodes, out)
+}
+
+// completeRequest names the workload and its networks in the request, and finds out their plugin type.
+func (c *captureCommand) completeRequest(ctx context.Context, from cluster, workload resourceArg, pod *corev1.Pod) error {
+	if podend.Completed(pod) {
+		return fmt.Errorf("%s has completed, so it has no frames", workload)
+	}
+	c.request.Namespace = pod.Namespace
+	c.request.Pod = pod.Name
+	if workload.kind == "vm" {
+		c.request.VM = workload.name
+	}
+	keys, err := attachments(ctx, from, pod, c.network)
+	if err != nil {
+		return err
+	}
+	namespace, name, _ := strings.Cut(podnet.NADName(keys[0]), "/")
+	config, err := from.NADConfig(ctx, namespace, name)
+	if err != nil && c.daemons.pluginType == "" {
+		return fmt.Errorf("NetworkAttachmentDefinition %s/%s: %w (use --plugin-type to capture anyway)", namespace, name, err)
+	}
+	c.daemons.pluginType = nadconfig.Read(namespace+"/"+name, config, c.daemons.pluginType).PluginType
+	if c.network == "" {
+		return nil
+	}
+	for _, key := range keys {
+		if nad := podnet.NADName(key); !slices.Contains(c.request.NADs, nad) {
+			c.request.NADs = append(c.request.NADs, nad)
+		}
+	}
+	return nil
+}
+
+// chooseNodes decides how to reach the node daemons.
+func (c *captureCommand) chooseNodes(ctx context.Context, from cluster, workload resourceArg, pod *corev1.Pod) (captureNodes, error) {
+	d := c.daemons
+	if d.nodeSocket == "" && d.api == nil {
+		d.nodeSocket = wire.SocketPath(d.pluginType)
+	}
+	if d.nodeSocket != "" {
+		return captureNodes{
+			first: strings.Split(d.nodeSocket, ","),
+			open:  func(socket string) captureStream { return captureAtSocket(socket, c.request) },
+		}, nil
+	}
+	var err error
+	d.namespace, err = daemonNamespace(ctx, d.api, d.namespace)
+	if err != nil {
+		return captureNodes{}, err
+	}
+	nodes := captureNodes{
+		open:   func(node string) captureStream { return d.captureInPod(node, c.request) },
+		follow: func(ctx context.Context, found func(string)) error { return followNodes(ctx, from, workload, found) },
+	}
+	if pod.Spec.NodeName != "" {
+		nodes.first = []string{pod.Spec.NodeName}
+	}
+	return nodes, nil
+}

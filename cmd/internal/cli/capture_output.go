@@ -1,0 +1,128 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/internal/captureview"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/capture"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
+)
+
+// captureOutput prints the records of a capture, and writes its file. Only frames go to the standard output.
+type captureOutput struct {
+	workload string
+	// path is the value of --write.
+	path           string
+	stdout, stderr io.Writer
+
+	// nodes are those on which the capture has begun.
+	nodes           []string
+	file            *os.File
+	pcapng          *captureview.File
+	frames, dropped int
+	// placeWidth is the width of the longest place so far.
+	placeWidth int
+	// err is the first error of the output. No record is shown after it.
+	err error
+}
+
+// say prints a remark, and keeps it as a comment in the file.
+func (o *captureOutput) say(format string, args ...any) {
+	printLine(o.stderr, format, args...)
+	if o.pcapng != nil {
+		o.pcapng.Comment(fmt.Sprintf(format, args...))
+	}
+}
+
+func (o *captureOutput) show(r capture.Record) {
+	if o.err == nil && !slices.Contains(o.nodes, r.Node) {
+		o.err = o.beginOn(r.Node)
+	}
+	if o.err != nil {
+		return
+	}
+	prefix := r.Time.Local().Format("15:04:05.000000") + " " + r.Node
+	switch {
+	case r.Frame != nil:
+		o.err = o.showFrame(prefix, r)
+	case r.Dropped > 0:
+		o.dropped += r.Dropped
+		o.say("%s  the capture can't keep up, and has missed up to %s", prefix, plaintext.Count(r.Dropped, "frame"))
+	case r.Note != "":
+		o.say("%s  %s", prefix, r.Note)
+	}
+}
+
+// beginOn creates the file when the first node has answered, so that a command that fails doesn't destroy an earlier capture.
+func (o *captureOutput) beginOn(node string) error {
+	if len(o.nodes) == 0 && o.path != "" {
+		if err := o.createFile(); err != nil {
+			return fmt.Errorf("flag --write: %w", err)
+		}
+	}
+	o.nodes = append(o.nodes, node)
+	o.say("capturing %s on node %s; frames that the node's filters drop may not appear, so also run trace", o.workload, node)
+	return nil
+}
+
+func (o *captureOutput) createFile() (err error) {
+	to := o.stdout
+	if o.path != "-" {
+		o.file, err = os.OpenFile(o.path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+		if err != nil {
+			return err
+		}
+		to = o.file
+	}
+	o.pcapng, err = captureview.NewFile(to, o.workload)
+	return err
+}
+
+func (o *captureOutput) showFrame(prefix string, r capture.Record) error {
+	if o.pcapng != nil {
+		if err := o.pcapng.WriteFrame(r.Node, r.Time, *r.Frame); err != nil {
+			return err
+		}
+	}
+	o.frames++
+	if o.path == "-" {
+		return nil
+	}
+	direction := "from"
+	if r.Frame.IsOutgoing {
+		direction = "to"
+	}
+	o.placeWidth = max(o.placeWidth, len(r.Frame.At.String()))
+	line := fmt.Sprintf("%s  %4s %-*s  %s", prefix, direction, o.placeWidth, r.Frame.At, captureview.Describe(*r.Frame))
+	_, err := fmt.Fprintln(o.stdout, plaintext.Line(line))
+	return err
+}
+
+// finish prints the totals, and closes the file. isComplete says that every node has reported all that it dropped.
+func (o *captureOutput) finish(isComplete bool) error {
+	isComplete = isComplete && o.err == nil
+	if o.pcapng != nil && isComplete {
+		o.err = o.pcapng.WriteDropped(o.dropped)
+	}
+	if o.file != nil {
+		o.err = cmp.Or(o.err, o.file.Close())
+	}
+	captured := plaintext.Count(o.frames, "frame") + " captured"
+	switch {
+	case len(o.nodes) == 0:
+	case !isComplete:
+		o.say("%s; the capture is incomplete", captured)
+	case o.dropped > 0:
+		o.say("%s, up to %d missed", captured, o.dropped)
+	default:
+		o.say("%s, none missed", captured)
+	}
+	return o.err
+}
