@@ -73,6 +73,7 @@ func (b *bench) parts() []session.Part {
 		{Name: "largezone", Measure: b.largeZone},
 		{Name: "foreign", Measure: b.foreign},
 		{Name: "conditions", Measure: b.conditions},
+		{Name: "commands", Measure: b.commands},
 		{Name: "scale", Measure: b.scale, OnlyNamed: true},
 		{Name: "pod", Measure: b.onePod},
 		{Name: "idle", Measure: b.idleNode},

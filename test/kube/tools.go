@@ -43,6 +43,15 @@ func Tools(ctx context.Context, names ...string) (string, error) {
 	return strings.TrimSpace(string(out)), nil
 }
 
+// FindTool returns the path of one of the programs of Tools.
+func FindTool(ctx context.Context, program string) (string, error) {
+	folders, err := Tools(ctx, program)
+	if err != nil {
+		return "", err
+	}
+	return find(folders, program)
+}
+
 // ToolPath is Tools for a test, which fails at once if programs are missing.
 func ToolPath(t testing.TB, names ...string) string {
 	t.Helper()

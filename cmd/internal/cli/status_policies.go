@@ -5,6 +5,8 @@ package cli
 
 import (
 	"context"
+	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -32,6 +34,8 @@ type policyReader struct {
 	namespace   string // "" stands for all
 	readAt      time.Time
 	byNamespace map[string][]listedPolicy
+	// unread names the invalid policies of which only the Event could be read.
+	unread []string
 }
 
 // listedPolicy is a policy with its effect on the pods that it selects.
@@ -52,21 +56,22 @@ func (r *policyReader) refresh(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	namespaces := sets.New[string]()
+	names := map[string][]string{} // by namespace
 	reported := sets.New[types.UID]()
 	for _, e := range warnings {
 		if e.Reason == podevent.InvalidPolicy {
-			namespaces.Insert(e.Namespace)
+			names[e.Namespace] = append(names[e.Namespace], e.InvolvedObject.Name)
 			reported.Insert(e.InvolvedObject.UID)
 		}
 	}
-	for _, namespace := range sets.List(namespaces) {
+	for _, namespace := range slices.Sorted(maps.Keys(names)) {
 		var policies []listedPolicy
 		err := r.api.EachWithConditions(ctx, policyKind, namespace, func(object *unstructured.Unstructured, _ []metav1.Condition) {
 			policies = append(policies, listPolicy(object, reported.Has(object.GetUID())))
 		})
 		if err != nil {
-			return err
+			r.unread = names[namespace]
+			return fmt.Errorf("namespace %s has an InvalidPolicy Event: %w", namespace, err)
 		}
 		r.byNamespace[namespace] = policies
 	}

@@ -29,6 +29,7 @@ func (t *tracedAttachment) addWhatTheAPIKnows(ctx context.Context, d daemons, e 
 		t.Status = new(a.At(time.Now()))
 		t.Assessment = assess.WithListed(t.Assessment, t.Status.Findings)
 	}
+	t.UnreadPolicies = l.policies.unread
 }
 
 // shown returns the checks that get a line. Without the daemons, one line stands for all that have no result.
@@ -47,6 +48,9 @@ func (t tracedAttachment) unaskedLines(width int) (text string) {
 			recorded += ", audit mode: " + a.Audit.State
 		}
 		text = plaintext.Wrap("last recorded: ", recorded, width)
+	}
+	if len(t.UnreadPolicies) > 0 {
+		text += plaintext.Wrap("not read: ", "these policies have an InvalidPolicy Event, and may select the pod: "+plaintext.FirstFew(t.UnreadPolicies, 3), width)
 	}
 	all := slices.Concat(t.Findings, t.Packets)
 	return text + fmt.Sprintf("not checked: %s, for lack of rights such as pods/exec on the daemons\n", plaintext.Count(len(all)-len(t.shown(all)), "step"))

@@ -1,0 +1,89 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/source/kube"
+)
+
+func TestHealthFitsOneScreen(t *testing.T) {
+	const width = 80
+	hostile := strings.Repeat("\x1b[2J\nforged\t", 50)
+	c := assess.Cluster{
+		Daemons: &newHealth().Daemons, Unread: []string{hostile, hostile},
+		Components: []assess.Component{{Name: kube.NodeApp, Desired: 100, Versions: map[string]int{hostile: 100}}},
+	}
+	for i := range 5000 {
+		a := assess.ListedAttachment{Workload: fmt.Sprint(i), NAD: fmt.Sprint("shop/vlan", i%200), Node: fmt.Sprint("node", i%100), Server: fmt.Sprint("10.0.0.", i%7), Works: true}
+		if i%200 == 199 {
+			a.Findings = []finding.Finding{{Reason: fmt.Sprint("Reason", i), Impact: finding.Outage, Observations: []finding.Observation{{Text: hostile}}}}
+		}
+		c.Daemons.Nodes[a.Node] = []assess.DaemonPod{{Name: a.Node}}
+		c.Attachments = append(c.Attachments, a)
+	}
+	screen := healthScreen{Health: assess.OfCluster(time.Now(), c), width: width}
+	text := screen.text()
+	lines := strings.Split(strings.TrimSuffix(text, "\n"), "\n")
+	isUnfit := func(line string) bool { return len([]rune(line)) > width || strings.Contains(line, "\x1b") }
+	if len(lines) > healthLines || slices.ContainsFunc(lines, isUnfit) {
+		t.Errorf("this doesn't fit the screen:\n%s", text)
+	}
+	for _, want := range []string{"5000 (25 in outage)", "PROBLEMS\nshop/vlan199 ", "and 196 more networks, 0 with problems", "not read", "pending", "also:"} {
+		if !strings.Contains(text, want) {
+			t.Errorf("%q is missing:\n%s", want, text)
+		}
+	}
+	screen.full = true
+	if full := screen.text(); strings.Count(full, "\nshop/vlan") != 200 || strings.Count(full, "NodeDaemonNotReady") != 100 {
+		t.Errorf("--full leaves something out:\n%s", full)
+	}
+}
+
+func TestAwaitHealth(t *testing.T) {
+	for healthyAfter, want := range map[time.Duration]assess.HealthState{20 * time.Second: assess.Healthy, time.Hour: assess.NotReady} {
+		synctest.Test(t, func(t *testing.T) {
+			const timeout = 59500 * time.Millisecond // It ends during a check.
+			ctx, cancel := context.WithTimeout(t.Context(), timeout)
+			defer cancel()
+			var said strings.Builder
+			p := startProgress(&said)
+			began := time.Now()
+			waiting := assess.Health{State: assess.NotReady, Pending: []string{"a rollout"}}
+			got := awaitHealth(ctx, waiting, p, func() assess.Health {
+				if backoff.Sleep(ctx, time.Second) != nil {
+					return assess.Health{State: assess.HealthUnknown}
+				}
+				if time.Since(began) >= healthyAfter {
+					return assess.Health{State: assess.Healthy}
+				}
+				return waiting
+			})
+			p.stop()
+			if got.State != want || time.Since(began) != min(healthyAfter, timeout) || strings.Count(said.String(), "a rollout\n") != 1 {
+				t.Errorf("got %s after %v, want %s; the progress was %q", got.State, time.Since(began), want, said.String())
+			}
+		})
+	}
+}
+
+func TestImageVersion(t *testing.T) {
+	for image, want := range map[string]string{
+		"host:5000/a/b:v1": "v1", "host:5000/b": "latest", "b:v1@sha256:00": "v1", "b@sha256:0123456789abcdef": "sha256:0123456789ab",
+	} {
+		if got := imageVersion(image); got != want {
+			t.Errorf("imageVersion(%q) = %q, want %q", image, got, want)
+		}
+	}
+}
