@@ -15,12 +15,13 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+	kubesource "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/source/kube"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/bench/times"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
 )
 
-// commands measures the commands that read every pod, beside the table of "kubectl get pods -A". That is the
-// quickest list that kubectl has, since the API server sends only the pods' metadata for it.
+// commands measures the commands that read every pod, beside "kubectl get pods -A". A further row has the part of
+// their time that is only reading: client-go's list of the same pods, in a process that is already running.
 func (b *bench) commands(ctx context.Context) error {
 	vms := b.sized(5000, 8)
 	return withPopulation(ctx, b.sized(100, 2), b.sized(50, 2), applicationPod(), func(p *population) error {
@@ -49,6 +50,11 @@ func (b *bench) commands(ctx context.Context) error {
 		for _, c := range all[1:] {
 			t.add(latency(c.name, c.took, all[0].name, all[0].took).atMost(1.5))
 		}
+		bare, err := p.timeBareList(ctx, b.sized(9, 1))
+		if err != nil {
+			return err
+		}
+		t.add(latency("client-go's list alone", bare, all[0].name, all[0].took))
 		return t.print()
 	})
 }
@@ -81,6 +87,26 @@ func (p *population) timeByTurns(ctx context.Context, all []*timedCommand, round
 		}
 	}
 	return nil
+}
+
+// timeBareList reads all pods as the commands do, and does nothing with them.
+func (p *population) timeBareList(ctx context.Context, rounds int) (took times.Times, err error) {
+	kubeconfig, err := p.plane.Kubeconfig("bench", "system:masters")
+	if err != nil {
+		return nil, err
+	}
+	user, err := kubesource.NewUser(kubeconfig, "")
+	if err != nil {
+		return nil, err
+	}
+	for range rounds {
+		began := time.Now()
+		if err := user.EachPod(ctx, "", "", func([]corev1.Pod) error { return nil }); err != nil {
+			return nil, err
+		}
+		took = append(took, time.Since(began))
+	}
+	return took, nil
 }
 
 // addDaemonPods gives each node a ready pod of the node daemon and of the controller.

@@ -152,6 +152,9 @@ func (s healthScreen) networkRow(n assess.NetworkHealth) []string {
 		servers = fmt.Sprintf("%s +%d", n.Servers[0], len(n.Servers)-1)
 	}
 	problems := strings.Join(append(workloadTroubles(n.Workloads), n.Problems...), ", ")
+	if problems == "" && len(s.Unread) > 0 {
+		problems = "unknown"
+	}
 	row := []string{s.fit(n.Name, s.width/4), s.fit(segment, s.width/5), strconv.Itoa(n.Nodes), strconv.Itoa(n.Workloads.Total), servers, problems}
 	for i, cell := range row {
 		row[i] = cmp.Or(plaintext.Line(cell), "-")
@@ -159,9 +162,9 @@ func (s healthScreen) networkRow(n assess.NetworkHealth) []string {
 	return row
 }
 
-// problems returns two lines for each of the worst reasons: whom it concerns, and what was observed of the first of them.
+// problems returns a few lines for each of the worst reasons: whom it concerns, and what was observed of the first of them.
 func (s healthScreen) problems() (lines []string) {
-	const most = 3
+	const most, room = 3, 6 // reasons, and their lines together
 	if s.full {
 		return nil
 	}
@@ -172,11 +175,21 @@ func (s healthScreen) problems() (lines []string) {
 			subjects = append(subjects, f.Subject.String())
 		}
 		first := group[0]
-		lines = append(lines, fmt.Sprintf("%s: %s (%s)", first.Impact.Heading(), first.Reason, plaintext.FirstFew(slices.Compact(subjects), 1)), "  "+first.Message())
+		lines = append(lines, fmt.Sprintf("%s: %s (%s)", first.Impact.Heading(), first.Reason, plaintext.FirstFew(slices.Compact(subjects), 1)))
+		lines = append(lines, s.wrapped(first.Message(), room/min(len(groups), most)-1)...)
 	}
 	if len(groups) > most {
 		lines = append(lines, "also: "+plaintext.FirstFew(reasonsOfGroups(groups[most:]), 2)+"; --full lists all")
 	}
+	return lines
+}
+
+// wrapped returns an indented text in at most so many lines. The last one has all the rest, which fit shortens.
+func (s healthScreen) wrapped(text string, most int) []string {
+	const indent = "  "
+	lines := strings.SplitN(strings.TrimSuffix(plaintext.Wrap(indent, text, s.width), "\n"), "\n", most)
+	last := len(lines) - 1
+	lines[last] = strings.ReplaceAll(lines[last], "\n"+indent, " ")
 	return lines
 }
 

@@ -40,7 +40,7 @@ func TestHealthFitsOneScreen(t *testing.T) {
 	if len(lines) > healthLines || slices.ContainsFunc(lines, isUnfit) {
 		t.Errorf("this doesn't fit the screen:\n%s", text)
 	}
-	for _, want := range []string{"5000 (25 in outage)", "PROBLEMS\nshop/vlan199 ", "and 196 more networks, 0 with problems", "not read", "pending", "also:"} {
+	for _, want := range []string{"5000 (25 in outage)", "PROBLEMS\nshop/vlan199 ", "and 196 more networks, 0 with problems", " unknown\n", "not read", "pending", "also:"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("%q is missing:\n%s", want, text)
 		}

@@ -19,7 +19,8 @@ import (
 
 // addWhatTheAPIKnows completes the trace of a user who may not ask the daemons with what status shows.
 func (t *tracedAttachment) addWhatTheAPIKnows(ctx context.Context, d daemons, e assess.Evidence) {
-	if !apierrors.IsForbidden(e.NodeError) || !apierrors.IsForbidden(e.ControllerError) {
+	isForbidden := apierrors.IsForbidden(e.NodeError) || apierrors.IsForbidden(e.ControllerError) // The other may have no pod.
+	if !isForbidden || e.Node != nil || e.Controller != nil {
 		return
 	}
 	t.NotAsked = true
