@@ -37,6 +37,7 @@ func (s *Server) handleAdd(ctx context.Context, c cniCall, deliver func(json.Raw
 
 // add is handleAdd for a call of the runtime, or for a tagged VLAN.
 func (s *Server) add(ctx context.Context, c cniCall, config nadconfig.Config, deliver func(json.RawMessage) error) error {
+	callNotesOf(ctx).network = config.Conf.NADName
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.AddTimeout)
 	defer cancel()
 	unlock, err := s.attachments.Lock(ctx, c.key(), func(error) { cancel() })
@@ -49,7 +50,7 @@ func (s *Server) add(ctx context.Context, c cniCall, config nadconfig.Config, de
 		if err := s.completeTrunk(ctx, c, old); err != nil {
 			return err
 		}
-		result, err := s.resultOfRepeatedAdd(old, conf)
+		result, err := s.resultOfRepeatedAdd(ctx, old, conf)
 		if err != nil {
 			return err
 		}
@@ -82,6 +83,7 @@ func (s *Server) attemptAdd(ctx context.Context, c cniCall, config nadconfig.Con
 		return err
 	}
 	defer netns.Close()
+	defer func() { callNotesOf(ctx).setAttachment(a.Attachment, a.Lease) }()
 	if last != nil {
 		a.Started = last.started // keep the first attempt's start: an older controller may not report a conflict twice
 	}
@@ -123,8 +125,9 @@ func (s *Server) removeLeftovers(ctx context.Context, c cniCall) error {
 }
 
 // resultOfRepeatedAdd returns the result of an ADD that has already succeeded, with the current lease.
-func (s *Server) resultOfRepeatedAdd(a state.Attachment, conf *podnet.NetConf) (json.RawMessage, error) {
+func (s *Server) resultOfRepeatedAdd(ctx context.Context, a state.Attachment, conf *podnet.NetConf) (json.RawMessage, error) {
 	lease, ok := s.leases.Get(a)
+	callNotesOf(ctx).setAttachment(a, lease)
 	if !ok {
 		// Remedy: Check the DHCP server. The runtime repeated an ADD after the lease was lost.
 		return nil, cnierr.WithCode(types.ErrTryAgainLater, fmt.Errorf("pod %s/%s has no lease on network %s at this moment", a.Namespace, a.Pod, a.Network))

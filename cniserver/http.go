@@ -13,7 +13,6 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/containernetworking/cni/pkg/types"
@@ -95,8 +94,7 @@ func (s *Server) handleRequest(to *cniResponse) error {
 		return err
 	}
 	started := time.Now()
-	var steps []string
-	ctx := context.WithValue(to.r.Context(), stepTimesKey{}, &steps)
+	ctx, notes := withCallNotes(to.r.Context())
 	err = s.attachments.Panics.Try("call", c.key(), func() error { return s.dispatchCall(ctx, c, to) })
 	if panics.Is(err) {
 		s.bugs.reportCall(c, err)
@@ -106,12 +104,7 @@ func (s *Server) handleRequest(to *cniResponse) error {
 	}
 	took := time.Since(started)
 	s.metrics.observeCall(c.command, took, err)
-	log := s.log.With("command", c.command, "sandbox", c.containerID, "ifname", c.ifname, "pod", c.args["K8S_POD_NAMESPACE"]+"/"+c.args["K8S_POD_NAME"],
-		"took", took.Round(time.Millisecond))
-	if len(steps) > 0 {
-		log = log.With("steps", strings.Join(steps, ", "))
-	}
-	log.Info("CNI call", "err", err)
+	logCall(s.log, "CNI call", c, notes, took, err)
 	return err
 }
 

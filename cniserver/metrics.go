@@ -132,21 +132,17 @@ func (m serverMetrics) observeCall(command string, took time.Duration, err error
 	m.calls.WithLabelValues(command, strconv.FormatUint(uint64(code), 10)).Observe(took.Seconds())
 }
 
-// stepTimesKey is the key of a []string in a call's context, to which timeStep adds the time of each step for the log.
-type stepTimesKey struct{}
-
 // timeStep runs or undoes a step, records its duration, and returns that duration.
 func (s *attacher) timeStep(ctx context.Context, key, action string, step addStep, work func() error) (took time.Duration, err error) {
 	began := time.Now()
 	err = s.runCatchingPanic(key, action+" "+step.name, work)
 	took = time.Since(began)
 	s.times.WithLabelValues(action, step.name).Observe(took.Seconds())
-	if times, ok := ctx.Value(stepTimesKey{}).(*[]string); ok {
-		name := step.name
-		if action == "undo" {
-			name = "undo " + name
-		}
-		*times = append(*times, fmt.Sprintf("%s %v", name, took.Round(10*time.Microsecond)))
+	name := step.name
+	if action == "undo" {
+		name = "undo " + name
 	}
+	notes := callNotesOf(ctx)
+	notes.steps = append(notes.steps, fmt.Sprintf("%s %v", name, took.Round(10*time.Microsecond)))
 	return took, err
 }

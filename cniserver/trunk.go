@@ -11,6 +11,7 @@ import (
 	"maps"
 	"strings"
 	"sync"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -85,10 +86,14 @@ func (s *Server) forEachVLAN(ctx context.Context, key string, handle func(contex
 
 // onVLAN handles a call, and names the VLAN in its error.
 func (s *Server) onVLAN(ctx context.Context, c cniCall, id int, handle func(context.Context, cniCall) error) error {
-	var steps []string
-	ctx = context.WithValue(ctx, stepTimesKey{}, &steps)
+	started := time.Now()
+	ctx, notes := withCallNotes(ctx)
 	err := s.attachments.Panics.Try("step", c.key()+" trunk", func() error { return handle(ctx, c) })
-	s.log.Debug("call for a VLAN of a trunk", "key", c.key(), "vlan", id, "steps", strings.Join(steps, ", "), "err", err)
+	if c.command == "ADD" {
+		logCall(s.log.With("vlan", id), "call for a VLAN of a trunk", c, notes, time.Since(started), err)
+	} else {
+		s.log.Debug("call for a VLAN of a trunk", "key", c.key(), "vlan", id, "steps", strings.Join(notes.steps, ", "), "err", err)
+	}
 	if err == nil {
 		return nil
 	}

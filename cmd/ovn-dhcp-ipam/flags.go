@@ -132,7 +132,9 @@ func (c *common) parse(args []string) (*slog.Logger, error) {
 	}
 	handler := newBoundedLog(lines)
 	klog.SetLogger(logr.FromSlogHandler(handler))
-	return slog.New(handler), nil
+	log := slog.New(handler)
+	log.Info("starting", "command", c.set.Name(), "version", cli.Version())
+	return log, nil
 }
 
 // source gives a daemon access to the objects.

@@ -9,6 +9,7 @@ import (
 	"encoding/gob"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/rpc"
@@ -120,7 +121,11 @@ func (s *Server) handleCall(ctx context.Context, method string, args *skel.CmdAr
 		err = fmt.Errorf("there is no method %q", method)
 	}
 	s.idle.Reset(freeMemoryDelay)
-	s.cfg.Log.Info("call of the CNI dhcp plugin", "method", strings.TrimPrefix(method, "DHCP."), "container", args.ContainerID, "ifname", args.IfName,
+	level := slog.LevelInfo
+	if err != nil {
+		level = slog.LevelWarn
+	}
+	s.cfg.Log.Log(ctx, level, "call of the CNI dhcp plugin", "method", strings.TrimPrefix(method, "DHCP."), "container", args.ContainerID, "ifname", args.IfName,
 		"took", time.Since(began).Round(time.Millisecond), "err", err)
 	return result, err
 }

@@ -28,6 +28,7 @@ func (s *Server) applyLease(ctx context.Context, key string, old, now dhcp.Lease
 
 // removeLease removes a lease that has ended from the interface, which stays up. It is the Keeper's OnLost.
 func (s *Server) removeLease(_ context.Context, key string, lease dhcp.Lease) error {
+	s.cfg.Log.Warn("an interface has lost its lease", "key", key, "address", lease.Addr, "server", lease.Server)
 	return s.withDevice(key, lease, func(d *openedInterface, at podInterface) error {
 		return s.replaceLease(key, d, at.Priority, lease, dhcp.Lease{})
 	})

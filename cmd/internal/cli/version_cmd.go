@@ -4,8 +4,8 @@
 package cli
 
 import (
-	"errors"
 	"fmt"
+	"runtime"
 	"runtime/debug"
 
 	"github.com/spf13/cobra"
@@ -33,12 +33,17 @@ func addVersion(root *cobra.Command) {
 }
 
 func printVersion() error {
-	info, ok := debug.ReadBuildInfo()
-	if !ok {
-		return errors.New("the program was built without version information")
+	_, err := fmt.Println(Version())
+	return err
+}
+
+// Version returns the line that the command version prints.
+func Version() string {
+	built := "(unknown)"
+	if info, ok := debug.ReadBuildInfo(); ok {
+		built = info.Main.Version
 	}
-	fmt.Println(versionLine(info.Main.Version, info.GoVersion))
-	return nil
+	return versionLine(built, runtime.Version())
 }
 
 // versionLine adds sourceVersion unless Go has found the same in a tag. Without a tag, Go knows at most the commit.

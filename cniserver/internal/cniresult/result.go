@@ -39,6 +39,15 @@ func Marshal(conf *podnet.NetConf, a state.Attachment, lease dhcp.Lease, routes 
 	return json.Marshal(r)
 }
 
+// Addresses returns the addresses that an attachment adds to a result.
+func Addresses(a state.Attachment, lease dhcp.Lease) []string {
+	var addresses []string
+	for _, ip := range attachmentResult(a, lease, nil).IPs {
+		addresses = append(addresses, ip.Address.String())
+	}
+	return addresses
+}
+
 // Previous returns the result of the plugins before this one, or an empty result if there are none.
 func Previous(conf *podnet.NetConf) (*types100.Result, error) {
 	if conf.PrevResult == nil {

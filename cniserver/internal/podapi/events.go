@@ -6,6 +6,7 @@ package podapi
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 
@@ -69,5 +70,13 @@ func (w *Writer) EventAboutMAC(ctx context.Context, a state.Attachment, mac, eve
 	annotations := podevent.Annotations([]podevent.Fact{{Attachment: a.NADKey, MAC: mac}})
 	annotations[podevent.NetworkAnnotation] = a.Network
 	err := w.api.AnnotatedEvent(ctx, a.Namespace, a.Pod, a.UID, eventType, reason, message, annotations)
-	w.log.Info("event on a pod", "pod", a.Namespace+"/"+a.Pod, "ifname", a.IfName, "reason", reason, "message", message, "err", err)
+	w.log.Log(ctx, LogLevel(eventType), "event on a pod", "pod", a.Namespace+"/"+a.Pod, "ifname", a.IfName, "reason", reason, "message", message, "err", err)
+}
+
+// LogLevel returns the level at which the log repeats an Event of some type.
+func LogLevel(eventType string) slog.Level {
+	if eventType == corev1.EventTypeWarning {
+		return slog.LevelWarn
+	}
+	return slog.LevelInfo
 }

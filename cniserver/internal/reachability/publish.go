@@ -11,6 +11,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
@@ -94,7 +95,7 @@ func (m *Monitor) publish(ctx context.Context, s *subnet) {
 		}
 		message := plaintext.Line(e.message)
 		err := m.cfg.NodeEvent(ctx, m.cfg.Node, e.eventType, e.reason, message)
-		m.cfg.Log.Info("event on the node", "reason", e.reason, "message", message, "err", err)
+		m.cfg.Log.Log(ctx, podapi.LogLevel(e.eventType), "event on the node", "reason", e.reason, "message", message, "err", err)
 	}
 }
 
