@@ -19,6 +19,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnierr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemondump"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/panics"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/tracesocket"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/unixsocket"
@@ -30,6 +31,7 @@ func (s *Server) httpServer(ctx, running context.Context) *http.Server {
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST "+tracesocket.Path, s.serveTrace)
 	mux.Handle("POST "+tracesocket.CapturePath, tracesocket.CaptureHandler(running, s.captures.Capture))
+	mux.Handle(daemondump.Route, daemondump.Handler(s.evidence.Dump))
 	mux.Handle("/", s)
 	return &http.Server{
 		Handler:           mux,

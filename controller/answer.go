@@ -16,6 +16,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemondump"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/tracesocket"
@@ -40,6 +41,7 @@ func (c *Controller) serveQuestions(ctx context.Context) error {
 	}
 	mux := http.NewServeMux()
 	mux.Handle("POST "+tracesocket.Path, tracesocket.Handler(c.answer))
+	mux.Handle(daemondump.Route, daemondump.Handler(c.dump))
 	server := &http.Server{Handler: mux, ReadHeaderTimeout: answerTimeout, ErrorLog: slog.NewLogLogger(c.cfg.Log.Handler(), slog.LevelWarn)}
 	defer context.AfterFunc(ctx, func() { _ = server.Close() })()
 	if err := server.Serve(listener); ctx.Err() == nil {

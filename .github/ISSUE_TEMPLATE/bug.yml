@@ -41,8 +41,9 @@ body:
       - DHCP server and relay:
   validations: {required: true}
 - type: textarea
-  id: logs
+  id: bundle
   attributes:
-    label: Logs
-    description: What the pod's node daemon and the controller logged at the time.
-    render: text
+    label: Bundle
+    description: >-
+      Run `kubectl ovn-dhcp bundle` while the fault lasts, review the archive, and drop it here. If you can't share it,
+      paste what the pod's node daemon and the controller logged at the time.

@@ -1,4 +1,4 @@
-//go:build lab
+//go:build lab || cluster
 
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0

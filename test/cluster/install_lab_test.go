@@ -53,6 +53,7 @@ func TestInstall(t *testing.T) {
 	t.Run("confinement", testConfinement)
 	firstDay(t, checkout)
 	t.Run("capture", func(t *testing.T) { testCapture(t, checkout, web[0]) })
+	t.Run("bundle", func(t *testing.T) { testBundle(t, "control "+checkout+"/bin/kubectl-ovn_dhcp", web) })
 	t.Run("VFIO enabled", enableVFIO)
 	waitForRenewal()
 	unchanged(t, web)

@@ -107,7 +107,8 @@ $ preflight`)
 	root.AddCommand(newHealthCommand(program, source))
 	root.AddCommand(newCapture(program, source))
 	root.AddCommand(newAdopted(program, source), newRelease(program, source), newConvertRanges(program, source))
-	for _, cmd := range append([]*cobra.Command{newAsk()}, daemons...) {
+	root.AddCommand(newBundle(program, source))
+	for _, cmd := range append([]*cobra.Command{newAsk(), newDump()}, daemons...) {
 		cmd.Hidden = plugin
 		root.AddCommand(cmd)
 	}

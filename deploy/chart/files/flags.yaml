@@ -69,6 +69,7 @@ node:
   --representor: PCI=IFNAME
   --state-dir: directory
   --sysfs: directory
+  --trunk-namespaces: namespaces
   --update-network-status: boolean
 services:
   --annotation-key: key

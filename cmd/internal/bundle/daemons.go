@@ -1,0 +1,153 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package bundle
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/source/kube"
+)
+
+// daemonPods returns the product's pods.
+func (c *collector) daemonPods(ctx context.Context) ([]*corev1.Pod, error) {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	var found []*corev1.Pod
+	err := c.api.EachPod(ctx, c.DaemonNamespace, "", func(pods []corev1.Pod) error {
+		for i := range pods {
+			if strings.HasPrefix(pods[i].Labels[kube.AppLabel], product) {
+				found = append(found, &pods[i])
+			}
+		}
+		return nil
+	})
+	if err == nil && len(found) == 0 {
+		return nil, fmt.Errorf("namespace %s has no pod of %s (you can set the namespace with --daemon-namespace)", c.DaemonNamespace, product)
+	}
+	return found, err
+}
+
+// daemonParts returns the logs and dumps of the daemons. A controller that serves the whole cluster counts for every node.
+func (c *collector) daemonParts(pods []*corev1.Pod) []Part {
+	var parts []Part
+	dumpers := map[string][]*corev1.Pod{}
+	for _, pod := range pods {
+		isUnwanted := servesOneNode(pod) && len(c.Nodes) > 0 && !slices.Contains(c.Nodes, pod.Spec.NodeName)
+		if isUnwanted || pod.Spec.NodeName == "" {
+			continue
+		}
+		parts = append(parts, c.logParts(pod)...)
+		if file := dumpFile(pod); file != "" {
+			dumpers[file] = append(dumpers[file], pod)
+		}
+	}
+	for file, pods := range dumpers {
+		parts = append(parts, Part{file, func(ctx context.Context) ([]byte, error) { return c.dump(ctx, pods) }})
+	}
+	for _, node := range c.Nodes {
+		if dumpers[nodeFile(node)] == nil && len(pods) > 0 {
+			c.archive.add(nodeFile(node), nil, errors.New("no node of this name has a pod of the node daemon"))
+		}
+	}
+	return parts
+}
+
+func servesOneNode(pod *corev1.Pod) bool {
+	owner := metav1.GetControllerOf(pod)
+	return pod.Labels[kube.AppLabel] == kube.NodeApp || owner != nil && owner.Kind == "DaemonSet"
+}
+
+func nodeFile(node string) string { return "nodes/" + node + ".txt" }
+
+// dumpFile returns the file for the dump of a daemon's pod, or "" if that daemon has none.
+func dumpFile(pod *corev1.Pod) string {
+	switch app := pod.Labels[kube.AppLabel]; {
+	case app == kube.NodeApp:
+		return nodeFile(pod.Spec.NodeName)
+	case app != kube.ControllerApp:
+		return ""
+	case servesOneNode(pod):
+		return "ovn/northbound-" + pod.Spec.NodeName + ".txt"
+	}
+	return "ovn/northbound.txt"
+}
+
+// dump returns the first dump that one of a daemon's pods sends. Of several controllers only the leader does. They are
+// asked side by side, because the pod on a lost node never answers.
+func (c *collector) dump(ctx context.Context, pods []*corev1.Pod) ([]byte, error) {
+	type answer struct {
+		dump []byte
+		err  error
+	}
+	answers := make(chan answer, len(pods))
+	for _, pod := range pods {
+		go func() {
+			dump, err := c.api.Exec(ctx, pod.Namespace, pod.Name, pod.Spec.Containers[0].Name, dumpCommand(pod)...)
+			answers <- answer{dump, err}
+		}()
+	}
+	var failures error
+	for range pods {
+		a := <-answers
+		if a.err == nil {
+			return a.dump, nil
+		}
+		failures = errors.Join(failures, a.err)
+	}
+	return nil, failures
+}
+
+// dumpCommand returns the command that prints the dump in a daemon's pod. The plugin type says where a node daemon listens.
+func dumpCommand(pod *corev1.Pod) []string {
+	command := []string{product, "dump", strings.TrimPrefix(pod.Labels[kube.AppLabel], product+"-")}
+	args := pod.Spec.Containers[0].Args
+	for i, arg := range args {
+		name, value, hasValue := strings.Cut(arg, "=")
+		if !hasValue && i+1 < len(args) {
+			value = args[i+1]
+		}
+		if strings.TrimLeft(name, "-") == "plugin-type" {
+			command = append(command, "--plugin-type="+value)
+		}
+	}
+	return command
+}
+
+// logParts returns the logs of a pod's containers, and those from before their last restart. It leaves out containers of
+// other images, such as an injected proxy.
+func (c *collector) logParts(pod *corev1.Pod) []Part {
+	isOurs := map[string]bool{}
+	for _, container := range slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers) {
+		isOurs[container.Name] = container.Image == pod.Spec.Containers[0].Image
+	}
+	var parts []Part
+	for _, container := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
+		if !isOurs[container.Name] {
+			continue
+		}
+		if container.State.Waiting == nil {
+			parts = append(parts, c.logPart(pod, ".log", corev1.PodLogOptions{Container: container.Name}))
+		}
+		if container.LastTerminationState.Terminated != nil {
+			parts = append(parts, c.logPart(pod, ".previous.log", corev1.PodLogOptions{Container: container.Name, Previous: true}))
+		}
+	}
+	return parts
+}
+
+func (c *collector) logPart(pod *corev1.Pod, suffix string, options corev1.PodLogOptions) Part {
+	if c.Since > 0 {
+		options.SinceSeconds = new(int64(math.Ceil(c.Since.Seconds())))
+	}
+	file := fmt.Sprintf("logs/%s/%s/%s%s", pod.Spec.NodeName, pod.Name, options.Container, suffix)
+	return Part{file, func(ctx context.Context) ([]byte, error) { return c.api.Log(ctx, pod, options) }}
+}

@@ -1,0 +1,70 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Package daemondump carries a daemon's state for a bug report, by HTTP on the daemon's unix socket. A dump is text for
+// people, and its form can change with any release. It is streamed, so that it takes little of the daemon's memory.
+package daemondump
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
+)
+
+const (
+	path = "/dump"
+	// Route is the pattern under which a daemon registers its Handler.
+	Route = "GET " + path
+	// errorTrailer says why a dump has ended early.
+	errorTrailer = "Dump-Error"
+	// timeout ends a dump whose client has stopped reading.
+	timeout = 5 * time.Minute
+)
+
+// Handler serves what dump writes. A write can wait for the client, so dump must hold no lock while it writes.
+func Handler(dump func(context.Context, io.Writer) error) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+		w.Header().Set("Trailer", errorTrailer)
+		err := http.NewResponseController(w).SetWriteDeadline(time.Now().Add(timeout))
+		w.WriteHeader(http.StatusOK)
+		if err == nil {
+			err = dump(r.Context(), w)
+		}
+		if err != nil {
+			w.Header().Set(errorTrailer, plaintext.Line(err.Error()))
+		}
+	})
+}
+
+// Copy writes the dump of the daemon that listens on a unix socket to w.
+func Copy(ctx context.Context, w io.Writer, socket string) error {
+	transport := &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+		return (&net.Dialer{}).DialContext(ctx, "unix", socket)
+	}}
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://daemon"+path, nil)
+	if err != nil {
+		return err
+	}
+	response, err := transport.RoundTrip(request)
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusOK {
+		return fmt.Errorf("the daemon answers %s; dumps need v0.7.0 or later", response.Status)
+	}
+	if _, err := io.Copy(w, response.Body); err != nil {
+		return err
+	}
+	if failure := response.Trailer.Get(errorTrailer); failure != "" {
+		return errors.New(failure)
+	}
+	return nil
+}
