@@ -25,6 +25,7 @@ var egressStages = map[string]int{
 	"25.03": 13,
 	"25.09": 14,
 	"26.03": 16,
+	"26.09": 16,
 }
 
 const (
