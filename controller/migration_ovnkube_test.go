@@ -93,6 +93,17 @@ func TestMigrationUnderOVNKubeNode(t *testing.T) {
 	}
 }
 
+// TestOurResourceIsNoDevice migrates a guest on a network that has opted in to scheduling.
+func TestOurResourceIsNoDevice(t *testing.T) {
+	migrate(t, []string{"z0", "z1"}, func(v *moving) {
+		ref := object.NAD("ns/net")
+		nad := v.m.Object(ref.Kind, ref.Namespace, ref.Name).DeepCopy()
+		nad.SetAnnotations(map[string]string{"k8s.v1.cni.cncf.io/resourceName": "ovn-dhcp-ipam.io/physnet.untagged"})
+		v.m.put(ref, nad)
+		v.migrateUnderOVNKubeNode(v.beginOVNKubeMigration("poda", ""), randomMAC)
+	})
+}
+
 func (v *moving) migrateUnderOVNKubeNode(target, firstMAC string) {
 	for _, mac := range []string{firstMAC, mac1} { // a second sandbox gets the MAC address that is in the entry
 		v.writeAsOVNKubeNode(target, mac, beforeLease)

@@ -11,6 +11,8 @@ import (
 // These reasons come only from the checks of a trace, and have no Event.
 const (
 	reasonPodNotRunning     = "PodNotRunning"
+	reasonNoNodeForNetwork  = "NoNodeForNetwork"
+	reasonNotRequested      = "ResourceNotRequested"
 	reasonNoVSwitch         = "OpenVSwitchUnavailable"
 	reasonNoNorthbound      = "NorthboundUnavailable"
 	reasonNoSouthbound      = "SouthboundUnavailable"
@@ -65,6 +67,7 @@ var checkMeanings = map[string]meaning{
 	reasonPacketDropped: {kind: finding.Workload, impact: finding.Outage},
 	reasonUnanswered:    {kind: finding.Workload, impact: finding.Advice},
 
+	podevent.WrongResourceName:   {kind: finding.Network, impact: finding.AtRisk},
 	podevent.WrongPluginType:     {kind: finding.Network, impact: finding.AtRisk},
 	podevent.UnknownGatewayNode:  {kind: finding.Network, impact: finding.AtRisk},
 	podevent.UnmappedGatewayNode: {kind: finding.Network, impact: finding.AtRisk},

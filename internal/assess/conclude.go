@@ -25,7 +25,7 @@ func Trace(now time.Time, e Evidence) Results {
 	}
 	results = a.withUnexplainedFailure(results)
 	results.removeReferrals()
-	return results
+	return a.withCancelRemedy(results)
 }
 
 // Diagnose returns a Trace in its released form.

@@ -114,7 +114,7 @@ func attachmentOf(now time.Time, e Evidence) *attachment {
 // at the first place that has failed, and later results can be consequences of that.
 func (a *attachment) checkPlaces() Results {
 	var findings []Result
-	for _, p := range slices.Concat(places(a.layout), a.stationPlaces(), a.nodeFaultPlaces()) {
+	for _, p := range slices.Concat(a.withSchedulingPlace(places(a.layout)), a.stationPlaces(), a.nodeFaultPlaces()) {
 		f := p.look(a)
 		f.Place = p.name
 		findings = append(findings, a.inAuditMode(f))

@@ -114,6 +114,9 @@ func (a *attachment) eventFindings() (findings []finding.Finding) {
 		if entryproblem.IsAdvisory(e.Reason) || e.origin == fromNode && !explainsMissingAddress(e.Reason) {
 			f.Impact = finding.Advice
 		}
+		if e.Reason == podevent.FailedCreatePodSandBox {
+			f.Remedies = append(f.Remedies, a.cancelRemedies()...)
+		}
 		if !e.isAbout(a.NADKey) { // It may be about another attachment of the pod.
 			f.Subject.Network = ""
 		}

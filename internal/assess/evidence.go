@@ -414,6 +414,10 @@ type Evidence struct {
 	NADError  error
 	// NADOwner is the name of the ClusterUserDefinedNetwork that controls the NAD, "" for none.
 	NADOwner string
+	// NADResource is the resource of ours that the NAD names, rightly or not. It is "" for none.
+	NADResource corev1.ResourceName
+	// Placement is set if the pod AwaitsPlacement.
+	Placement *Placement
 	// SiblingNADs has the spec.config of the other NADs of the network, by namespace/name. A remedy must change them alike.
 	SiblingNADs map[string]string
 	// ClusterNodes are all Nodes, if a remedy may grant addresses. None grants theirs or their pods'.

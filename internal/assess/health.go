@@ -24,9 +24,11 @@ type Cluster struct {
 	IsBesideOVNKubernetes bool
 	Nodes                 []*corev1.Node
 	// NADs has the configurations by namespace/name.
-	NADs        map[string]nadconfig.Config
-	Objects     []ReportedObject
-	Attachments []ListedAttachment
+	NADs map[string]nadconfig.Config
+	// NADResources has the nadconfig.NamedResource of each NAD.
+	NADResources map[string]corev1.ResourceName
+	Objects      []ReportedObject
+	Attachments  []ListedAttachment
 	// Unread says what could not be read, and why.
 	Unread []string
 }
@@ -61,6 +63,8 @@ type Health struct {
 	Workloads WorkloadCounts `json:"workloads"`
 	// Networks are sorted with the worst first.
 	Networks []NetworkHealth `json:"networks"`
+	// Resources are those that NADs name for scheduling.
+	Resources []ResourceHealth `json:"resources,omitempty"`
 	// Objects counts the policies, NetworkQoS objects and grants by their kind.
 	Objects map[string]ObjectCounts `json:"objects"`
 	// Findings are the outages and then the risks.
@@ -80,6 +84,7 @@ func OfCluster(now time.Time, c Cluster) Health {
 		Unread:    append([]string{}, c.Unread...),
 	}
 	h.addDaemons(c)
+	h.addResources(c)
 	h.addObjects(now, c)
 	for _, a := range c.Attachments {
 		h.Findings = append(h.Findings, a.Findings...)

@@ -27,7 +27,7 @@ func lookAtPod(a *attachment) Result {
 	case podend.Begun(pod):
 		return failed("if the pod is still needed, create it again: it gets an address again", "it has completed or is being deleted, so its address is released")
 	case pod.Spec.NodeName == "":
-		return failed("see what the scheduler is waiting for: kubectl describe pod", "it is not scheduled to a node yet")
+		return a.unscheduled()
 	case podnet.VMName(pod) != "":
 		return ok("runs virtual machine %s on node %s", podnet.VMName(pod), pod.Spec.NodeName)
 	}
@@ -162,7 +162,7 @@ func lookAtCall(a *attachment) Result {
 	case a.add.Ended.IsZero():
 		return ok("under way for %v, at step %q%s", a.now.Sub(a.add.Began).Round(time.Second/10), a.add.Step, clause(a.add.VF))
 	case a.stuckAt(StepCheckSite):
-		return failed("repair this node's connection to the network, or migrate the VM to another node", "%s", a.add.Error)
+		return failed("repair this node's connection to the network; the migration then goes on by itself", "%s", a.add.Error)
 	case a.add.Error == "":
 		return failed("see the pod's Events for why its sandbox was removed", "it succeeded, but a DEL has undone it")
 	}

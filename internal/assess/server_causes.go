@@ -6,6 +6,7 @@ package assess
 import (
 	"fmt"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/noderesource"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
 )
 
@@ -66,6 +67,10 @@ func (f serverFacts) withVLANPatch(r Result, vlan int) Result {
 	patches := f.network.networkPatches(map[string]any{"vlanID": value})
 	if len(patches) == 0 || f.client.isOnTrunk || !f.isUnused {
 		return r
+	}
+	if f.network.NADResource != "" { // The patch alone would leave new workloads with a request that no node can meet.
+		text += "; also change the VLAN in the annotation " + noderesource.NADAnnotation + ", and in the workloads that request this resource"
+		patches = nil
 	}
 	remedy := changeVLAN.with(text, patches...)
 	remedy.Cause = f.wrongVLAN().Name

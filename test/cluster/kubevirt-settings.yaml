@@ -11,7 +11,8 @@ spec:
       useEmulation: true
       featureGates: [DecentralizedLiveMigration]
       # Kubernetes 1.34 has no image volumes by default, and templates need two more images.
-      disabledFeatureGates: [ImageVolume, Template]
+      # The cluster has no network resources injector, so KubeVirt itself has to request the resources of NADs.
+      disabledFeatureGates: [ImageVolume, Template, ExternalNetResourceInjection]
     # The tests slow the copy down on purpose.
     migrations: {completionTimeoutPerGiB: 3600, progressTimeout: 900}
   customizeComponents:

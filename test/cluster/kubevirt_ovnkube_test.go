@@ -28,6 +28,7 @@ func TestKubeVirtOnOVNKubernetes(t *testing.T) {
 		{"AnswerOVN", zones.answerOVN},
 		{"Trunk", zones.trunk},
 		{"ChangeNetwork", o.changeNetwork},
+		{"Scheduling", o.avoidsNodeWithoutVLAN},
 	})
 	o.logVersions(t)
 }
@@ -192,13 +193,12 @@ func (p *outsidePing) summary(t *testing.T) string {
 func (s setting) trunk(t *testing.T) {
 	const guide = "docs/guides/trunks.md"
 	apply(t, codeBlock(t, guide, "yaml", "kind: NetworkAttachmentDefinition"))
-	machine := vm{"default", s.name(t), s.network(t, "", "default")}
-	manifest := fmt.Sprintf(vmManifest, machine.namespace, machine.name, machine.network, "Always")
-	template := strings.ReplaceAll("\n"+codeBlock(t, guide, "yaml", "ovn-dhcp-ipam/trunks"), "\n", "\n    ")
-	create(t, machine.withGuest(t, strings.ReplaceAll(manifest, "nic1", "lan")+template))
+	machine := vm{"default", "firewall", s.network(t, "", "default")}
+	manifest := strings.Replace(codeBlock(t, guide, "yaml", "kind: VirtualMachine"), "networkName: lan", "networkName: "+machine.network, 1)
+	create(t, machine.withGuest(t, manifest))
 	machine.deleteAtEnd(t)
 	machine.running(t)
-	first := machine.nic(t, "lan")
+	first := machine.nic(t, "uplink")
 	answers(t, first.address)
 
 	// The guest runs a DHCP client on each interface whose name begins with eth.

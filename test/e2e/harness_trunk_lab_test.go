@@ -36,7 +36,7 @@ func (w *world) addSiteVLAN(id byte, dnsmasqArgs ...string) siteVLAN {
 	return siteVLAN{int(id), network, netns, netip.AddrFrom4([4]byte{10, 2, id, 1}), server}
 }
 
-func (v siteVLAN) key() string    { return "default/" + v.network.Name }
+func (v siteVLAN) key() string    { return v.network.Namespace + "/" + v.network.Name }
 func (v siteVLAN) device() string { return fmt.Sprint("eth0.", v.id) }
 
 // trunkOf returns the value of trunk.Annotation for a machine's first NIC.

@@ -77,7 +77,7 @@ func TestMigrationNeedsTheSite(t *testing.T) {
 	to.assertCallFails(to.node, add, types.ErrTryAgainLater, "reaches the site from node "+from.name(), assess.SwitchPort.Text)
 	checkMAC()
 	from.waitForGuestReachable(g, v.addr)
-	to.waitForReport(to.node, to.traceArgs(target, 0), "FAILED   CNI call", "migrate the VM to another node")
+	to.waitForReport(to.node, to.traceArgs(target, 0), "FAILED   CNI call", "virtctl migrate-cancel -n default db")
 
 	from.removeVLAN()
 	to.callCNI(to.node, add)

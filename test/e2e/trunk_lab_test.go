@@ -31,6 +31,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/status"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/manual"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
@@ -237,24 +238,65 @@ func (w *world) waitForNoAttachment(node int) {
 func TestTrunkGuide(t *testing.T) {
 	testenv.Declare(t, testenv.Interconnect)
 	t.Parallel()
-	w := newWorld(t, site.Options{})
-	page, err := os.ReadFile("../../docs/guides/trunks.md")
-	w.must(err)
-	blocks := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(string(page), -1)
-	w.apply(strings.Replace(blocks[0][1], `"ovn-dhcp"`, strconv.Quote(w.PluginType()), 1))
-	var template corev1.PodTemplateSpec
-	w.must(yaml.UnmarshalStrict([]byte(blocks[1][1]), &template))
+	const page = "docs/guides/trunks.md"
+	w := newKubeWorld(t, site.Options{})
+	blocks := w.manifestsOn(page)
+	w.apply(blocks[0])
+	var machine struct {
+		Spec struct{ Template corev1.PodTemplateSpec }
+	}
+	w.must(yaml.Unmarshal([]byte(blocks[1]), &machine))
 	dmz := w.addSiteVLAN(200)
 	dmz.network.Name = "dmz"
 	m := w.machineOnLAN("firewall")
-	m.NICs[0].Name = "lan"
-	m.Annotations = template.Annotations
+	m.NICs[0].Name = "uplink"
+	m.Annotations = machine.Spec.Template.Annotations
 	v := w.startVM(m, 0)
 	g := w.bootGuestOnline(v)
 	w.leaseOnVLAN(g, v, dmz)
+	w.waitForManual(manual.Output{Page: page, Command: "kubectl ovn-dhcp status vm/firewall", Await: []string{"dmz", "bound"}})
 	w.waitForReport(0, append(w.traceArgs(v.pod, 0), "--network", "dmz"), "all in order")
 	guest := w.openStation(g.Netns, "eth0", v.mac, v.addr.Addr())
 	w.waitForRemedy(&member{guest, v.pod}, withVLANTag(guest.arpRequest(dmz.gateway), 40), "the tag of VLAN 40", trunk.Annotation)
+}
+
+// manifestsOn returns the YAML blocks of a page, with the site's plugin type.
+func (w *world) manifestsOn(page string) (manifests []string) {
+	w.t.Helper()
+	text, err := os.ReadFile(filepath.Join("../..", page))
+	w.must(err)
+	for _, block := range regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(string(text), -1) {
+		manifests = append(manifests, strings.ReplaceAll(block[1], `"ovn-dhcp"`, strconv.Quote(w.PluginType())))
+	}
+	return manifests
+}
+
+// TestTrunkWithSharedNAD uses a VLAN whose NAD is in a shared namespace, and has opted in to scheduling.
+func TestTrunkWithSharedNAD(t *testing.T) {
+	t.Parallel()
+	w := newKubeWorld(t, site.Options{NodeArgs: []string{"--trunk-namespaces", "networks"}})
+	dmz := w.addSiteVLAN(200)
+	for _, namespace := range []string{"private", "networks"} {
+		w.apply("{apiVersion: v1, kind: Namespace, metadata: {name: " + namespace + "}}")
+		dmz.network.Namespace = namespace
+		w.apply(fmt.Sprintf(`
+apiVersion: k8s.cni.cncf.io/v1
+kind: NetworkAttachmentDefinition
+metadata: {namespace: %s, name: vlan200, annotations: {k8s.v1.cni.cncf.io/resourceName: ovn-dhcp-ipam.io/physnet.200}}
+spec: {config: %q}`, namespace, dmz.network.Conf()))
+	}
+	m := w.machineWithTrunk("refused", "private/vlan200")
+	refused := w.prepareSandbox(m, w.putLauncher(m, 0), 0)
+	w.assertCallFails(0, refused.call, types.ErrInvalidNetworkConfig, "private/vlan200", "--trunk-namespaces")
+
+	v := w.startVM(w.machineWithTrunk("firewall", dmz.key()), 0)
+	addr := w.leaseOnVLAN(w.bootGuestOnline(v), v, dmz)
+	w.waitForReport(0, append(w.traceArgs(v.pod, 0), "--network", dmz.key()), "ResourceNotRequested", "domain.resources.limits")
+	if ports := w.nbctl("--bare", "--columns=name", "list", "Logical_Switch_Port"); strings.Contains(ports, "private") {
+		t.Errorf("the refused VLAN has a port:\n%s", ports)
+	}
+	w.apply(strings.Replace(policyYAML("deny", "{podSelector: {}, policyTypes: [Ingress]}"), "policy-for: lan", "policy-for: "+dmz.key(), 1))
+	w.waitForLostPings(dmz.netns, addr.String())
 }
 
 // TestTrunkIsAllOrNothing makes ADDs that must name their mistake, and leave nothing.

@@ -120,7 +120,7 @@ func (c *checker) checkDocument(data []byte) error {
 	c.checked[kind]++
 	switch kind {
 	case kindForeign:
-		return nil // their schemas are not among our dependencies
+		return readVMTemplate(data) // their schemas are not among our dependencies
 	case kindSelection:
 		return readSelection(string(data))
 	case kindConfig:

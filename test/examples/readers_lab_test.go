@@ -135,6 +135,22 @@ func readPod(data []byte) error {
 	)
 }
 
+// readVMTemplate reads the trunks of a VirtualMachine. Other documents have none.
+func readVMTemplate(data []byte) error {
+	var machine struct {
+		Spec struct {
+			Template struct {
+				Metadata struct{ Annotations map[string]string }
+			}
+		}
+	}
+	if err := json.Unmarshal(data, &machine); err != nil {
+		return err
+	}
+	_, err := trunk.Parse(machine.Spec.Template.Metadata.Annotations, "default")
+	return err
+}
+
 func readSelection(annotation string) error {
 	selections, err := podnet.ParseSelections(annotation, "default")
 	errs := []error{err}

@@ -43,6 +43,7 @@ type healthOptions struct {
 func collectHealth(ctx context.Context, from cluster, o healthOptions) assess.Health {
 	c := &healthCollector{healthOptions: o, from: from}
 	c.facts.NADs = map[string]nadconfig.Config{}
+	c.facts.NADResources = map[string]corev1.ResourceName{}
 	c.api, _ = from.(*kube.User)
 	l := newLister(ctx, from, statusOptions{daemonNamespace: o.daemonNamespace})
 	l.ignoresDeletedNADs = true
@@ -118,6 +119,7 @@ func (c *healthCollector) readObjects(ctx context.Context) {
 	c.miss("NetworkAttachmentDefinitions", c.from.EachNAD(ctx, c.namespace, func(nad *unstructured.Unstructured) {
 		d := definitionOf(nad)
 		c.facts.NADs[d.key()] = d.read("")
+		c.facts.NADResources[d.key()] = nadconfig.NamedResource(nad.GetAnnotations())
 		add(nad, nil)
 	}))
 	if c.api == nil {

@@ -32,7 +32,7 @@ type healthScreen struct {
 }
 
 func (s healthScreen) text() string {
-	head := s.summary()
+	head := append(s.summary(), s.resources()...)
 	tail := slices.Concat(s.problems(), s.listed("pending", s.Pending), s.listed("not read", s.Unread))
 	if len(tail) > 0 {
 		tail = slices.Insert(tail, 0, "")

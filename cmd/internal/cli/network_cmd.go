@@ -145,6 +145,7 @@ func (c *traceCommand) runNetwork(ctx context.Context, args []string) error {
 	}
 	network.Gateway = gateway
 	if network.NADOwner == "" {
+		network.NADResource = namedResource(ctx, from, network.NADKey)
 		network.SiblingNADs = siblingNADs(ctx, from, network.Evidence)
 	}
 	report, err := c.checkNetwork(ctx, network)

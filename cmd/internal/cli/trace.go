@@ -72,9 +72,12 @@ func checkAttachments(ctx context.Context, from cluster, d daemons, o traceOptio
 	if err := d.locate(ctx); err != nil {
 		return nil, err
 	}
+	placement := readPlacement(ctx, d.api, pod)
 	var traces []tracedAttachment
 	for _, key := range keys {
 		e := collect(ctx, from, d, pod, key, o.packet)
+		e.NADResource = namedResource(ctx, from, key)
+		e.Placement = placement
 		e.WorkingNode = findWorkingNode(ctx, d, e)
 		collectForRemedies(ctx, from, d, &e)
 		e.Compared = compareServers(ctx, d, e)

@@ -102,7 +102,12 @@ type Offer struct {
 
 // OfferOf returns what a Node shows about a resource.
 func OfferOf(node *corev1.Node, name corev1.ResourceName) Offer {
+	return ReportsOf(node).Offer(node, name)
+}
+
+// Offer is OfferOf for a Node whose reports have been read.
+func (all Reports) Offer(node *corev1.Node, name corev1.ResourceName) Offer {
 	quantity := node.Status.Allocatable[name]
-	report, isReported := ReportsOf(node)[name]
+	report, isReported := all[name]
 	return Offer{Quantity: quantity.Value(), IsReported: isReported, Report: report}
 }

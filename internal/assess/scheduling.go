@@ -1,0 +1,203 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package assess
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/noderesource"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/trunk"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podend"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// Placement is what the API says about the nodes to which a pending pod could go.
+type Placement struct {
+	// Nodes is complete unless NodesError is set.
+	Nodes      []*corev1.Node
+	NodesError error
+	// PodsError says why not all pods were counted.
+	PodsError error
+	// taken has the requests of the counted pods, by node.
+	taken map[string]map[corev1.ResourceName]int64
+	// guestNode has a running pod of the same VM, which KubeVirt's anti-affinity keeps a migration's target away from.
+	guestNode string
+}
+
+// AwaitsPlacement reports whether a pod is not scheduled yet, and requests a resource of ours.
+func AwaitsPlacement(pod *corev1.Pod) bool {
+	return pod.Spec.NodeName == "" && len(networkRequests(pod)) > 0
+}
+
+// Count notes what another pod takes from the pending one.
+func (p *Placement) Count(other, pending *corev1.Pod) {
+	node := other.Spec.NodeName
+	if node == "" || podend.Completed(other) {
+		return
+	}
+	if podnet.SameVM(other, pending) && other.Status.Phase == corev1.PodRunning && isAwaitedTarget(pending) {
+		p.guestNode = node
+	}
+	if p.taken == nil {
+		p.taken = map[string]map[corev1.ResourceName]int64{}
+	}
+	if p.taken[node] == nil {
+		p.taken[node] = map[corev1.ResourceName]int64{}
+	}
+	for name, n := range networkRequests(other) {
+		p.taken[node][name] += n
+	}
+}
+
+// networkRequests returns what a pod needs of our resources. Like the scheduler, it counts the containers that run at the same
+// time. An extended resource always has a limit, which equals its request.
+func networkRequests(pod *corev1.Pod) map[corev1.ResourceName]int64 {
+	peak := map[corev1.ResourceName]int64{}
+	running := map[corev1.ResourceName]int64{}
+	start := func(c *corev1.Container, keepsRunning bool) {
+		for name, quantity := range c.Resources.Limits {
+			if !noderesource.IsOurs(name) || quantity.IsZero() {
+				continue
+			}
+			peak[name] = max(peak[name], running[name]+quantity.Value())
+			if keepsRunning {
+				running[name] += quantity.Value()
+			}
+		}
+	}
+	for _, c := range pod.Spec.InitContainers {
+		start(&c, c.RestartPolicy != nil && *c.RestartPolicy == corev1.ContainerRestartPolicyAlways)
+	}
+	for _, c := range pod.Spec.Containers {
+		start(&c, true)
+	}
+	return peak
+}
+
+// exclusion says why a pod can't go to a node whatever its networks, or returns "". Affinities and taints are left to the scheduler.
+func (p *Placement) exclusion(pod *corev1.Pod, node *corev1.Node) string {
+	mayIgnoreCordon := slices.ContainsFunc(pod.Spec.Tolerations, func(t corev1.Toleration) bool { return t.Key == "" || t.Key == corev1.TaintNodeUnschedulable })
+	switch {
+	case node.Name == p.guestNode:
+		return "the VM is already running"
+	case node.Spec.Unschedulable && !mayIgnoreCordon:
+		return "scheduling is disabled"
+	case !labels.SelectorFromSet(pod.Spec.NodeSelector).Matches(labels.Set(node.Labels)):
+		return "the labels don't match the pod's nodeSelector"
+	}
+	return ""
+}
+
+// shortage returns why a node can't give a pod one of its resources.
+func (p *Placement) shortage(requests map[corev1.ResourceName]int64, node *corev1.Node) (o obstacle, isShort bool) {
+	for _, name := range slices.Sorted(maps.Keys(requests)) {
+		offer := noderesource.OfferOf(node, name)
+		if why := whyNotOffered(offer); why != "" {
+			return obstacleOf(name, why), true
+		}
+		if offer.Quantity-p.taken[node.Name][name] < requests[name] {
+			return obstacle{fmt.Sprintf("too little of %s is left for the pod, which requests %d", name, requests[name]), freePorts}, true
+		}
+	}
+	return obstacle{}, false
+}
+
+// unscheduled explains a pod that has no node. It blames our resources only if they rule out all nodes that the pod could use.
+func (a *attachment) unscheduled() Result {
+	r := failed("see what the scheduler is waiting for: kubectl describe pod", "it is not scheduled to a node yet")
+	p := a.Placement
+	if p == nil {
+		return r
+	}
+	requests := networkRequests(a.Subject)
+	if p.NodesError != nil {
+		return r.alsoSeen("it requests a network's resource, but the nodes' offers were not read: %v", p.NodesError)
+	}
+	var short, excluded obstacles
+	var free []string
+	for _, node := range p.Nodes {
+		if why := p.exclusion(a.Subject, node); why != "" {
+			excluded.add(obstacle{text: why}, node.Name)
+		} else if o, isShort := p.shortage(requests, node); isShort {
+			short.add(o, node.Name)
+		} else {
+			free = append(free, node.Name)
+		}
+	}
+	switch {
+	case len(free) > 0 && p.PodsError != nil:
+		r = r.alsoSeen("its networks are offered on %s, but other pods may have used them up, and were not read: %v", someNodes(free), p.PodsError)
+	case len(free) > 0:
+		r = r.alsoSeen("its networks have room on %s", someNodes(free))
+	case len(short.order) > 0:
+		r = a.unschedulable(requests)
+	}
+	r.Finding = excluded.explain(short.explain(r.Finding))
+	return r
+}
+
+// unschedulable returns the beginning of the finding about a pod that our resources keep from all nodes.
+func (a *attachment) unschedulable(requests map[corev1.ResourceName]int64) Result {
+	r := failed("", "it can't be scheduled, because no node that it may use has its networks available").as(reasonNoNodeForNetwork)
+	if isAwaitedTarget(a.Subject) { // The guest runs on in its present pod.
+		r = r.withImpact(finding.AtRisk)
+	}
+	if wrong, isWrong := a.wrongResource(); isWrong {
+		return r.alsoSeen("%s", wrong.Message()).withRemedies(wrong.Remedies...)
+	}
+	if a.NADResource != "" && requests[a.NADResource] == 0 {
+		return r.alsoSeen("the pod doesn't request %s, which is the resource of this network", a.NADResource)
+	}
+	return r
+}
+
+func (a *attachment) wrongResource() (r Result, isWrong bool) {
+	nad := podnet.NADName(a.NADKey)
+	mistake := nadconfig.Read(nad, a.NADConfig, a.PluginType).ResourceMistake(a.NADResource)
+	if mistake == "" {
+		return Result{}, false
+	}
+	object := "NetworkAttachmentDefinition " + nad
+	if a.NADOwner != "" {
+		object = "ClusterUserDefinedNetwork " + a.NADOwner
+	}
+	r = warning("correct the annotation, and recreate the pods that are pending", "%s: %s", object, mistake)
+	return r.as(podevent.WrongResourceName).withImpact(finding.AtRisk), true
+}
+
+// withSchedulingPlace adds a check after that of the network, if the network has opted in.
+func (a *attachment) withSchedulingPlace(all []place) []place {
+	if a.NADResource == "" {
+		return all
+	}
+	network := slices.IndexFunc(all, func(p place) bool { return p.name == placeNetwork })
+	return slices.Insert(all, network+1, place{"scheduling", lookAtRequest})
+}
+
+// lookAtRequest finds a workload that the scheduler has placed without regard to its network. Nothing else would show that
+// before a node fails.
+func lookAtRequest(a *attachment) Result {
+	if wrong, isWrong := a.wrongResource(); isWrong {
+		return wrong
+	}
+	if networkRequests(a.Subject)[a.NADResource] > 0 {
+		return ok("the pod requests %s", a.NADResource)
+	}
+	remedy := "add it to the resources.limits of a container, or install the network resources injector"
+	switch {
+	case trunk.IsVLAN(a.Interface):
+		remedy = "add it to the VM's domain.resources.limits, since nothing requests it for the VLAN of a trunk"
+	case podnet.VMName(a.Subject) != "":
+		remedy = "unless the pod is older than the network's annotation, disable KubeVirt's feature gate ExternalNetResourceInjection, or install the network resources injector"
+	}
+	return warning(remedy+" (docs/guides/scheduling.md)", "the pod doesn't request %s, so the scheduler doesn't consider this network for it", a.NADResource).as(reasonNotRequested)
+}

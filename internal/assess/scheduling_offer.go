@@ -1,0 +1,88 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package assess
+
+import (
+	"fmt"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/noderesource"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
+)
+
+// These are further reasons why the scheduler doesn't see a resource on a node. No daemon reports them.
+const (
+	notReported    noderesource.Reason = "NotReported"
+	notAllocatable noderesource.Reason = "NotAllocatable"
+)
+
+// whyNotOffered returns "" if the scheduler sees the resource, whatever the node's daemon has decided since.
+func whyNotOffered(o noderesource.Offer) noderesource.Reason {
+	switch {
+	case o.Quantity > 0:
+		return ""
+	case !o.IsReported:
+		return notReported
+	case o.Withheld == "":
+		return notAllocatable
+	}
+	return o.Withheld
+}
+
+// An obstacle keeps new workloads from a node.
+type obstacle struct{ text, remedy string }
+
+const freePorts = "stop or move workloads of that network, or add nodes (docs/reference/limits.md#ports-per-node)"
+
+// offerObstacles describes each reason for which a node doesn't offer a resource.
+var offerObstacles = map[noderesource.Reason]obstacle{
+	noderesource.NoMapping: {"the physical network has no bridge mapping", "add the physical network to the node's ovn-bridge-mappings"},
+	noderesource.CutOff:    {"nothing on the VLAN answers, although another node was answered", `repair the node's connection to the VLAN; "kubectl ovn-dhcp trace network" shows the possible causes`},
+	noderesource.Full:      {"the port limit is reached", freePorts},
+	noderesource.Testing:   {"the first test of the network is under way", "wait for a minute"},
+	notReported:            {"the node daemon has not reported on it", "check that a network has this name in its annotation " + noderesource.NADAnnotation + ", and that the node runs a daemon that is newer than v0.6.0"},
+	notAllocatable:         {"the node daemon wants to offer it, but the Node's status doesn't have it", "if that lasts, see the logs of the node daemon and the kubelet"},
+}
+
+func obstacleOf(name corev1.ResourceName, why noderesource.Reason) obstacle {
+	o, isKnown := offerObstacles[why]
+	if !isKnown {
+		o = obstacle{fmt.Sprintf("the node daemon reports %.40q", why), "see the node daemon's log"}
+	}
+	o.text = fmt.Sprintf("%s is not offered, because %s", name, o.text)
+	return o
+}
+
+// obstacles groups nodes, so that a large cluster takes no more lines than a small one.
+type obstacles struct {
+	order []obstacle
+	nodes map[obstacle][]string
+}
+
+func (all *obstacles) add(o obstacle, nodes ...string) {
+	if all.nodes == nil {
+		all.nodes = map[obstacle][]string{}
+	}
+	if all.nodes[o] == nil {
+		all.order = append(all.order, o)
+	}
+	all.nodes[o] = append(all.nodes[o], nodes...)
+}
+
+// explain adds the obstacles and their remedies to a finding.
+func (all *obstacles) explain(f finding.Finding) finding.Finding {
+	for _, o := range all.order {
+		f.Observations = append(f.Observations, finding.Observation{Text: "on " + someNodes(all.nodes[o]) + ", " + o.text})
+		isListed := slices.ContainsFunc(f.Remedies, func(r finding.Remedy) bool { return r.Text == o.remedy })
+		if o.remedy != "" && !isListed {
+			f.Remedies = append(f.Remedies, manualStep(o.remedy))
+		}
+	}
+	return f
+}
+
+func someNodes(names []string) string { return plaintext.FirstFew(names, 3) }

@@ -1,0 +1,182 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package assess
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/noderesource"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+)
+
+const lanResource corev1.ResourceName = "ovn-dhcp-ipam.io/physnet.100"
+
+func lanPorts(n int64) corev1.ResourceList {
+	return corev1.ResourceList{lanResource: *resource.NewQuantity(n, resource.DecimalSI)}
+}
+
+func requestingLAN(n int64) []corev1.Container {
+	return []corev1.Container{{Resources: corev1.ResourceRequirements{Limits: lanPorts(n)}}}
+}
+
+// nodeWithLAN returns a node that offers 40 ports, unless it has a reason not to.
+func nodeWithLAN(name string, withheld noderesource.Reason) *corev1.Node {
+	node := &corev1.Node{}
+	node.Name = name
+	node.Annotations = map[string]string{noderesource.Annotation: noderesource.Reports{lanResource: {Withheld: withheld}}.Format()}
+	if withheld == "" {
+		node.Status.Allocatable = lanPorts(40)
+	}
+	return node
+}
+
+func makeMigrationTarget(pod *corev1.Pod) {
+	pod.Labels = map[string]string{"vm.kubevirt.io/name": "db", "kubevirt.io/migrationJobUID": "job"}
+}
+
+func TestPendingPod(t *testing.T) {
+	fill := func(phase corev1.PodPhase) func(*Evidence) {
+		return func(e *Evidence) {
+			for range 40 {
+				e.Placement.Count(&corev1.Pod{Spec: corev1.PodSpec{NodeName: "good", Containers: requestingLAN(1)}, Status: corev1.PodStatus{Phase: phase}}, e.Subject)
+			}
+		}
+	}
+	for name, test := range map[string]struct {
+		change       func(*Evidence)
+		reason, text string
+	}{
+		"another cause":    {func(*Evidence) {}, reasonPodNotRunning, "have room on good"},
+		"used up":          {fill(corev1.PodRunning), reasonNoNodeForNetwork, "on good, too little"},
+		"completed pods":   {fill(corev1.PodSucceeded), reasonPodNotRunning, "have room on good"},
+		"cordon":           {func(e *Evidence) { e.Placement.Nodes[0].Spec.Unschedulable = true }, reasonNoNodeForNetwork, "nothing on the VLAN answers"},
+		"no node selected": {func(e *Evidence) { e.Subject.Spec.NodeSelector = map[string]string{"a": "b"} }, reasonPodNotRunning, "nodeSelector"},
+		"older daemon":     {func(e *Evidence) { e.Placement.Nodes[0] = &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "old"}} }, reasonNoNodeForNetwork, "has not reported"},
+		"newer daemon":     {func(e *Evidence) { e.Placement.Nodes[0] = nodeWithLAN("good", "Novel") }, reasonNoNodeForNetwork, `reports "Novel"`},
+		"unread nodes":     {func(e *Evidence) { e.Placement.NodesError = errors.New("forbidden") }, reasonPodNotRunning, "were not read: forbidden"},
+		"unread pods":      {func(e *Evidence) { e.Placement.PodsError = errors.New("forbidden") }, reasonPodNotRunning, "may have used them up"},
+		"wrong name": {func(e *Evidence) {
+			e.NADResource = "ovn-dhcp-ipam.io/lan"
+			e.Subject.Spec.Containers[0].Resources.Limits = corev1.ResourceList{e.NADResource: resource.MustParse("1")}
+		}, reasonNoNodeForNetwork, "must be " + string(lanResource)},
+		"migration": {func(e *Evidence) {
+			makeMigrationTarget(e.Subject)
+			source := e.Subject.DeepCopy()
+			source.UID = "source"
+			source.Spec.NodeName = "good"
+			source.Status.Phase = corev1.PodRunning
+			e.Placement.Count(source, e.Subject)
+		}, reasonNoNodeForNetwork, "virtctl migrate-cancel -n default db"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			e := healthy()
+			e.Node = nil
+			e.Subject.Annotations = nil
+			e.Subject.Spec = corev1.PodSpec{Containers: requestingLAN(1)}
+			e.NADResource = lanResource
+			e.Placement = &Placement{Nodes: []*corev1.Node{nodeWithLAN("good", "")}}
+			for i := range 100 {
+				e.Placement.Nodes = append(e.Placement.Nodes, nodeWithLAN(fmt.Sprint("bad", i), noderesource.CutOff))
+			}
+			test.change(e)
+			got := Trace(now, *e).Findings()
+			if len(got) != 1 || got[0].Reason != test.reason || !strings.Contains(got[0].Message()+got[0].Advice(), test.text) || len(got[0].Observations) > 4 {
+				t.Errorf("got %+v, want one short %s with %q", got, test.reason, test.text)
+			}
+		})
+	}
+}
+
+func TestRequestsOfInitContainers(t *testing.T) {
+	pod := &corev1.Pod{Spec: corev1.PodSpec{InitContainers: requestingLAN(2), Containers: requestingLAN(1)}}
+	if got := networkRequests(pod)[lanResource]; got != 2 {
+		t.Errorf("got %d, want 2", got)
+	}
+	pod.Spec.InitContainers[0].RestartPolicy = new(corev1.ContainerRestartPolicyAlways)
+	if got := networkRequests(pod)[lanResource]; got != 3 {
+		t.Errorf("with a sidecar: got %d, want 3", got)
+	}
+}
+
+func TestResourceOfRunningPod(t *testing.T) {
+	for _, test := range []struct {
+		named     corev1.ResourceName
+		requested int64
+		want      string
+	}{
+		{"", 0, ""},
+		{lanResource, 1, ""},
+		{lanResource, 0, reasonNotRequested},
+		{"ovn-dhcp-ipam.io/physnet.7", 1, podevent.WrongResourceName},
+	} {
+		e := healthy()
+		e.NADResource = test.named
+		e.Subject.Spec.Containers = requestingLAN(test.requested)
+		got := ""
+		for _, f := range Trace(now, *e).Findings() {
+			got += f.Reason
+			if f.Impact == finding.Outage {
+				t.Errorf("%+v: %s is an outage", test, f.Reason)
+			}
+		}
+		if got != test.want {
+			t.Errorf("%+v: got %q", test, got)
+		}
+	}
+}
+
+func TestRefusedMigrationNamesCancel(t *testing.T) {
+	for name, test := range map[string]struct {
+		change func(*Evidence)
+		want   int
+	}{
+		"cut off":      {func(*Evidence) {}, 1},
+		"no mapping":   {func(e *Evidence) { e.Node.MappingError = "no bridge" }, 1},
+		"no migration": {func(e *Evidence) { delete(e.Subject.Labels, "kubevirt.io/migrationJobUID") }, 0},
+		"invalid name": {func(e *Evidence) { e.Subject.Labels["vm.kubevirt.io/name"] = "db; true" }, 0},
+	} {
+		e := healthy()
+		failing(e, StepCheckSite, "refused")
+		makeMigrationTarget(e.Subject)
+		test.change(e)
+		record := Record{Pod: e.Subject, NADKey: e.NADKey, Events: []Event{{Reason: podevent.FailedCreatePodSandBox, origin: fromNode}}}
+		for command, findings := range map[string][]finding.Finding{"trace": Trace(now, *e).Findings(), "status": Recorded(record)} {
+			if got := findings[0].Advice(); strings.Count(got, "virtctl migrate-cancel") != test.want {
+				t.Errorf("%s, %s: got %q", name, command, got)
+			}
+		}
+	}
+}
+
+func TestHealthOfResources(t *testing.T) {
+	for _, test := range []struct {
+		named corev1.ResourceName
+		first noderesource.Reason
+		want  HealthState
+	}{
+		{lanResource, "", Healthy},
+		{lanResource, noderesource.Testing, NotReady},
+		{lanResource, noderesource.Full, Unhealthy},
+		{"", noderesource.Full, Healthy},
+		{"ovn-dhcp-ipam.io/lan", "", Unhealthy},
+	} {
+		got := OfCluster(now, Cluster{
+			Nodes:        []*corev1.Node{nodeWithLAN("n1", test.first), nodeWithLAN("n2", noderesource.CutOff)},
+			NADs:         map[string]nadconfig.Config{"default/lan": nadconfig.Read("default/lan", lan, "")},
+			NADResources: map[string]corev1.ResourceName{"default/lan": test.named},
+		})
+		if got.State != test.want || (len(got.Resources) == 1) != (test.named == lanResource) {
+			t.Errorf("%+v: got %+v", test, got)
+		}
+	}
+}
