@@ -12,6 +12,7 @@ var measuredLimits = map[string]portLimit{
 	"25.03.0": {ports: 251, batch: 103},
 	"26.03.1": {ports: 211},
 	"26.03.2": {ports: 211},
+	"26.09.0": {ports: 211},
 }
 
 // egressStages holds the length of a switch's egress pipeline in each series of OVN: PIPELINE_STAGE(SWITCH, OUT, …) in
