@@ -6,6 +6,7 @@
 package e2e
 
 import (
+	"strconv"
 	"strings"
 	"testing"
 
@@ -23,21 +24,27 @@ import (
 // TestSchedulingGuide follows the guide with a node that lacks the VLAN. A lab has no scheduler, so its pod stays pending.
 func TestSchedulingGuide(t *testing.T) {
 	t.Parallel()
-	const page = "docs/guides/scheduling.md"
+	const guide = "scheduling.md"
+	const page = "docs/guides/" + guide
 	w := newKubeWorld(t, site.Options{Lab: lab.Options{Nodes: 2}})
 	w.addSiteVLAN(100)
 	worldNode{w.world, 1}.removeVLAN()
-	blocks := w.manifestsOn(page)
+	patchFirstNode := func(patch string, subresource ...string) {
+		_, err := w.api.Client.CoreV1().Nodes().Patch(t.Context(), "node1", types.MergePatchType, []byte(patch), metav1.PatchOptions{}, subresource...)
+		w.must(err)
+	}
+	// Nodes compare themselves only with ready ones, and a lab has no kubelet to report that.
+	patchFirstNode(`{"status": {"conditions": [{"type": "Ready", "status": "True"}]}}`, "status")
+	nad := strings.Replace(w.guideObject(guide, "NetworkAttachmentDefinition"), `"ovn-dhcp"`, strconv.Quote(w.PluginType()), 1)
 
-	w.apply(strings.Replace(blocks[0], "physnet.100", "office", 1))
+	w.apply(strings.Replace(nad, "physnet.100", "office", 1))
 	w.waitForWarning("NetworkAttachmentDefinition", "office", podevent.WrongResourceName, "must be ovn-dhcp-ipam.io/physnet.100")
 
-	w.apply(blocks[0])
+	w.apply(nad)
 	w.waitForManual(manual.Output{Page: page, Command: "kubectl ovn-dhcp health", Only: []string{"^Offered"}, Await: []string{"by node1; not by node2 (CutOff)"}})
 
-	_, err := w.api.Client.CoreV1().Nodes().Patch(t.Context(), "node1", types.MergePatchType, []byte(`{"spec": {"unschedulable": true}}`), metav1.PatchOptions{})
-	w.must(err)
-	w.apply(blocks[1])
+	patchFirstNode(`{"spec": {"unschedulable": true}}`)
+	w.apply(w.guideObject(guide, "Pod"))
 	w.waitForManual(manual.Output{Page: page, Command: "kubectl ovn-dhcp trace pod/printer", Only: []string{"NoNodeForNetwork"}, Await: []string{"NoNodeForNetwork"}}, w.socketArgs(0)...)
 }
 

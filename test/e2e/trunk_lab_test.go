@@ -14,9 +14,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -31,7 +29,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/status"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/manual"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
@@ -238,14 +235,13 @@ func (w *world) waitForNoAttachment(node int) {
 func TestTrunkGuide(t *testing.T) {
 	testenv.Declare(t, testenv.Interconnect)
 	t.Parallel()
-	const page = "docs/guides/trunks.md"
+	const guide = "trunks.md"
 	w := newKubeWorld(t, site.Options{})
-	blocks := w.manifestsOn(page)
-	w.apply(blocks[0])
+	w.must(w.PutNetwork(w.guideNetwork(guide)))
 	var machine struct {
 		Spec struct{ Template corev1.PodTemplateSpec }
 	}
-	w.must(yaml.Unmarshal([]byte(blocks[1]), &machine))
+	w.must(yaml.Unmarshal([]byte(w.guideObject(guide, "VirtualMachine")), &machine))
 	dmz := w.addSiteVLAN(200)
 	dmz.network.Name = "dmz"
 	m := w.machineOnLAN("firewall")
@@ -254,21 +250,10 @@ func TestTrunkGuide(t *testing.T) {
 	v := w.startVM(m, 0)
 	g := w.bootGuestOnline(v)
 	w.leaseOnVLAN(g, v, dmz)
-	w.waitForManual(manual.Output{Page: page, Command: "kubectl ovn-dhcp status vm/firewall", Await: []string{"dmz", "bound"}})
+	w.waitForGuideStatus(guide, "vm/firewall", "dmz", "bound")
 	w.waitForReport(0, append(w.traceArgs(v.pod, 0), "--network", "dmz"), "all in order")
 	guest := w.openStation(g.Netns, "eth0", v.mac, v.addr.Addr())
 	w.waitForRemedy(&member{guest, v.pod}, withVLANTag(guest.arpRequest(dmz.gateway), 40), "the tag of VLAN 40", trunk.Annotation)
-}
-
-// manifestsOn returns the YAML blocks of a page, with the site's plugin type.
-func (w *world) manifestsOn(page string) (manifests []string) {
-	w.t.Helper()
-	text, err := os.ReadFile(filepath.Join("../..", page))
-	w.must(err)
-	for _, block := range regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(string(text), -1) {
-		manifests = append(manifests, strings.ReplaceAll(block[1], `"ovn-dhcp"`, strconv.Quote(w.PluginType())))
-	}
-	return manifests
 }
 
 // TestTrunkWithSharedNAD uses a VLAN whose NAD is in a shared namespace, and has opted in to scheduling.
