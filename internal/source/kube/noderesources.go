@@ -5,6 +5,7 @@ package kube
 
 import (
 	"context"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -14,6 +15,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/noderesource"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 )
 
 // NodeResources implements cniserver.NodeResources.
@@ -24,6 +26,9 @@ func (c *Client) NodeResources() NodeResources { return NodeResources{c} }
 
 // FollowNADs reports only the NADs that name one of our resources, and keeps no others in memory.
 func (r NodeResources) FollowNADs(ctx context.Context, changed func(namespace, name string, nad *unstructured.Unstructured), synced func()) error {
+	if err := r.awaitNADs(ctx); err != nil {
+		return err
+	}
 	nads := r.client.follow(kindNAD, &unstructured.Unstructured{}, r.client.objects(nadResource))
 	nads.trim = func(object any) any {
 		nad, ok := object.(*unstructured.Unstructured)
@@ -38,6 +43,23 @@ func (r NodeResources) FollowNADs(ctx context.Context, changed func(namespace, n
 		changed(namespace, name, nad)
 	}
 	return nads.run(ctx)
+}
+
+// awaitNADs waits while the API lacks NADs or forbids their list, as the role of v0.6.0 does. An installation without
+// scheduling works all the same, but a reflector would log an error at each attempt.
+func (r NodeResources) awaitNADs(ctx context.Context) error {
+	for attempt := 0; ; attempt++ {
+		_, err := r.client.dynamic.Resource(nadResource).List(ctx, metav1.ListOptions{Limit: 1})
+		if !isUnavailable(err) {
+			return nil
+		}
+		if attempt == 0 {
+			r.client.log.Warn("can't list NetworkAttachmentDefinitions; until that works, the node doesn't update its network resources for the scheduler", "err", err)
+		}
+		if err := backoff.Sleep(ctx, backoff.Delay(retryInterval, time.Minute, attempt)); err != nil {
+			return err
+		}
+	}
 }
 
 // FollowNodes reports the selected Nodes with their resources.
