@@ -59,6 +59,54 @@ func TestQuantityCoversRunningPods(t *testing.T) {
 	})
 }
 
+// bindWithInitContainer adds a pod whose init container has the request.
+func (n *simNode) bindWithInitContainer(quantity string) {
+	container := corev1.Container{Resources: corev1.ResourceRequirements{Requests: corev1.ResourceList{lan: resource.MustParse(quantity)}}}
+	pod := corev1.Pod{Spec: corev1.PodSpec{NodeName: n.name, InitContainers: []corev1.Container{container}}}
+	n.cluster.api.locked(func() { n.cluster.api.pods = append(n.cluster.api.pods, pod) })
+}
+
+// checkAllocatable takes 0 for a missing resource, and ignores the node's report.
+func (n *simNode) checkAllocatable(after time.Duration, want int64) {
+	n.cluster.t.Helper()
+	time.Sleep(after)
+	if got, exists := n.object().Status.Allocatable[lan]; got.Value() != want || exists != (want > 0) {
+		n.cluster.t.Errorf("node %s has %v, want %d", n.name, amountsOf(n.object().Status.Allocatable), want)
+	}
+}
+
+func TestOldKubeletKeepsResourceOfInitContainer(t *testing.T) {
+	for kubelet, want := range map[string]int64{"v1.30.14+k3s1": 41, "v1.31.0": 0} {
+		simulate(t, 1, func(c *simCluster) {
+			a, _ := c.healthyPair()
+			a.edit(func(node *corev1.Node) { node.Status.NodeInfo.KubeletVersion = kubelet })
+			time.Sleep(time.Minute)
+			a.bind(40, corev1.PodRunning)
+			a.bindWithInitContainer("1")
+			a.setRoom(portlimit.Room{Capacity: 232, IsFull: true})
+			a.checkAllocatable(5*time.Second, want)
+			a.restart()
+			a.checkAllocatable(time.Minute, want)
+			c.api.locked(func() { c.api.pods = c.api.pods[:40] })
+			a.checkAllocatable(excessInterval, 0)
+		})
+	}
+}
+
+func TestHugeRequestIsNotOffered(t *testing.T) {
+	simulate(t, 1, func(c *simCluster) {
+		a, _ := c.healthyPair()
+		a.setRoom(portlimit.Room{Capacity: 30, IsFull: true})
+		a.await(noderesource.Full, 5*time.Second)
+		a.bindWithInitContainer("9P")
+		a.bindWithInitContainer("9P")
+		a.setRoom(portlimit.Room{Capacity: 30})
+		a.checkAllocatable(time.Minute, 0)
+		c.api.locked(func() { c.api.pods = nil })
+		a.checkQuantity(excessInterval, 30)
+	})
+}
+
 func TestBridgeMapping(t *testing.T) {
 	simulate(t, 1, func(c *simCluster) {
 		a, _ := c.healthyPair()
