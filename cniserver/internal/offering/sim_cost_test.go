@@ -99,3 +99,16 @@ func TestFailedUplinkWithManySegments(t *testing.T) {
 		b.checkRate(probesPerSecond, time.Second)
 	})
 }
+
+func TestReplacedGatewayIsPolledDirectly(t *testing.T) {
+	simulate(t, 1, func(c *simCluster) {
+		a, _ := c.healthyPair()
+		c.Gateway.SetPaused(true)
+		c.AddHost(c.NewMAC(), c.Gateway.Addr())
+		time.Sleep(testInterval + time.Minute)
+		a.takeSent()
+		time.Sleep(testInterval)
+		a.checkRate(probesPerIdleMinute, time.Minute)
+		c.checkNoWrites()
+	})
+}

@@ -43,6 +43,8 @@ type tester struct {
 	// last is the latest result, since is when the tests began to have it, and tested is the time of the latest test.
 	last          outcome.Result
 	since, tested time.Time
+	// peer is who has last answered. The report may have an earlier MAC address.
+	peer noderesource.Peer
 	// ofWorkloads is what the workloads' measurements said in the previous round.
 	ofWorkloads outcome.Result
 	// recovered is when the node last stopped being cut off.
@@ -57,7 +59,7 @@ type tester struct {
 }
 
 func newTester(o *Offerer, on state.Segment, initial noderesource.Report) *tester {
-	return &tester{Offerer: o, on: on, name: noderesource.NameOf(on), wake: make(signal, 1), report: initial}
+	return &tester{Offerer: o, on: on, name: noderesource.NameOf(on), wake: make(signal, 1), peer: initial.Peer, report: initial}
 }
 
 func (t *tester) current() noderesource.Report {
@@ -161,7 +163,7 @@ func (t *tester) needsTest(ctx context.Context) bool {
 	case t.ofWorkloads != before, t.isTestDue():
 		return true
 	}
-	hosts := hostsOf(r.Peer, r.Missed)
+	hosts := hostsOf(t.peer, r.Missed)
 	polled := t.site.poll(ctx, t.on, hosts)
 	if polled == outcome.Untested {
 		// Tests stand in for polls, unless they would only load a DHCP server.
@@ -183,7 +185,7 @@ func (t *tester) isTestDue() bool {
 func (t *tester) test(ctx context.Context, ofWitness noderesource.Peer) outcome.Result {
 	isChallenged := t.isChallenged() // A proof must not be older than its challenge.
 	_, hop := t.cfg.Workloads.Summary(t.on)
-	a := t.site.test(ctx, t.on, hostsOf(t.current().Peer, ofWitness, peerOf(hop)))
+	a := t.site.test(ctx, t.on, hostsOf(t.peer, ofWitness, peerOf(hop)))
 	if ofWorkloads, _ := t.cfg.Workloads.Summary(t.on); ofWorkloads == outcome.Passed {
 		a.result = outcome.Passed // The switch may drop only probes.
 	}
@@ -203,6 +205,7 @@ func (t *tester) test(ctx context.Context, ofWitness noderesource.Peer) outcome.
 }
 
 func (t *tester) onAnswer(a answer, isChallenged bool) {
+	t.peer = a.peer
 	old := t.current()
 	if old.Withheld == noderesource.CutOff {
 		if !t.hasLasted(backoff.Delay(settleTime, longestProbation, t.relapses)) {
