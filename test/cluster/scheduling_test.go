@@ -26,7 +26,10 @@ const (
 // TestScheduling has the real scheduler avoid a node whose switch port lacks the network. The real kubelets are restarted with
 // the resource missing, and with a port limit that is smaller than their pods need.
 func TestScheduling(t *testing.T) {
-	const cut, repair = "phys ip link set n2 nomaster", "phys ip link set n2 master br0"
+	const (
+		cut    = "phys nft 'table netdev cut { chain in { type filter hook ingress device n2 priority 0; policy drop; }; }'"
+		repair = "phys nft 'add table netdev cut; delete table netdev cut'"
+	)
 	installed(t)
 	shell(t, cut)
 	t.Cleanup(func() { shell(t, repair) })
