@@ -186,3 +186,15 @@ func TestOutageOfAPIDecidesNothing(t *testing.T) {
 		c.checkNoWrites()
 	})
 }
+
+func TestAnsweredWorkloadOverrulesProbes(t *testing.T) {
+	simulate(t, 3, func(c *simCluster) {
+		c.join("a")
+		b := c.join("b")
+		b.cut()
+		b.await(noderesource.CutOff, time.Minute)
+		time.Sleep(time.Hour)
+		c.api.locked(func() { b.ofWorkloads = outcome.Passed })
+		b.await(offered, toOfferAgain)
+	})
+}
