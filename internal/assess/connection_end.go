@@ -64,10 +64,11 @@ func describePolicyRules(rules []PolicyRule) string {
 	return strings.Join(texts, ", and by ")
 }
 
-// hasHiddenFault reports whether the controller has a problem with a policy that the objects don't explain. It may have
-// rejected a NAD that conflicts with another, or have left out rules that exceed a limit.
+// hasHiddenFault reports whether the controller may have a problem with a policy that the objects don't explain. It may have
+// rejected a NAD that conflicts with another, or have left out rules that exceed a limit. A missing NAD doesn't rule that
+// out, because one condition stands for all of a policy's problems.
 func (p PolicyFacts) hasHiddenFault() bool {
-	return p.Failure != "" && p.Invalid == nil && len(p.UnusableNADs) == 0
+	return p.Failure != "" && p.Invalid == nil
 }
 
 // rulesApply says whether the policy's rules are in force on the end's network.
@@ -131,6 +132,8 @@ func (p PolicyFacts) note() string {
 		return "has changed since the controller last reported on it, so OVN may still have its earlier rules"
 	case p.Invalid != nil:
 		return fmt.Sprintf("is invalid, so none of its rules allows traffic: %v", p.Invalid)
+	case p.FailureUnread != nil:
+		return fmt.Sprintf("has no condition, and is taken to be enforced as it is written: %v", p.FailureUnread)
 	}
 	return ""
 }

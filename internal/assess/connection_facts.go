@@ -57,8 +57,10 @@ type PolicyFacts struct {
 	Invalid error
 	// Rules says for each rule whether it allows the connection.
 	Rules []policyquery.Match
-	// Failure is the message of a condition that is false, from the controller of the end's zone.
-	Failure string
+	// Failure is the message of a condition that is false, from the controller of the end's zone. For a policy without
+	// conditions it is that of an Event, and FailureUnread says why the Events are not known.
+	Failure       string
+	FailureUnread error
 	// IsPending means that this controller's condition is about an earlier spec.
 	IsPending bool
 }

@@ -111,6 +111,15 @@ func (o ReportedObject) conditionFaults(now time.Time, conditions []metav1.Condi
 	return []finding.Finding{o.findingOf(reason, strings.TrimPrefix(conditions[i].Message, reason+": "))}
 }
 
+// FailureInEvents returns the message of a fault that the object's Events still report, or "".
+func (o ReportedObject) FailureInEvents(now time.Time) string {
+	faults := o.eventFaults(now)
+	if len(faults) == 0 {
+		return ""
+	}
+	return strings.TrimPrefix(faults[0].Observations[0].Text, o.Kind+" "+path.Join(o.Namespace, o.Name)+": ")
+}
+
 func (o ReportedObject) eventFaults(now time.Time) (faults []finding.Finding) {
 	// The controller repeats an Event within 30 minutes, but can't withdraw one from before its restart.
 	const lifetime = 40 * time.Minute

@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -39,7 +40,11 @@ func (r *reader) policyFacts(p parsedPolicy, own *port) assess.PolicyFacts {
 		facts.OnNetwork = max(facts.OnNetwork, match)
 		facts.NetworkUnread = cmp.Or(facts.NetworkUnread, err)
 	}
-	for _, c := range kube.PolicyConditionsFor(p.object, own.pod.Spec.NodeName) {
+	conditions := kube.PolicyConditionsFor(p.object, own.pod.Spec.NodeName)
+	if len(conditions) == 0 {
+		facts.Failure, facts.FailureUnread = r.failureInEvents(p)
+	}
+	for _, c := range conditions {
 		switch {
 		case c.ObservedGeneration < p.object.GetGeneration():
 			facts.IsPending = true
@@ -48,6 +53,18 @@ func (r *reader) policyFacts(p parsedPolicy, own *port) assess.PolicyFacts {
 		}
 	}
 	return facts
+}
+
+// failureInEvents returns what the controller's Events say against a policy. Some clusters' CRD has no status.
+func (r *reader) failureInEvents(p parsedPolicy) (string, error) {
+	warnings, err := r.warnings(p.Namespace)
+	reported := assess.ReportedObject{Kind: p.object.GetKind(), Namespace: p.Namespace, Name: p.Name}
+	for _, e := range warnings {
+		if e.InvolvedObject.UID == p.object.GetUID() {
+			reported.Events = append(reported.Events, assess.EventOf(&e))
+		}
+	}
+	return reported.FailureInEvents(time.Now()), err
 }
 
 // namesNetworkOf says whether another NAD than a port's own stands for its network. The error explains a Maybe.
