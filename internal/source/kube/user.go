@@ -200,7 +200,7 @@ func (e commandError) Error() string { return e.message }
 func (e commandError) Unwrap() error { return e.exit }
 
 // Stream is like Exec, but copies the command's input and output while it runs. stdin may be nil. The end of ctx closes the
-// connection, which doesn't end the command.
+// connection, which doesn't end the command. In that case, a last write to stdout can come after Stream has returned.
 func (u *User) Stream(ctx context.Context, namespace, pod, container string, stdin io.Reader, stdout io.Writer, command ...string) error {
 	request := u.typed.CoreV1().RESTClient().Post().Resource("pods").Namespace(namespace).Name(pod).SubResource("exec").
 		VersionedParams(&corev1.PodExecOptions{Container: container, Command: command, Stdin: stdin != nil, Stdout: true, Stderr: true}, scheme.ParameterCodec)
@@ -209,7 +209,18 @@ func (u *User) Stream(ctx context.Context, namespace, pod, container string, std
 		return err
 	}
 	var stderr bytes.Buffer
-	err = executor.StreamWithContext(ctx, remotecommand.StreamOptions{Stdin: stdin, Stdout: stdout, Stderr: &stderr})
+	ended := make(chan error, 1)
+	go func() {
+		ended <- executor.StreamWithContext(ctx, remotecommand.StreamOptions{Stdin: stdin, Stdout: stdout, Stderr: &stderr})
+	}()
+	select {
+	case err = <-ended:
+	case <-ctx.Done(): // The library ignores a cancellation while it waits for the answer to its handshake.
+		err = ctx.Err()
+	}
+	if err != nil && ctx.Err() != nil { // The library may still be writing to stderr.
+		return fmt.Errorf("exec in pod %s/%s: %w", namespace, pod, ctx.Err())
+	}
 	if err != nil && stderr.Len() > 0 { // the command has run
 		return fmt.Errorf("exec in pod %s/%s: %w", namespace, pod, commandError{strings.TrimSpace(stderr.String()), err})
 	}

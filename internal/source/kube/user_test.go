@@ -4,6 +4,8 @@
 package kube
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -12,6 +14,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"golang.org/x/net/websocket"
 )
@@ -41,14 +44,7 @@ func TestExec(t *testing.T) {
 		},
 	})
 	defer server.Close()
-	kubeconfig := filepath.Join(t.TempDir(), "config")
-	if err := os.WriteFile(kubeconfig, fmt.Appendf(nil, `{"clusters":[{"name":"c","cluster":{"server":%q}}],"contexts":[{"name":"x","context":{"cluster":"c","namespace":"shop"}}],"current-context":"x"}`, server.URL), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	u, err := NewUser(kubeconfig, "")
-	if err != nil || u.Namespace != "shop" {
-		t.Fatalf("%+v, %v", u, err)
-	}
+	u := userOf(t, server)
 	out, err := u.Exec(t.Context(), "ns", "pod", "node", "ask", "a b")
 	if want := "/api/v1/namespaces/ns/pods/pod/exec?command=ask&command=a+b&container=node&stderr=true&stdout=true"; err != nil || string(out) != `{"name":"node1"}` || asked != want {
 		t.Errorf("got %q, %v by %s", out, err, asked)
@@ -57,4 +53,34 @@ func TestExec(t *testing.T) {
 	if _, err := u.Exec(t.Context(), "ns", "pod", "", "ask"); err == nil || !strings.Contains(err.Error(), "no socket") {
 		t.Errorf("a command that fails: error %v", err)
 	}
+}
+
+func TestExecIsCanceledDuringHandshake(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+		cancel()
+		select {
+		case <-t.Context().Done():
+		case <-time.After(30 * time.Second):
+			t.Error("Exec still waits for the server")
+		}
+	}))
+	t.Cleanup(server.Close)
+	if _, err := userOf(t, server).Exec(ctx, "ns", "pod", "", "ask"); !errors.Is(err, context.Canceled) {
+		t.Errorf("got %v, want the context's error", err)
+	}
+}
+
+func userOf(t *testing.T, server *httptest.Server) *User {
+	t.Helper()
+	kubeconfig := filepath.Join(t.TempDir(), "config")
+	if err := os.WriteFile(kubeconfig, fmt.Appendf(nil, `{"clusters":[{"name":"c","cluster":{"server":%q}}],"contexts":[{"name":"x","context":{"cluster":"c","namespace":"shop"}}],"current-context":"x"}`, server.URL), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	u, err := NewUser(kubeconfig, "")
+	if err != nil || u.Namespace != "shop" {
+		t.Fatalf("%+v, %v", u, err)
+	}
+	return u
 }
