@@ -21,6 +21,9 @@ const (
 	path = "/dump"
 	// Route is the pattern under which a daemon registers its Handler.
 	Route = "GET " + path
+	// LastLine ends the output of the command dump. client-go reports success for an exec whose connection closes without
+	// an exit status, so only this line shows that the output is whole.
+	LastLine = "== End of the dump\n"
 	// errorTrailer says why a dump has ended early.
 	errorTrailer = "Dump-Error"
 	// timeout ends a dump whose client has stopped reading.

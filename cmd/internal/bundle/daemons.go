@@ -4,6 +4,7 @@
 package bundle
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemondump"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/source/kube"
 )
 
@@ -99,14 +101,21 @@ func (c *collector) dump(ctx context.Context, pods []*corev1.Pod) ([]byte, error
 	for range pods {
 		a := <-answers
 		if a.err == nil {
-			return a.dump, nil
+			return a.dump, checkWhole(a.dump)
 		}
 		failures = errors.Join(failures, a.err)
 	}
 	return nil, failures
 }
 
-// dumpCommand returns the command that prints the dump in a daemon's pod. The plugin type says where a node daemon listens.
+func checkWhole(dump []byte) error {
+	if !bytes.HasSuffix(dump, []byte(daemondump.LastLine)) {
+		return errors.New("the connection closed before the end of the dump")
+	}
+	return nil
+}
+
+// dumpCommand returns the command that prints the dump in a daemon's pod. The daemon's flags say where it listens.
 func dumpCommand(pod *corev1.Pod) []string {
 	command := []string{product, "dump", strings.TrimPrefix(pod.Labels[kube.AppLabel], product+"-")}
 	args := pod.Spec.Containers[0].Args
@@ -115,8 +124,11 @@ func dumpCommand(pod *corev1.Pod) []string {
 		if !hasValue && i+1 < len(args) {
 			value = args[i+1]
 		}
-		if strings.TrimLeft(name, "-") == "plugin-type" {
+		switch strings.TrimLeft(name, "-") {
+		case "plugin-type":
 			command = append(command, "--plugin-type="+value)
+		case "socket", "cni-socket":
+			command = append(command, "--socket="+value)
 		}
 	}
 	return command

@@ -16,6 +16,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemondump"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/source/kube"
 )
 
@@ -59,6 +60,8 @@ func TestDumpCommand(t *testing.T) {
 	for args, want := range map[string]string{
 		"node":                        "ovn-dhcp-ipam dump node",
 		"node --plugin-type=ovn-dhcp": "ovn-dhcp-ipam dump node --plugin-type=ovn-dhcp",
+		"node --cni-socket /run/a":    "ovn-dhcp-ipam dump node --socket=/run/a",
+		"node --dhcp-socket=/run/a":   "ovn-dhcp-ipam dump node",
 		"node -plugin-type other":     "ovn-dhcp-ipam dump node --plugin-type=other",
 	} {
 		pod := daemonPod(kube.NodeApp, "DaemonSet", "n1", strings.Fields(args)...)
@@ -88,4 +91,13 @@ func TestSilentNodes(t *testing.T) {
 			t.Errorf("after %v, missing are %q, with error %v", time.Since(began), missing, err)
 		}
 	})
+}
+
+func TestCutDumpIsNoticed(t *testing.T) {
+	dump := []byte("Node: n1\n" + daemondump.LastLine)
+	for length := range len(dump) + 1 {
+		if err := checkWhole(dump[:length]); (err == nil) != (length == len(dump)) {
+			t.Errorf("%q gives the error %v", dump[:length], err)
+		}
+	}
 }

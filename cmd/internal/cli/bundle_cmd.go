@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/term"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/internal/bundle"
@@ -48,7 +49,11 @@ $ bundle shop.tar.gz -n shop --node worker-3 --since 1h`),
 		ValidArgsFunction: cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c.DaemonNamespace = chosenDaemonNamespace(cmd)
-			return c.run(cmd.Context(), args)
+			err := c.run(cmd.Context(), args)
+			if errors.Is(err, context.Canceled) { // Main would take that error for success.
+				return errors.New("interrupted before an archive was written")
+			}
+			return err
 		},
 	}
 	flags := cmd.Flags()
@@ -74,6 +79,9 @@ func (c *bundleCommand) run(ctx context.Context, args []string) error {
 	name := time.Now().UTC().Format("ovn-dhcp-bundle-20060102-150405.tar.gz")
 	if len(args) == 1 {
 		name = args[0]
+	}
+	if name == "-" && term.IsTerminal(int(os.Stdout.Fd())) {
+		return errors.New(`argument "-": the standard output is a terminal; pipe it to a program, or name a file`)
 	}
 	if name == "-" {
 		return c.write(ctx, os.Stdout)

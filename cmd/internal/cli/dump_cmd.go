@@ -29,7 +29,11 @@ bundle runs this command in the daemons' pods. The output is for bug reports, an
 			if err := printVersion(); err != nil {
 				return err
 			}
-			return daemondump.Copy(cmd.Context(), os.Stdout, cmp.Or(socket, sockets[args[0]]))
+			if err := daemondump.Copy(cmd.Context(), os.Stdout, cmp.Or(socket, sockets[args[0]])); err != nil {
+				return err
+			}
+			_, err := os.Stdout.WriteString(daemondump.LastLine)
+			return err
 		},
 	}
 	cmd.Flags().StringVar(&pluginType, "plugin-type", wire.OVNKubernetes, "CNI plugin `type` that the daemon serves")
