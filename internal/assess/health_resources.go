@@ -55,9 +55,16 @@ func offersOn(nodes []*corev1.Node, names []corev1.ResourceName) (resources []Re
 	}
 	for _, node := range nodes {
 		reports := noderesource.ReportsOf(node)
+		isDown := slices.ContainsFunc(node.Status.Conditions, func(c corev1.NodeCondition) bool {
+			return c.Type == corev1.NodeReady && c.Status != corev1.ConditionTrue
+		})
 		for i := range resources {
 			r := &resources[i]
-			if why := whyNotOffered(reports.Offer(node, r.Name)); why != "" {
+			why := whyNotOffered(reports.Offer(node, r.Name))
+			if isDown { // Its report is outdated too.
+				why = nodeNotReady
+			}
+			if why != "" {
 				r.NotOfferedBy[why] = append(r.NotOfferedBy[why], node.Name)
 			} else {
 				r.OfferedBy = append(r.OfferedBy, node.Name)

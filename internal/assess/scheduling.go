@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/go-logr/logr"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
@@ -83,18 +84,30 @@ func networkRequests(pod *corev1.Pod) map[corev1.ResourceName]int64 {
 	return peak
 }
 
-// exclusion says why a pod can't go to a node whatever its networks, or returns "". Affinities and taints are left to the scheduler.
+// exclusion says why a pod can't go to a node whatever its networks, or returns "". Affinities are left to the scheduler.
 func (p *Placement) exclusion(pod *corev1.Pod, node *corev1.Node) string {
-	mayIgnoreCordon := slices.ContainsFunc(pod.Spec.Tolerations, func(t corev1.Toleration) bool { return t.Key == "" || t.Key == corev1.TaintNodeUnschedulable })
+	cordon := corev1.Taint{Key: corev1.TaintNodeUnschedulable, Effect: corev1.TaintEffectNoSchedule}
 	switch {
 	case node.Name == p.guestNode:
 		return "the VM is already running"
-	case node.Spec.Unschedulable && !mayIgnoreCordon:
+	case node.Spec.Unschedulable && keepsAway(cordon, pod):
 		return "scheduling is disabled"
 	case !labels.SelectorFromSet(pod.Spec.NodeSelector).Matches(labels.Set(node.Labels)):
 		return "the labels don't match the pod's nodeSelector"
 	}
+	for _, taint := range node.Spec.Taints {
+		if keepsAway(taint, pod) {
+			return "the pod doesn't tolerate the taint " + taint.Key
+		}
+	}
 	return ""
+}
+
+// keepsAway reports whether the scheduler never puts a pod on a node with this taint.
+func keepsAway(taint corev1.Taint, pod *corev1.Pod) bool {
+	const comparesNumbers = true // The API accepts such tolerations only if they are enabled.
+	tolerates := func(t corev1.Toleration) bool { return t.ToleratesTaint(logr.Discard(), &taint, comparesNumbers) }
+	return taint.Effect != corev1.TaintEffectPreferNoSchedule && !slices.ContainsFunc(pod.Spec.Tolerations, tolerates)
 }
 
 // shortage returns why a node can't give a pod one of its resources.

@@ -20,6 +20,9 @@ const (
 	notAllocatable noderesource.Reason = "NotAllocatable"
 )
 
+// nodeNotReady says that a node gets no new workloads, whatever resources its Node still has.
+const nodeNotReady noderesource.Reason = "NodeNotReady"
+
 // whyNotOffered returns "" if the scheduler sees the resource, whatever the node's daemon has decided since.
 func whyNotOffered(o noderesource.Offer) noderesource.Reason {
 	switch {
@@ -40,11 +43,12 @@ const freePorts = "stop or move workloads of that network, or add nodes (docs/re
 
 // offerObstacles describes each reason for which a node doesn't offer a resource.
 var offerObstacles = map[noderesource.Reason]obstacle{
-	noderesource.NoMapping: {"the physical network has no bridge mapping", "add the physical network to the node's ovn-bridge-mappings"},
+	noderesource.NoMapping: {"the physical network has no bridge", "map the physical network to an existing bridge in the node's ovn-bridge-mappings"},
 	noderesource.CutOff:    {"nothing on the VLAN answers, although another node was answered", `repair the node's connection to the VLAN; "kubectl ovn-dhcp trace network" shows the possible causes`},
 	noderesource.Full:      {"the port limit is reached", freePorts},
 	noderesource.Testing:   {"the first test of the network is under way", "wait for a minute"},
 	notReported:            {"the node daemon has not reported on it", "check that a network has this name in its annotation " + noderesource.NADAnnotation + ", and that the node runs a daemon that is newer than v0.6.0"},
+	nodeNotReady:           {"the node is not ready", "see the node's conditions: kubectl describe node"},
 	notAllocatable:         {"the node daemon wants to offer it, but the Node's status doesn't have it", "if that lasts, see the logs of the node daemon and the kubelet"},
 }
 

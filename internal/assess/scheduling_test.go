@@ -45,6 +45,12 @@ func makeMigrationTarget(pod *corev1.Pod) {
 }
 
 func TestPendingPod(t *testing.T) {
+	taint := func(effect corev1.TaintEffect, tolerations ...corev1.Toleration) func(*Evidence) {
+		return func(e *Evidence) {
+			e.Placement.Nodes[0].Spec.Taints = []corev1.Taint{{Key: "control-plane", Effect: effect}}
+			e.Subject.Spec.Tolerations = tolerations
+		}
+	}
 	fill := func(phase corev1.PodPhase) func(*Evidence) {
 		return func(e *Evidence) {
 			for range 40 {
@@ -60,6 +66,10 @@ func TestPendingPod(t *testing.T) {
 		"used up":          {fill(corev1.PodRunning), reasonNoNodeForNetwork, "on good, too little"},
 		"completed pods":   {fill(corev1.PodSucceeded), reasonPodNotRunning, "have room on good"},
 		"cordon":           {func(e *Evidence) { e.Placement.Nodes[0].Spec.Unschedulable = true }, reasonNoNodeForNetwork, "nothing on the VLAN answers"},
+		"taint":            {taint(corev1.TaintEffectNoSchedule), reasonNoNodeForNetwork, "doesn't tolerate the taint control-plane"},
+		"weak taint":       {taint(corev1.TaintEffectPreferNoSchedule), reasonPodNotRunning, "have room on good"},
+		"tolerated taint":  {taint(corev1.TaintEffectNoExecute, corev1.Toleration{Key: "control-plane"}), reasonPodNotRunning, "have room on good"},
+		"no mapping":       {func(e *Evidence) { e.Placement.Nodes[0] = nodeWithLAN("good", noderesource.NoMapping) }, reasonNoNodeForNetwork, "an existing bridge"},
 		"no node selected": {func(e *Evidence) { e.Subject.Spec.NodeSelector = map[string]string{"a": "b"} }, reasonPodNotRunning, "nodeSelector"},
 		"older daemon":     {func(e *Evidence) { e.Placement.Nodes[0] = &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "old"}} }, reasonNoNodeForNetwork, "has not reported"},
 		"newer daemon":     {func(e *Evidence) { e.Placement.Nodes[0] = nodeWithLAN("good", "Novel") }, reasonNoNodeForNetwork, `reports "Novel"`},
@@ -155,6 +165,15 @@ func TestRefusedMigrationNamesCancel(t *testing.T) {
 				t.Errorf("%s, %s: got %q", name, command, got)
 			}
 		}
+	}
+}
+
+func TestLostNodeOffersNothing(t *testing.T) {
+	node := nodeWithLAN("lost", "")
+	node.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionUnknown}}
+	got := offersOn([]*corev1.Node{node}, []corev1.ResourceName{lanResource})[0]
+	if len(got.OfferedBy) > 0 || len(got.NotOfferedBy[nodeNotReady]) != 1 {
+		t.Errorf("got %+v", got)
 	}
 }
 

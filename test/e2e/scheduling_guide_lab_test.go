@@ -29,12 +29,12 @@ func TestSchedulingGuide(t *testing.T) {
 	w := newKubeWorld(t, site.Options{Lab: lab.Options{Nodes: 2}})
 	w.addSiteVLAN(100)
 	worldNode{w.world, 1}.removeVLAN()
-	patchFirstNode := func(patch string, subresource ...string) {
-		_, err := w.api.Client.CoreV1().Nodes().Patch(t.Context(), "node1", types.MergePatchType, []byte(patch), metav1.PatchOptions{}, subresource...)
+	patchNode := func(name, patch string, subresource ...string) {
+		_, err := w.api.Client.CoreV1().Nodes().Patch(t.Context(), name, types.MergePatchType, []byte(patch), metav1.PatchOptions{}, subresource...)
 		w.must(err)
 	}
 	// Nodes compare themselves only with ready ones, and a lab has no kubelet to report that.
-	patchFirstNode(`{"status": {"conditions": [{"type": "Ready", "status": "True"}]}}`, "status")
+	patchNode("node1", `{"status": {"conditions": [{"type": "Ready", "status": "True"}]}}`, "status")
 	nad := strings.Replace(w.guideObject(guide, "NetworkAttachmentDefinition"), `"ovn-dhcp"`, strconv.Quote(w.PluginType()), 1)
 
 	w.apply(strings.Replace(nad, "physnet.100", "office", 1))
@@ -43,7 +43,9 @@ func TestSchedulingGuide(t *testing.T) {
 	w.apply(nad)
 	w.waitForManual(manual.Output{Page: page, Command: "kubectl ovn-dhcp health", Only: []string{"^Offered"}, Await: []string{"by node1; not by node2 (CutOff)"}})
 
-	patchFirstNode(`{"spec": {"unschedulable": true}}`)
+	// The API server taints a new Node as not ready, and a lab has no controller that removes the taint.
+	patchNode("node2", `{"spec": {"taints": null}}`)
+	patchNode("node1", `{"spec": {"unschedulable": true}}`)
 	w.apply(w.guideObject(guide, "Pod"))
 	w.waitForManual(manual.Output{Page: page, Command: "kubectl ovn-dhcp trace pod/printer", Only: []string{"NoNodeForNetwork"}, Await: []string{"NoNodeForNetwork"}}, w.socketArgs(0)...)
 }
