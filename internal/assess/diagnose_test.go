@@ -227,6 +227,15 @@ func TestSiteIsNotInOrderUnlessChecked(t *testing.T) {
 	}
 }
 
+// TestMTUWithoutGateway has a workload that is the gateway itself, so that only its neighbors answer the node.
+func TestMTUWithoutGateway(t *testing.T) {
+	e := healthy()
+	e.Node.Reachability = &Reachability{Verdict: "reachable", Evidence: "neighbor 192.0.2.7 answers"}
+	if text := tracerow.Text(Diagnose(now, *e)); !strings.Contains(text, "no gateway to send a large probe to") || !strings.Contains(text, "all in order") {
+		t.Errorf("got:\n%s", text)
+	}
+}
+
 func TestText(t *testing.T) {
 	e := healthy()
 	if text := tracerow.Text(Diagnose(now, *e)); !strings.HasSuffix(text, "\nall in order\n") {

@@ -111,6 +111,8 @@ func lookAtMTU(a *attachment) Result {
 		return failedBy(j)
 	case j.Verdict != sitereport.Reachable: // the finding about the gateway says why
 		return skipped("not checked: no host has answered a probe")
+	case a.Node.Reachability.Passes == 0 && !a.Node.Reachability.Peer.IsValid(): // only a neighbor has answered
+		return skipped("not checked: the node knows no gateway to send a large probe to")
 	case a.Node.Reachability.Passes == 0:
 		return unknown("not checked: no host has answered a large probe")
 	}
