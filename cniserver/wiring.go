@@ -121,6 +121,7 @@ func (s *Server) createComponents() (err error) {
 	s.auditor = auditing.New(auditing.Config{
 		Attachments: s.attachments, Pods: s.pods, Filters: s.filters, Drops: s.drops, Nodes: nodes, FollowNodes: cfg.FollowNodes, Reconciler: s.reconciler, Log: cfg.Log,
 		Links: opener, Prober: prober, FlushBridge: s.vswitch.FlushLearnedMACs, RepeatAnnouncements: func(key string) { s.announcer.Repeat(key) },
+		CheckpointFile: filepath.Join(cfg.StateDir, "audit-checkpoints"),
 	})
 	s.site = reachability.New(reachability.Config{
 		Node: cfg.NodeName, ClusterID: cfg.ClusterID, OnlyOnRequest: cfg.NoSiteProbes, Ports: ports, Links: opener, Prober: prober, Pods: s.pods,

@@ -97,6 +97,9 @@ func (c *Controller) ask(ctx context.Context, q assess.Question) assess.Controll
 }
 
 func (l *loop) answer(db Database, q assess.Question) assess.Controller {
+	if q.Audit != nil {
+		return assess.Controller{Audit: l.state.ReviewRequests(q.Audit.Requests)}
+	}
 	k := rowgroup.Port(q.NADKey, q.Namespace, q.Pod)
 	out := assess.Controller{Problems: map[string]string{}, Advisories: map[string]string{}, Policies: l.state.Policies(k)}
 	out.PodUnseen = q.Network == nil && l.source.Pod(q.Namespace, q.Pod) == nil

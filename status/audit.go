@@ -15,7 +15,7 @@ import (
 type Audit struct {
 	// State says whether the workload is ready for port security to be enforced.
 	State string `json:"state"`
-	// WouldDrop has the reasons for which port security would have dropped frames in the last eight days, unless a grant
+	// WouldDrop has the reasons for which port security would have dropped frames since the mode began, unless a grant
 	// allows them now. The trace command explains them.
 	WouldDrop []string `json:"wouldDrop,omitempty"`
 	// Seen says when, by reason. Older node daemons don't report that.
@@ -32,7 +32,7 @@ type Period struct {
 const (
 	// AuditPending means that port security is still enforced, because the node has not begun audit mode.
 	AuditPending = assess.AuditPending // "pending"
-	// AuditWatching means that the node has found nothing, but has just begun, or has not seen the guest use an address.
+	// AuditWatching means that the node has found nothing, but has just begun, can't watch now, or has not seen the guest use an address.
 	AuditWatching = assess.AuditWatching // "watching"
 	AuditReady    = assess.AuditReady    // "ready"
 	AuditNotReady = assess.AuditNotReady // "not-ready"
@@ -51,6 +51,13 @@ func (a *Attachment) setAudit(record assess.Record) {
 	a.Audit.Seen = map[string]Period{}
 	for reason, f := range record.Audit.Report.Findings {
 		a.Audit.Seen[reason] = Period{First: f.First, Last: f.Last}
+	}
+}
+
+// reconsider lets further findings about the attachment change its state. a may be nil.
+func (a *Audit) reconsider(findings []Finding) {
+	if a != nil {
+		a.State = assess.AuditReadinessAmid(a.State, findings)
 	}
 }
 

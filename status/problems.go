@@ -29,6 +29,7 @@ type Finding = finding.Finding
 
 // AddFindings adds findings to the attachment, and a Problem for each.
 func (a *Attachment) AddFindings(findings []Finding) {
+	a.Audit.reconsider(findings)
 	for _, f := range findings {
 		p := Problem{Reason: f.Reason, Message: f.Message(), Advisory: f.Impact == finding.Advice}
 		if len(f.Observations) > 0 {

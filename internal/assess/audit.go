@@ -28,6 +28,18 @@ const (
 // AuditReadiness returns the readiness of an attachment that is granted audit mode.
 func AuditReadiness(r Record) string { return r.attachment().auditReadiness() }
 
+// AuditReadinessAmid corrects a readiness by the findings of Around. A port that no daemon watches is not known to be ready.
+func AuditReadinessAmid(readiness string, around []finding.Finding) string {
+	if readiness == AuditReady && lacksNodeDaemon(around) {
+		return AuditWatching
+	}
+	return readiness
+}
+
+func lacksNodeDaemon(around []finding.Finding) bool {
+	return hasReason(around, podevent.NodeDaemonNotReady)
+}
+
 func (a *attachment) auditReadiness() string {
 	switch report := a.record.Audit.Report; {
 	case report == nil:

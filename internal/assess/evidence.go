@@ -43,6 +43,8 @@ type Question struct {
 	Request *podnet.Static `json:"request,omitempty"`
 	// Network is set if the question is about the whole network. Pod is NoPod then.
 	Network *NetworkQuestion `json:"network,omitempty"`
+	// Audit is set if the question is that of the audit command. The answer then has only its field Audit.
+	Audit *AuditQuestion `json:"audit,omitempty"`
 }
 
 // Overlay is what the daemons need to know about a layer2 network.
@@ -144,6 +146,8 @@ type Node struct {
 	// Holders has the addresses of Drops, WouldDrop and the question's Request for which the node has asked on the segment. The
 	// value is the MAC address of another host that has answered, or "".
 	Holders map[netip.Addr]string `json:"holders,omitempty"`
+	// Audit answers an AuditQuestion. It is nil if the daemon is too old for that.
+	Audit []AuditedPort `json:"audit,omitzero"`
 	// DropsUnsettled says that frames were dropped, but that it is too early to say whether that matters.
 	DropsUnsettled bool `json:"dropsUnsettled,omitempty"`
 	// WouldDrop describes the frames that pass only because the port is in audit mode.
@@ -327,6 +331,8 @@ type Controller struct {
 	Advisories map[string]string `json:"advisories,omitempty"`
 	// RequestRefusal says why no grant would allow the question's Request; "" if one would. It is nil if that wasn't checked.
 	RequestRefusal *string `json:"requestRefusal,omitempty"`
+	// Audit has an item for each of the requests in an AuditQuestion, unless the controller is too old for that.
+	Audit []GrantReview `json:"audit,omitempty"`
 	// Proposal is the grant that the pod's namespace lacks for that Request; nil if none would help.
 	Proposal *granttext.Proposal `json:"proposal,omitempty"`
 	// PodUnseen says that the controller's source of objects has not shown it the pod with an attachment.

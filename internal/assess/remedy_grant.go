@@ -52,18 +52,17 @@ func (g grantee) grant(kind remedyKind, text string, p granttext.Proposal) findi
 
 // grantPrivileges returns the remedy that grants privileges, and has the workload ask for just these beside its present ones.
 func (g grantee) grantPrivileges(kind remedyKind, text string, privileges podnet.Privileges) finding.Remedy {
-	value := g.annotation(selection.ApplianceAnnotation)
-	if !g.asksForAllPrivileges() {
-		all := granttext.Proposal{Privileges: podnet.Privileges{
-			RoutedPrefixes: slices.Concat(g.privileges.RoutedPrefixes, privileges.RoutedPrefixes),
-			VirtualMACs:    slices.Concat(g.privileges.VirtualMACs, privileges.VirtualMACs),
-			Stations:       max(g.privileges.Stations, privileges.Stations),
-			Roles:          slices.Compact(slices.Sorted(slices.Values(slices.Concat(g.privileges.Roles, privileges.Roles)))),
-		}}
-		value = g.annotationWith(selection.ApplianceAnnotation, all.WrittenPrivileges())
-	}
 	text += " to the whole namespace"
-	return g.grantOnRequest(kind, text, granttext.Proposal{Privileges: privileges}, selection.ApplianceAnnotation, value)
+	return g.grantOnRequest(kind, text, granttext.Proposal{Privileges: privileges}, selection.ApplianceAnnotation, g.annotationFor(privileges))
+}
+
+// annotationFor returns the annotation that asks for privileges beside the present ones.
+func (g grantee) annotationFor(privileges podnet.Privileges) string {
+	if g.asksForAllPrivileges() {
+		return g.annotation(selection.ApplianceAnnotation)
+	}
+	all := granttext.Proposal{Privileges: granttext.SumOf(g.privileges, privileges)}
+	return g.annotationWith(selection.ApplianceAnnotation, all.WrittenPrivileges())
 }
 
 func (g grantee) asksForAllPrivileges() bool {

@@ -21,8 +21,8 @@ import (
 const Path = "/trace"
 
 const (
-	maxQuestion = 4 << 10 // bytes
-	maxAnswer   = 1 << 20
+	maxQuestion = 64 << 10 // bytes
+	maxAnswer   = 16 << 20
 )
 
 // Handler returns an HTTP handler that answers questions.

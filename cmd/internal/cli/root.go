@@ -106,7 +106,7 @@ $ preflight`)
 	root.AddCommand(newStatus(program, source), newTrace(program, source), newPreflight(program, source))
 	root.AddCommand(newHealthCommand(program, source))
 	root.AddCommand(newCapture(program, source))
-	root.AddCommand(newAdopted(program, source), newRelease(program, source), newConvertRanges(program, source))
+	root.AddCommand(newAudit(program, source), newAdopted(program, source), newRelease(program, source), newConvertRanges(program, source))
 	root.AddCommand(newBundle(program, source))
 	for _, cmd := range append([]*cobra.Command{newAsk(), newDump()}, daemons...) {
 		cmd.Hidden = plugin

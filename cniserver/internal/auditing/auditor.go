@@ -48,6 +48,8 @@ type Config struct {
 	FlushBridge func(state.Segment)
 	// RepeatAnnouncements has an attachment's addresses announced again at the next write of its record.
 	RepeatAnnouncements func(key string)
+	// CheckpointFile is where the Auditor notes until when it has watched each port.
+	CheckpointFile string
 	// Reconciler must have the Auditor's Checks.
 	Reconciler *reconcile.Reconciler
 	Log        *slog.Logger
@@ -55,8 +57,9 @@ type Config struct {
 
 // Auditor follows the attachments of a node that are in audit mode, or are entering or leaving it.
 type Auditor struct {
-	cfg      Config
-	learners sync.WaitGroup
+	cfg         Config
+	learners    sync.WaitGroup
+	checkpoints *checkpoints
 
 	mu    sync.Mutex
 	ports map[string]*port // by the attachment's key; nil after Run
@@ -67,6 +70,8 @@ type port struct {
 	// entry and isAwaited are from the last update of the pod. isAwaited says that the guest still runs in another pod.
 	entry     audit.State
 	isAwaited bool
+	// restartAt is the value of audit.RestartAnnotation.
+	restartAt time.Time
 	// untrackedSince is when the entry began to say that OVN doesn't track the port, or the zero Time.
 	untrackedSince time.Time
 	// inherited is what the node of that pod has reported, until the guest arrives. It only grows, because that node forgets a MAC
@@ -78,7 +83,9 @@ type port struct {
 }
 
 // New returns an Auditor that has seen no pod yet.
-func New(cfg Config) *Auditor { return &Auditor{cfg: cfg, ports: map[string]*port{}} }
+func New(cfg Config) *Auditor {
+	return &Auditor{cfg: cfg, ports: map[string]*port{}, checkpoints: readCheckpoints(cfg.CheckpointFile)}
+}
 
 // Checks returns the Auditor's work on single attachments.
 func (u *Auditor) Checks() []reconcile.Check {
@@ -105,6 +112,9 @@ func (u *Auditor) Run(ctx context.Context) error {
 	if u.cfg.FollowNodes == nil {
 		return nil
 	}
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	u.learners.Go(func() { u.keepCheckpoints(ctx) })
 	return u.cfg.Nodes.run(ctx, u.cfg.FollowNodes, func() {
 		for key, a := range u.cfg.Attachments.All() {
 			if a.MayLackPortSecurity() {
@@ -138,10 +148,21 @@ func (u *Auditor) onPodUpdate(pod *corev1.Pod, a state.Attachment) bool {
 	p.entry = entry
 	p.noteTracking(time.Now())
 	p.isAwaited = podnet.LauncherOf(pod, networks).Awaited()
-	if p.isAwaited && entry.Grant != nil {
-		p.inherited = p.inherited.Merge(entry.Grant.Source)
-	}
+	p.restartAt, _ = audit.RestartTime(pod.Annotations) // The audit command reports an invalid value.
+	p.inherit()
 	return true
+}
+
+// inherit collects the reports of the pod from which the guest migrates, until this node has begun its own. The first or the last of
+// them may come together with the news that the guest has arrived.
+func (p *port) inherit() {
+	hasOwnReport := p.learner != nil || p.entry.Report != nil && p.entry.Report.Watch.Paused != audit.Migration
+	if p.entry.Grant == nil || !p.isAwaited && hasOwnReport {
+		return
+	}
+	p.inherited = p.inherited.Merge(p.entry.Grant.Source)
+	p.inherited.Watch.Paused = ""
+	p.inherited.Watch = p.inherited.Watch.Pause(audit.Migration)
 }
 
 // update calls change with an attachment's port, and reports whether it has one.

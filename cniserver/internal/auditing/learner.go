@@ -31,7 +31,9 @@ type learner struct {
 	began time.Time
 	// earlier is what was reported until that time, without the MAC addresses.
 	earlier audit.Report
-	stop    context.CancelFunc
+	// watch continues that of the earlier report.
+	watch audit.Watch
+	stop  context.CancelFunc
 }
 
 // startLearning gives a port a learner, unless it has one or awaits its guest. The caller holds u.mu.
@@ -42,6 +44,7 @@ func (u *Auditor) startLearning(ctx context.Context, a state.Attachment, p *port
 	ctx, stop := context.WithCancel(context.WithoutCancel(ctx))
 	earlier := cmp.Or(p.entry.Report, &audit.Report{}).Merge(p.inherited)
 	l := &learner{macs: earlier.MACs, addrs: earlier.Addrs, began: time.Now(), earlier: earlier, stop: stop}
+	l.watch = interrupted(earlier.Watch, u.checkpoints.get(a.Key()))
 	l.earlier.MACs = nil
 	l.earlier.Addrs = nil
 	call := &rollCall{silent: maps.Clone(l.addrs), unannounced: slices.Clone(p.inherited.MACs)}
@@ -49,6 +52,14 @@ func (u *Auditor) startLearning(ctx context.Context, a state.Attachment, p *port
 	p.inherited = audit.Report{}
 	p.learner = l
 	u.learners.Go(func() { u.keepLearning(ctx, a, l) })
+}
+
+// interrupted returns the Watch of the previous daemon or node with the gap that has followed it.
+func interrupted(w audit.Watch, checkpoint time.Time) audit.Watch {
+	if !w.Since.IsZero() && w.Paused == "" {
+		w = w.Continue(checkpoint)
+	}
+	return w.Pause(audit.DaemonDown)
 }
 
 func (p *port) stopLearning() {

@@ -103,6 +103,9 @@ func NewCollector(cfg Config) *Collector {
 // Answer returns all that the node knows about an attachment, and tests whether its gateway and DHCP servers can be
 // reached.
 func (c *Collector) Answer(ctx context.Context, q assess.Question) (n assess.Node) {
+	if q.Audit != nil {
+		return assess.Node{Name: c.node, Audit: c.describeAudited(ctx, *q.Audit)}
+	}
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
 	n = assess.Node{Name: c.node, Unprivileged: errorText(c.unprivileged), PluginError: c.pluginLookupError(), Add: c.recent.lastAdd(q)}

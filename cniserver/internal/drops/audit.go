@@ -5,11 +5,11 @@ package drops
 
 import (
 	"context"
+	"net/netip"
 	"slices"
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/audit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/sampler"
 )
@@ -18,7 +18,8 @@ import (
 // problem or metric is made. Open vSwitch then counts no packets for other addresses, so a second sampler looks for these.
 
 const (
-	findingsTime = audit.FindingLifetime
+	// pauseTime is how long a port counts as not watched after a sampler's pause, so that a flood is one gap and not many.
+	pauseTime = time.Minute
 	// maxFindingSamples takes the place of maxSamples, so that a finding outlasts a grant for the few samples that are shown.
 	maxFindingSamples = 64
 )
@@ -77,6 +78,7 @@ func (w *watch) historyOf(reason Reason) history {
 // sampleInbound samples the packets that an attachment gets for other addresses, until it fails or ctx ends.
 func (m *Monitor) sampleInbound(ctx context.Context, a state.Attachment) error {
 	wire := sampler.Port{Interface: a.HostIfName, Inbound: true, Allowed: func() sampler.Allowed { return m.portOf(m.latest(a)).allowed() }}
+	wire.Paused = func() { m.notePause(a) }
 	return m.cfg.Sample(ctx, wire, func(s sampler.Sample, _ bool) {
 		p := m.portOf(m.latest(a))
 		m.update(a, func(w *watch) {
@@ -92,67 +94,62 @@ func (p port) dropsInbound(s sampler.Sample) bool {
 	return s.Destination.IsGlobalUnicast() && !p.allowed().Receives(s.Destination) && !s.ClaimsSource() && !p.isNoise(s)
 }
 
-// settledFindings prunes a watch's findings, and returns the reasons that can be reported. The packets for an address are
-// left out if those from it are reported, since both have the same remedy.
+// settledFindings prunes a watch's findings, and returns the reasons that can be reported.
 func (w *watch) settledFindings(now time.Time, p port) []Reason {
 	h := w.findings
-	h.pruneBefore(now.Add(-findingsTime), p)
-	isUnanswered := func(inbound sampler.Sample) bool {
-		return !h.hasSource(inbound.Destination, ForeignAddress, Forwarded, AddressFamily)
-	}
+	h.pruneAllowed(p)
 	settled := h.settled(now)
 	for _, reason := range settled {
 		h[reason].isFinding = true
 	}
 	return slices.DeleteFunc(settled, func(reason Reason) bool {
-		return reason == OtherDestination && !slices.ContainsFunc(h[reason].samples, isUnanswered)
+		return reason == OtherDestination && !h[reason].isIncomplete && len(h.reportedSamples(reason)) == 0
 	})
 }
 
-// WouldDrop returns an attachment's open findings, by reason.
-func (m *Monitor) WouldDrop(a state.Attachment) map[string]audit.Finding {
-	p := m.portOf(a)
-	found := map[string]audit.Finding{}
+// reportedSamples leaves out the packets for an address if those from it are reported, since both have the same remedy.
+func (h history) reportedSamples(reason Reason) []sampler.Sample {
+	return slices.DeleteFunc(slices.Clone(h[reason].samples), func(s sampler.Sample) bool {
+		return reason == OtherDestination && h.hasSource(s.Destination, ForeignAddress, Forwarded, AddressFamily)
+	})
+}
+
+func (m *Monitor) notePause(a state.Attachment) {
+	m.update(a, func(w *watch) { w.lastPause = time.Now() })
+}
+
+// SeesAllFindings reports whether each new sender on an attachment's port would become a finding now.
+func (m *Monitor) SeesAllFindings(a state.Attachment) (sees bool) {
 	m.update(a, func(w *watch) {
-		room := audit.MaxSamples
-		for _, reason := range w.settledFindings(time.Now(), p) {
-			r := w.findings[reason]
-			f := audit.Finding{First: r.began.UTC().Truncate(time.Second), Last: r.last.UTC().Truncate(time.Second)}
-			if len(r.samples) <= room {
-				room -= len(r.samples)
-				for _, s := range r.samples {
-					f.Samples = append(f.Samples, audit.Sample(s))
+		sees = w.findings != nil && w.samplingFailure == nil && w.inboundFailure == nil && time.Since(w.lastPause) >= pauseTime
+	})
+	return sees && !a.AwaitsMigration()
+}
+
+// ForgetFindings closes all findings of an attachment.
+func (m *Monitor) ForgetFindings(a state.Attachment) {
+	m.update(a, func(w *watch) { clear(w.findings) })
+}
+
+// DescribeAudited returns the facts from which the audit command concludes what an attachment's findings need.
+func (m *Monitor) DescribeAudited(a state.Attachment) assess.AuditedPort {
+	m.readClusterNetwork(a)
+	p := m.portOf(a)
+	described := assess.AuditedPort{Pod: a.Pod, AdoptionRejections: map[netip.Addr]string{}}
+	m.update(a, func(w *watch) {
+		described.DropPort = m.describePort(p)
+		for _, r := range w.findings {
+			for from := range r.sightings {
+				if from.addr.IsValid() && p.isBehindRouter(from.addr) {
+					described.OffLink = append(described.OffLink, from.addr)
+				}
+				if why := m.adoptionRejection(p, from.addr); why != "" {
+					described.AdoptionRejections[from.addr] = why
 				}
 			}
-			found[string(reason)] = f
 		}
 	})
-	return found
-}
-
-// RestoreFinding continues a finding of an earlier daemon or node, and reports whether it could. That takes samples, its own or
-// this daemon's, because only they show when a grant ends it.
-func (m *Monitor) RestoreFinding(a state.Attachment, name string, f audit.Finding) (isRestored bool) {
-	reason := Reason(name)
-	p := m.portOf(a)
-	m.update(a, func(w *watch) {
-		own := w.findings[reason]
-		if w.findings == nil || !passesInAudit(reason) || len(f.Samples) == 0 && (own == nil || !own.isFinding) {
-			return
-		}
-		w.findings[reason] = &record{began: f.First, last: f.Last, isFinding: true}
-		for _, s := range f.Samples {
-			w.findings.addSample(f.Last, p, reason, sampler.Sample(s))
-		}
-		if own != nil {
-			for _, s := range own.samples {
-				w.findings.addSample(own.last, p, reason, s)
-			}
-			w.findings[reason].last = own.last
-		}
-		isRestored = true
-	})
-	return isRestored
+	return described
 }
 
 // TraceFindings is like Trace, but for the frames that pass only because of audit mode.
@@ -161,6 +158,9 @@ func (m *Monitor) TraceFindings(a state.Attachment) (findings []assess.Drop) {
 	m.update(a, func(w *watch) {
 		now := time.Now()
 		for _, reason := range w.settledFindings(now, p) {
+			if r := w.findings[reason]; r.isIncomplete && len(r.samples) == 0 {
+				continue // Nothing is left to describe. The entry still has the finding.
+			}
 			findings = append(findings, assess.DescribeDrop(m.dropOf(now, p, reason, w.findings[reason]), nil))
 		}
 	})

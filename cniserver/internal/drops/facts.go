@@ -20,23 +20,30 @@ func (m *Monitor) dropOf(now time.Time, p port, reason Reason, r *record) assess
 	if reason == ForeignAddress {
 		facts.AdoptionRejection = m.adoptionRejection(p, r.newest().Source)
 	}
-	for _, other := range m.cfg.Attachments.OtherInterfaces(p.Attachment) {
-		facts.Port.OtherNICs = append(facts.Port.OtherNICs, m.portOf(other).nic())
-	}
-	lease, _ := m.cfg.Lease(p.Attachment)
-	if p.Watched != nil && !lease.Server.IsValid() && p.Watched.State.Lease.Addr.IsValid() {
-		lease = p.Watched.State.Lease
-	}
-	facts.Port.Gateway = lease.Gateway
-	facts.Port.Server = lease.Server
-	if cluster := m.watches[p.Key()].cluster; cluster != nil {
-		facts.Port.Cluster = *cluster
-	}
+	facts.Port = m.describePort(p)
 	drop := assess.Drop{Reason: string(reason), Frames: r.frames, Last: r.last, Ended: r.hasEnded(now), Facts: facts}
 	for _, s := range r.samples[max(0, len(r.samples)-maxSamples):] {
 		drop.Samples = append(drop.Samples, assess.Frame(s))
 	}
 	return drop
+}
+
+// describePort returns the facts about a port and its surroundings. The caller holds m.mu.
+func (m *Monitor) describePort(p port) assess.DropPort {
+	facts := p.facts()
+	for _, other := range m.cfg.Attachments.OtherInterfaces(p.Attachment) {
+		facts.OtherNICs = append(facts.OtherNICs, m.portOf(other).nic())
+	}
+	lease, _ := m.cfg.Lease(p.Attachment)
+	if p.Watched != nil && !lease.Server.IsValid() && p.Watched.State.Lease.Addr.IsValid() {
+		lease = p.Watched.State.Lease
+	}
+	facts.Gateway = lease.Gateway
+	facts.Server = lease.Server
+	if cluster := m.watches[p.Key()].cluster; cluster != nil {
+		facts.Cluster = *cluster
+	}
+	return facts
 }
 
 // factsOf returns the facts that follow from the port and its frames alone.

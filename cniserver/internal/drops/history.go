@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/audit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/sampler"
 )
 
@@ -39,10 +40,28 @@ type record struct {
 	// claimed is the last address that a sample has named as the workload's own.
 	claimed netip.Addr
 	// samples differ in their senders. The newest is last.
-	samples  []sampler.Sample
-	hasEvent bool
+	samples []sampler.Sample
+	// sightings has an item for each of the samples.
+	sightings map[sender]audit.Sighting
+	// isIncomplete says that the sample of a sender was discarded in audit mode.
+	isIncomplete bool
+	hasEvent     bool
 	// isFinding marks a reported finding of audit mode, which outlasts a pause with all its samples.
 	isFinding bool
+}
+
+// sender holds what tells the samples of one reason apart.
+type sender struct {
+	mac  string
+	addr netip.Addr
+	vlan int
+}
+
+func senderOf(reason Reason, s sampler.Sample) sender {
+	if reason == OtherDestination {
+		return sender{addr: s.Destination}
+	}
+	return sender{s.SourceMAC, s.Source, s.VLAN}
 }
 
 // count adds dropped frames.
@@ -54,6 +73,7 @@ func (h history) count(now time.Time, reason Reason, frames uint64) {
 	if r.hasEnded(now) && !r.isFinding {
 		r.began = now
 		r.samples = nil
+		r.sightings = nil
 	}
 	r.frames += frames
 	r.last = now
@@ -93,41 +113,62 @@ func (h history) addSample(now time.Time, p port, reason Reason, s sampler.Sampl
 	if p.isToPeer(s) {
 		h[reason].lastToPeer = now
 	}
-	others := slices.DeleteFunc(h[reason].samples, func(old sampler.Sample) bool {
-		if reason == OtherDestination {
-			return old.Destination == s.Destination
-		}
-		return old.Source == s.Source && old.SourceMAC == s.SourceMAC && old.VLAN == s.VLAN
-	})
+	at := storedTime(now)
+	h[reason].keep(p, reason, s, audit.Sighting{First: at, Last: at, Claimed: s.ClaimsSource()})
+}
+
+// keep makes a sample the newest one. It replaces that of the same sender, or else the oldest one if there are too many.
+func (r *record) keep(p port, reason Reason, s sampler.Sample, seen audit.Sighting) {
+	from := senderOf(reason, s)
+	if r.sightings == nil {
+		r.sightings = map[sender]audit.Sighting{}
+	}
+	r.sightings[from] = r.sightings[from].Merge(seen)
+	r.samples = append(slices.DeleteFunc(r.samples, func(old sampler.Sample) bool { return senderOf(reason, old) == from }), s)
 	limit := maxSamples
 	if p.IsAudited() {
 		limit = maxFindingSamples
 	}
-	h[reason].samples = append(others[max(0, len(others)+1-limit):], s)
+	for len(r.samples) > limit {
+		delete(r.sightings, senderOf(reason, r.samples[0]))
+		r.samples = r.samples[1:]
+		r.isIncomplete = p.IsAudited() && passesInAudit(reason)
+	}
 }
 
 // prune forgets old drops, and frames whose sender has become allowed.
-func (h history) prune(now time.Time, p port) { h.pruneBefore(now.Add(-forgetTime), p) }
+func (h history) prune(now time.Time, p port) {
+	maps.DeleteFunc(h, func(_ Reason, r *record) bool { return now.Sub(r.last) > forgetTime })
+	h.pruneAllowed(p)
+}
 
-func (h history) pruneBefore(oldest time.Time, p port) {
+func (h history) pruneAllowed(p port) {
 	for reason, r := range h {
 		wasSampled := len(r.samples) > 0
 		r.samples = slices.DeleteFunc(r.samples, func(s sampler.Sample) bool {
-			if reason == OtherDestination {
-				return !p.dropsInbound(s)
+			if p.stillDrops(reason, s) {
+				return false
 			}
-			return p.reasonFor(s) == ""
+			delete(r.sightings, senderOf(reason, s))
+			return true
 		})
-		if wasSampled && len(r.samples) == 0 || r.last.Before(oldest) {
+		if wasSampled && len(r.samples) == 0 && !r.isIncomplete {
 			delete(h, reason)
 		}
 	}
 }
 
+func (p port) stillDrops(reason Reason, s sampler.Sample) bool {
+	if reason == OtherDestination {
+		return p.dropsInbound(s)
+	}
+	return p.reasonFor(s) != ""
+}
+
 // settled returns the reasons whose drops can be reported, in a fixed order.
 func (h history) settled(now time.Time) []Reason {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(h)), func(reason Reason) bool {
-		return len(h[reason].samples) > 0 && now.Sub(h[reason].began) < settleTime
+		return len(h[reason].samples) > 0 && !h[reason].isFinding && now.Sub(h[reason].began) < settleTime
 	})
 }
 

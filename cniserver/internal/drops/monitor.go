@@ -80,6 +80,8 @@ type watch struct {
 	inbound     inboundCounter
 	// samplingFailure is why the sampler isn't running, or nil. inboundFailure is the same for that of audit mode.
 	samplingFailure, inboundFailure error
+	// lastPause is when a sampler last had too many senders.
+	lastPause time.Time
 }
 
 // NewMonitor returns a Monitor that has seen nothing yet.
@@ -99,7 +101,7 @@ func (m *Monitor) follow(ctx context.Context, a state.Attachment) error {
 		now := time.Now()
 		m.followAuditMode(ctx, a, w)
 		w.history.prune(now, p)
-		w.findings.pruneBefore(now.Add(-findingsTime), p)
+		w.findings.pruneAllowed(p)
 		w.inbound.followAddresses(now, p, w.history)
 	})
 	return nil

@@ -46,6 +46,7 @@ func (m *Monitor) sample(ctx context.Context, a state.Attachment) error {
 		return m.portOf(a)
 	}
 	wire := sampler.Port{Interface: a.HostIfName, Allowed: func() sampler.Allowed { return current().unsampled() }}
+	wire.Paused = func() { m.notePause(a) }
 	return m.cfg.Sample(ctx, wire, func(s sampler.Sample, isFirst bool) {
 		p := current()
 		isFallbackAddress := s.Source.Is4() && s.Source.IsLinkLocalUnicast() && s.SourceMAC == a.MAC

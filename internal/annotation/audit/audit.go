@@ -34,6 +34,9 @@ type Grant struct {
 	// Untracked says that the port has siblings, and that OVN doesn't track its connections, because no policy isolates it. A reply
 	// may then leave through any NIC.
 	Untracked bool `json:"untracked,omitempty"`
+	// Departing says that another pod awaits the guest. The node then keeps Watch.Until current, so that the next node can tell
+	// how much was missed.
+	Departing bool `json:"departing,omitempty"`
 }
 
 // Equal reports whether two grants, which may be nil, say the same.
@@ -41,7 +44,7 @@ func (g *Grant) Equal(other *Grant) bool {
 	if g == nil || other == nil {
 		return g == other
 	}
-	return g.Untracked == other.Untracked && g.Source.Equal(&other.Source)
+	return g.Untracked == other.Untracked && g.Departing == other.Departing && g.Source.Equal(&other.Source)
 }
 
 // Report says what the node has seen on a port in audit mode.
@@ -55,7 +58,8 @@ type Report struct {
 	// Findings has their details, by reason. Older daemons write none, and forget a reason after an hour.
 	Findings map[string]Finding `json:"findings,omitempty"`
 	// Observed says that the node has watched the port for long enough to find steady traffic.
-	Observed bool `json:"observed,omitempty"`
+	Observed bool  `json:"observed,omitempty"`
+	Watch    Watch `json:"watch,omitzero"`
 }
 
 // Merge returns a report with the MAC addresses and the reasons of two. If they are too many, those of other stay.
@@ -69,6 +73,7 @@ func (r Report) Merge(other Report) Report {
 		WouldDrop: slices.Compact(slices.Sorted(slices.Values(slices.Concat(r.WouldDrop, other.WouldDrop)))),
 		Findings:  mergeFindings(r.Findings, other.Findings),
 		Observed:  r.Observed || other.Observed,
+		Watch:     newerWatch(r.Watch, other.Watch),
 	}
 }
 
@@ -87,10 +92,10 @@ func addrsOf(macs []string, reports ...Report) map[string]netip.Addr {
 
 // Equal reports whether two reports, which may be nil, say the same. Another order of MACs is not worth a write.
 func (r *Report) Equal(other *Report) bool {
-	return r.EqualButForDetails(other) && (r == nil || maps.Equal(r.Addrs, other.Addrs) && maps.EqualFunc(r.Findings, other.Findings, Finding.isCloseTo))
+	return r.EqualButForDetails(other) && (r == nil || r.Watch.equal(other.Watch) && maps.Equal(r.Addrs, other.Addrs) && maps.EqualFunc(r.Findings, other.Findings, Finding.isCloseTo))
 }
 
-// EqualButForDetails is Equal without regard to Addrs and Findings.
+// EqualButForDetails is Equal without regard to Addrs, Findings and Watch.
 func (r *Report) EqualButForDetails(other *Report) bool {
 	if r == nil || other == nil {
 		return r == other

@@ -6,28 +6,48 @@ package audit
 import (
 	"maps"
 	"net/netip"
+	"slices"
 	"time"
 )
 
 const (
-	// FindingLifetime is how long a finding stays open after its last frame, unless a grant allows the frames. It covers weekly jobs.
-	FindingLifetime = 8 * 24 * time.Hour
 	// TimeResolution is by how much Finding.Last may lag, so that steady traffic causes few writes.
 	TimeResolution = 10 * time.Minute
 	// MaxSamples is how many samples the findings of one report have together.
-	MaxSamples = 8
+	MaxSamples = 16
 )
 
-// Finding describes the frames that port security would have dropped for one reason.
+// Finding describes the frames that port security would have dropped for one reason. It stays open until they are allowed.
 type Finding struct {
 	First time.Time `json:"first"`
 	Last  time.Time `json:"last"`
-	// Samples has one frame of each sender, or none if they are too many. By these, the next daemon can tell when all is granted.
+	// Samples has one frame of each sender, the oldest sender first. By these, the next daemon can tell when all is granted.
 	Samples []Sample `json:"samples,omitempty"`
+	// Incomplete says that there were further senders. No grant closes such a finding, since nobody knows what they need.
+	Incomplete bool `json:"incomplete,omitempty"`
 }
 
-// Sample is the stored form of a sampler.Sample.
+// Sample is the newest frame of one sender.
 type Sample struct {
+	Frame
+	Sighting
+}
+
+// Sighting sums up all frames of one sender.
+type Sighting struct {
+	First time.Time `json:"first"`
+	Last  time.Time `json:"last"`
+	// Claimed says that a frame has named its source as the sender's own address, as ARP does.
+	Claimed bool `json:"claimed,omitempty"`
+}
+
+// Merge sums up two sightings of a sender. Either may be the zero value.
+func (s Sighting) Merge(other Sighting) Sighting {
+	return Sighting{First: earlier(s.First, other.First), Last: later(s.Last, other.Last), Claimed: s.Claimed || other.Claimed}
+}
+
+// Frame is the stored form of a sampler.Sample.
+type Frame struct {
 	SourceMAC      string     `json:"source_mac"`
 	DestinationMAC string     `json:"destination_mac"`
 	Tagged         bool       `json:"tagged,omitempty"`
@@ -40,7 +60,14 @@ type Sample struct {
 
 // isCloseTo reports whether the difference between two findings is not worth a write.
 func (f Finding) isCloseTo(other Finding) bool {
-	return f.First.Equal(other.First) && f.Last.Sub(other.Last).Abs() < TimeResolution && len(f.Samples) == len(other.Samples)
+	if f.Incomplete != other.Incomplete || !f.First.Equal(other.First) || f.Last.Sub(other.Last).Abs() >= TimeResolution {
+		return false
+	}
+	return f.Incomplete || slices.EqualFunc(f.Samples, other.Samples, Sample.isCloseTo) // The senders of a flood keep changing.
+}
+
+func (s Sample) isCloseTo(other Sample) bool {
+	return s.First.Equal(other.First) && s.Claimed == other.Claimed && s.Last.Sub(other.Last).Abs() < TimeResolution
 }
 
 // mergeFindings returns the findings of two reports. Of two with one reason, it takes the newer one and the earlier beginning.
@@ -61,6 +88,13 @@ func mergeFindings(a, b map[string]Finding) map[string]Finding {
 // earlier returns the earlier of two times. The zero Time stands for an unknown one.
 func earlier(a, b time.Time) time.Time {
 	if a.IsZero() || !b.IsZero() && b.Before(a) {
+		return b
+	}
+	return a
+}
+
+func later(a, b time.Time) time.Time {
+	if b.After(a) {
 		return b
 	}
 	return a

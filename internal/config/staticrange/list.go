@@ -68,6 +68,22 @@ func (l *List) protect(void Item) {
 	}
 }
 
+// Subnets returns the distinct subnets that the items name, those of ranges first.
+func (l List) Subnets() (subnets []netip.Prefix) {
+	add := func(subnet netip.Prefix) {
+		if subnet.IsValid() && !slices.Contains(subnets, subnet) {
+			subnets = append(subnets, subnet)
+		}
+	}
+	for _, r := range l.Ranges {
+		add(r.Subnet)
+	}
+	for _, rule := range l.Appliances {
+		add(rule.Subnet)
+	}
+	return subnets
+}
+
 // NeedsRecords reports whether guests may have adopted addresses from the list.
 func (l List) NeedsRecords() bool {
 	return l.Ranges.AnyOpen() || slices.ContainsFunc(l.Void, func(it Item) bool { return it.unbounded || len(it.Ranges) > 0 })

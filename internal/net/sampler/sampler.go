@@ -52,6 +52,8 @@ type Port struct {
 	Allowed func() Allowed
 	// Inbound samples the packets that the port receives for other IP addresses than its own, and not those that it sends.
 	Inbound bool
+	// Paused, if it is set, is called when too many senders make the sampler ignore all frames for up to 10 seconds.
+	Paused func()
 }
 
 // Run calls report with samples of the frames that a port may not send. They may have become allowed by then. isFirst is set for
@@ -189,6 +191,8 @@ func (s *socket) updateFilter() error {
 			build = Allowed.inboundFilter
 		}
 		filter = build(s.allowed.shortened(maxPrefixes>>s.halvings), s.muted)
+	} else {
+		s.notePause()
 	}
 	if slices.Equal(filter, s.filter) {
 		return nil
@@ -204,6 +208,7 @@ func (s *socket) updateFilter() error {
 	if len(s.muted) > 0 || len(s.filter) > 1 {
 		// The old and the new filter together exceed net.core.optmem_max, which is 20 KiB on older kernels. Sampling pauses
 		// until a refresh finds room, at the latest when the window ends.
+		s.notePause()
 		s.filter = program{ignore}
 		return s.attach(s.filter)
 	}
@@ -212,6 +217,12 @@ func (s *socket) updateFilter() error {
 	}
 	s.halvings++
 	return s.updateFilter()
+}
+
+func (s *socket) notePause() {
+	if s.Paused != nil {
+		s.Paused()
+	}
 }
 
 func covers(prefixes []netip.Prefix, addr netip.Addr) bool {

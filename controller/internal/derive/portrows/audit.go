@@ -102,6 +102,8 @@ func (pp *Ports) auditGrantOf(port admittedPort) *audit.Grant {
 	if isTarget && source.Audit.IsActive() {
 		grant.Source = *source.Audit.Report
 	}
+	awaitsGuest := func(other *input.Pod, _ input.Entry) bool { return other.Launcher.Awaited() }
+	grant.Departing = !isTarget && pp.networks.AnyOtherPodOfNIC(port.pod, port.entry, awaitsGuest)
 	hasSiblings := slices.ContainsFunc(port.pod.Entries, func(e input.Entry) bool { return portaddr.AreSiblings(port.key.NADKey(), e.Key.NADKey()) })
 	grant.Untracked = hasSiblings && port.entry.Audit.IsActive() && !pp.policies.Isolates(port.network, port.pod)
 	return &grant

@@ -1,0 +1,138 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+
+	"github.com/spf13/cobra"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+)
+
+// auditCommand has the flags of audit.
+type auditCommand struct {
+	auditCollector
+	source        *sourceFlags
+	allNamespaces bool
+	selector      string
+	output        outputFormat
+}
+
+func newAudit(program string, source *sourceFlags) *cobra.Command {
+	c := &auditCommand{source: source}
+	cmd := &cobra.Command{
+		Use:   "audit [pod/NAME | vm/NAME]",
+		Short: "Show what workloads in audit mode need before you enforce port security",
+		Long: `List the workloads in audit mode, for how long they were watched, and what Enforce would have dropped.
+With -o yaml, print the NetworkGrants that allow it. They have no role, and no address that another
+host is known to have. Review them all the same, because a guest chooses what it sends.
+
+Checking the addresses needs the same permissions as trace. The exit status is 1 if a daemon could not be asked.`,
+		Example: examples(program, `
+# Show the findings of all namespaces
+$ audit -A
+
+# Write the grants for a namespace to a file, to review and apply them
+$ audit -n shop -o yaml > grants.yaml`),
+		ValidArgsFunction: source.completeResource,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			c.daemons.namespace = chosenDaemonNamespace(cmd)
+			return c.run(cmd.Context(), args)
+		},
+	}
+	source.addObjects(cmd)
+	c.output.add(cmd, "Output `format`: yaml for the proposed NetworkGrants, or json for the whole report")
+	flags := cmd.Flags()
+	flags.BoolVarP(&c.allNamespaces, "all-namespaces", "A", false, "List the workloads of all namespaces")
+	flags.StringVarP(&c.selector, "selector", "l", "", "List only pods that match this label `selector`, such as app=web")
+	flags.StringVar(&c.network, "network", "", "List only attachments to the NetworkAttachmentDefinition `[NAMESPACE/]NAME`")
+	flags.BoolVar(&c.facts.WithPrivileges, "privileges", false, "Also propose routed prefixes, virtual MAC addresses and stations, whose owner no probe can show")
+	flags.String("daemon-namespace", defaultNamespace, "Look for the daemons' pods in this `namespace`")
+	flags.StringVar(&c.daemons.nodeSocket, "node-socket", "", "Query the node daemon on this Unix `socket` instead of through the API server; separate several with commas")
+	flags.StringVar(&c.daemons.controllerSocket, "controller-socket", "", "Query the controller on this Unix `socket` instead of through the API server")
+	completeFlag(cmd, "daemon-namespace", source.completeNamespaces)
+	completeFiles(cmd, "node-socket", "controller-socket")
+	return cmd
+}
+
+func (c *auditCommand) run(ctx context.Context, args []string) error {
+	if err := c.output.check(); err != nil {
+		return err
+	}
+	if err := c.chooseWorkloads(ctx, args); err != nil {
+		return err
+	}
+	if err := c.collect(ctx); err != nil {
+		return err
+	}
+	if err := c.print(assess.Audit(c.facts)); err != nil {
+		return err
+	}
+	if len(c.facts.Records) == 0 {
+		printWarnings(statusOptions{namespace: c.namespace, network: c.network}.missingObjects(ctx, c.from))
+	}
+	printWarnings(c.warnings)
+	if len(c.failures) == 0 {
+		return nil
+	}
+	printWarnings(c.failures[1:])
+	return fmt.Errorf("grants may be missing: %s", c.failures[0])
+}
+
+// chooseWorkloads opens the source of the objects, and applies the arguments and flags that select pods.
+func (c *auditCommand) chooseWorkloads(ctx context.Context, args []string) error {
+	if len(args) > 0 && (c.allNamespaces || c.selector != "") {
+		return fmt.Errorf("unexpected argument %q: you can't combine a name with --all-namespaces or --selector", args[0])
+	}
+	selector, err := labels.Parse(c.selector)
+	if err != nil {
+		return fmt.Errorf("flag --selector: %q: %w", c.selector, err)
+	}
+	c.from, c.daemons.api, err = c.source.open()
+	if err != nil {
+		return err
+	}
+	if c.daemons.api == nil {
+		c.daemons.controllerSocket = cmp.Or(c.daemons.controllerSocket, controllerSocket)
+	} else {
+		c.daemons.api.PodSelector = selector.String()
+	}
+	if !c.allNamespaces {
+		c.namespace = c.source.namespace(c.daemons.api)
+	}
+	if len(args) == 0 {
+		c.selects = func(pod *corev1.Pod) bool { return selector.Matches(labels.Set(pod.Labels)) }
+		return nil
+	}
+	only, err := parseResource(args)
+	if err != nil {
+		return err
+	}
+	c.namespace = cmp.Or(only.namespace, c.namespace, "default")
+	c.selects = func(pod *corev1.Pod) bool { return resourceName(only.kind, pod) == only.name }
+	_, err = find(ctx, c.from, only.kind, c.namespace, only.name)
+	return err
+}
+
+func (c *auditCommand) print(report assess.AuditReport) error {
+	text := auditText{AuditReport: report, now: c.facts.Now, width: outputWidth(), showsNamespaces: c.namespace == ""}
+	switch {
+	case c.output == formatJSON:
+		return c.output.print(report)
+	case len(report.Workloads) == 0:
+		printLine(os.Stderr, "No workload in audit mode was found in %s.", text.scope(c.namespace))
+		return nil
+	case c.output == formatYAML:
+		fmt.Fprint(os.Stderr, text.besideGrants())
+		return printGrants(os.Stdout, report.Grants)
+	}
+	_, err := fmt.Fprint(os.Stdout, text.whole())
+	return err
+}

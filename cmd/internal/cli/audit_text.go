@@ -1,0 +1,258 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/duration"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/audit"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
+)
+
+// auditText formats the report of the audit command.
+type auditText struct {
+	assess.AuditReport
+	now             time.Time
+	width           int
+	showsNamespaces bool
+}
+
+func (t auditText) whole() string {
+	parts := []string{
+		t.workloads(),
+		t.findings(),
+		t.section("These need an annotation in their pod template, and a restart:", annotationLines),
+		t.section("These must stay in audit mode, unless you change them:", reasonsFor(assess.NeedsAuditMode)),
+		t.section("These need your review, and get no grant for it:", reasonsFor(assess.NeedsReview)),
+		t.section("Frames may have gone unnoticed:", t.gapLines),
+		t.section("Notes:", func(w assess.AuditedWorkload) []string { return w.Notes }),
+		t.summary(),
+	}
+	return strings.Join(slices.DeleteFunc(parts, func(part string) bool { return part == "" }), "\n")
+}
+
+func (auditText) scope(namespace string) string {
+	if namespace == "" {
+		return "any namespace"
+	}
+	return "namespace " + namespace
+}
+
+// table returns the rows of all workloads, each after the workload's name. It returns "" if there are none.
+func (t auditText) table(header []string, rowsOf func(assess.AuditedWorkload) [][]string) string {
+	rows := [][]string{append([]string{"NAMESPACE", "WORKLOAD", "NETWORK"}, header...)}
+	for _, w := range t.Workloads {
+		for _, row := range rowsOf(w) {
+			rows = append(rows, append([]string{w.Namespace, w.Name, strings.TrimPrefix(w.Network, w.Namespace+"/")}, row...))
+		}
+	}
+	if len(rows) == 1 {
+		return ""
+	}
+	var b strings.Builder
+	table := tabwriter.NewWriter(&b, 0, 0, 3, ' ', 0)
+	for _, row := range rows {
+		if !t.showsNamespaces {
+			row = row[1:]
+		}
+		for i := range row {
+			row[i] = cmp.Or(plaintext.Line(row[i]), "-")
+		}
+		fmt.Fprintln(table, strings.Join(row, "\t"))
+	}
+	_ = table.Flush() // A Builder doesn't fail.
+	return b.String()
+}
+
+func (t auditText) workloads() string {
+	return t.table([]string{"STATE", "WATCHED", "GAPS", "NEEDS"}, func(w assess.AuditedWorkload) [][]string {
+		var watched, gaps string
+		if w.Watched != nil {
+			watched = humanSeconds(w.Watched.Seconds)
+		}
+		if w.Watched != nil && w.Watched.GapCount > 0 {
+			gaps = fmt.Sprintf("%d (%s)", w.Watched.GapCount, humanSeconds(w.Watched.MissedSeconds))
+		}
+		return [][]string{{w.State, watched, gaps, string(w.Needs)}}
+	})
+}
+
+func (t auditText) findings() string {
+	table := t.table([]string{"REASON", "WHAT", "FIRST", "LAST", "NEEDS"}, func(w assess.AuditedWorkload) (rows [][]string) {
+		for _, f := range w.WouldDrop {
+			if f.Incomplete && f.What != "" {
+				f.What += " and others"
+			}
+			rows = append(rows, []string{f.Reason, f.What, t.ago(f.First), t.lastSeen(f.Last), string(f.Needs)})
+		}
+		return rows
+	})
+	if table == "" {
+		return ""
+	}
+	return "Enforce would have dropped:\n" + table
+}
+
+func humanSeconds(seconds int64) string {
+	return duration.HumanDuration(time.Duration(seconds) * time.Second)
+}
+
+func (t auditText) ago(at time.Time) string {
+	if at.IsZero() {
+		return ""
+	}
+	return duration.HumanDuration(max(0, t.now.Sub(at))) + " ago"
+}
+
+// lastSeen is like ago, but claims no more precision than the entries have for traffic that may go on.
+func (t auditText) lastSeen(at time.Time) string {
+	if t.now.Sub(at) <= audit.TimeResolution {
+		return "<" + t.ago(t.now.Add(-audit.TimeResolution))
+	}
+	return t.ago(at)
+}
+
+// section returns a heading, and below each workload's name its distinct lines. It returns "" if there are none.
+func (t auditText) section(heading string, linesOf func(assess.AuditedWorkload) []string) string {
+	var b strings.Builder
+	var previous string
+	var shown []string
+	for _, w := range t.Workloads {
+		name := w.Name
+		if t.showsNamespaces {
+			name += " in namespace " + w.Namespace
+		}
+		for _, line := range linesOf(w) {
+			if name != previous {
+				b.WriteString("  " + plaintext.Line(name) + "\n")
+				previous = name
+				shown = nil
+			}
+			if !slices.Contains(shown, line) {
+				b.WriteString(plaintext.Wrap("    ", line, t.width))
+				shown = append(shown, line)
+			}
+		}
+	}
+	if b.Len() == 0 {
+		return ""
+	}
+	return heading + "\n" + b.String()
+}
+
+func reasonsFor(need assess.AuditNeed) func(assess.AuditedWorkload) []string {
+	return func(w assess.AuditedWorkload) (lines []string) {
+		for _, f := range w.WouldDrop {
+			if f.Needs == need && f.Why != "" {
+				lines = append(lines, f.Why)
+			}
+		}
+		return lines
+	}
+}
+
+func annotationLines(w assess.AuditedWorkload) (lines []string) {
+	for _, key := range slices.Sorted(maps.Keys(w.Annotations)) {
+		lines = append(lines, fmt.Sprintf("%s: '%s'", key, strings.ReplaceAll(w.Annotations[key], "'", "''")))
+	}
+	return append(lines, reasonsFor(assess.NeedsAnnotation)(w)...)
+}
+
+// gapLines leaves the short gaps of upgrades and migrations to the table, since every workload has some.
+func (t auditText) gapLines(w assess.AuditedWorkload) (lines []string) {
+	if w.Watched == nil {
+		return nil
+	}
+	causes := map[audit.GapCause]string{
+		audit.DaemonDown: "its node had no working daemon",
+		audit.Migration:  "it migrated, and the previous node's last report was that old",
+		audit.NotSampled: "it had too many senders at once, or the node could not read its frames",
+	}
+	for _, gap := range w.Watched.Gaps {
+		cause := cmp.Or(causes[gap.Cause], string(gap.Cause))
+		switch {
+		case gap.To.IsZero():
+			lines = append(lines, fmt.Sprintf("for up to %s, until now: %s", duration.HumanDuration(max(0, t.now.Sub(gap.From))), cause))
+		case gap.Length() >= time.Minute:
+			lines = append(lines, fmt.Sprintf("for up to %s, until %s: %s", duration.HumanDuration(gap.Length()), t.ago(gap.To), cause))
+		}
+	}
+	return lines
+}
+
+const omittedPrivileges = "Privileges are left out of the grants unless you add --privileges.\n"
+
+func (t auditText) summary() string {
+	ready := 0
+	var watched []int64
+	for _, w := range t.Workloads {
+		if w.State != assess.AuditReady {
+			continue
+		}
+		ready++
+		if w.Watched != nil {
+			watched = append(watched, w.Watched.Seconds)
+		}
+	}
+	text := fmt.Sprintf("Ready for Enforce: %d of %d interfaces", ready, len(t.Workloads))
+	if ready > 0 && len(watched) == ready {
+		text += ", watched for at least " + humanSeconds(slices.Min(watched))
+	}
+	text += ".\n"
+	if len(t.Grants) > 0 {
+		text += fmt.Sprintf("Proposed NetworkGrants: %d. To see them, add -o yaml.\n", len(t.Grants))
+	}
+	if t.OmitsPrivileges {
+		text += omittedPrivileges
+	}
+	return text
+}
+
+// besideGrants returns what a user must know who sees only the grants.
+func (t auditText) besideGrants() (text string) {
+	if len(t.Grants) == 0 {
+		text = "There is no grant to propose.\n"
+	}
+	left := 0
+	for _, w := range t.Workloads {
+		if w.Needs != "" && w.Needs != assess.NeedsGrant {
+			left++
+		}
+	}
+	if left > 0 {
+		text += fmt.Sprintf("A grant is not enough for %d of %d interfaces. To see why, leave out -o yaml.\n", left, len(t.Workloads))
+	}
+	if t.OmitsPrivileges {
+		text += omittedPrivileges
+	}
+	return text
+}
+
+// printGrants prints grants for kubectl apply, with comments that say whom they are for.
+func printGrants(w io.Writer, grants []assess.AuditGrant) error {
+	var b strings.Builder
+	for _, grant := range grants {
+		document, err := formatYAML.encode(grant.Object)
+		if err != nil {
+			return err
+		}
+		b.WriteString("---\n# Check that each address is the workload's own, and outside of the DHCP pool.\n")
+		for _, user := range grant.For {
+			printLine(&b, "# %s", user)
+		}
+		b.Write(document)
+	}
+	_, err := io.WriteString(w, b.String())
+	return err
+}

@@ -1,0 +1,21 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package derive
+
+import (
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+)
+
+// ReviewRequests says for each request whether a grant could allow it. The ports may be in any zone.
+func (st *State) ReviewRequests(requests []assess.GrantRequest) []assess.GrantReview {
+	reviews := make([]assess.GrantReview, len(requests))
+	for i, r := range requests {
+		k := rowgroup.Port(r.NADKey, r.Namespace, r.Pod)
+		if refusal := st.ReviewRequest(k, &r.Static); refusal != nil {
+			reviews[i] = assess.GrantReview{Refusal: refusal, LacksGrant: st.ProposeGrant(k, &r.Static) != nil, Subnets: st.ranges.Subnets(st.NetworkOf(k))}
+		}
+	}
+	return reviews
+}

@@ -1,0 +1,176 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package assess
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/granttext"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// AuditNeed says what has to happen before Enforce lets some frames pass.
+type AuditNeed string
+
+// These are the needs.
+const (
+	// NeedsTraffic means that the address is granted, and that the guest adopts it when it next uses it.
+	NeedsTraffic AuditNeed = "traffic"
+	// NeedsGrant means that a grant of the report is enough.
+	NeedsGrant AuditNeed = "grant"
+	// NeedsAnnotation means that the workload also has to ask for what is granted, which takes a restart.
+	NeedsAnnotation AuditNeed = "annotation"
+	// NeedsAuditMode means that no grant allows the frames.
+	NeedsAuditMode AuditNeed = "audit-mode"
+	// NeedsReview means that nothing is proposed, because the address may be another's, or a setting is wrong or unknown.
+	NeedsReview AuditNeed = "review"
+)
+
+// AuditNeeds returns all needs, the easiest first.
+func AuditNeeds() []AuditNeed {
+	return []AuditNeed{NeedsTraffic, NeedsGrant, NeedsAnnotation, NeedsAuditMode, NeedsReview}
+}
+
+// auditVerdict is the conclusion about one sender. wants has the addresses or privileges that would allow its frames.
+type auditVerdict struct {
+	need  AuditNeed
+	why   string
+	wants granttext.Proposal
+}
+
+func toReview(format string, args ...any) auditVerdict {
+	return auditVerdict{need: NeedsReview, why: fmt.Sprintf(format, args...)}
+}
+
+// asTraced returns a verdict in the words of trace, with its first remedy, which is the least disruptive.
+func asTraced(need AuditNeed, c *dropCase) auditVerdict {
+	e := c.explain()
+	return auditVerdict{need: need, why: fmt.Sprintf("with Enforce, %s; to avoid that, %s", e.cause, e.remedies[0].Text)}
+}
+
+// judge returns what one sender needs. rival names a workload of another namespace that claims the same address, or is "".
+func (nic auditedNIC) judge(s auditedSender, rival string) auditVerdict {
+	c := s.drop
+	switch {
+	case s.isIncomplete:
+		return auditVerdict{need: NeedsAuditMode, why: "it has used more addresses than the node records; " + grantUnknownPrefix}
+	case s.First.IsZero():
+		return toReview("an older daemon has reported this without details; use trace")
+	case c == nil:
+		return toReview("not checked, because node %s has not described the port", nic.Pod.Spec.NodeName)
+	}
+	_, isOwn := c.explainOtherInterface()
+	switch {
+	case isOwn, c.isMulticastCluster():
+		return asTraced(NeedsAuditMode, c)
+	case c.AdoptionRejection != "":
+		return toReview("%s", c.AdoptionRejection)
+	case len(c.wantedAddrs()) > 0:
+		return nic.judgeAddress(s, rival)
+	case c.reason == DropForeignMAC, c.reason == DropUnknownStation:
+		return nic.judgeStation(c)
+	case c.reason == DropVirtualMAC:
+		return judgeVirtualMAC(c)
+	case c.reason == DropAddressFamily && !slices.Contains(c.Stations, s.SourceMAC):
+		return toReview("the interface lacks the IP family of %s; trace shows how to enable it", c.addr)
+	}
+	return asTraced(NeedsAuditMode, c)
+}
+
+// objection says why the address of a sender may be another's. It returns "" if the address is known to be free.
+func (c dropCase) objection(rival string) string {
+	switch owner := c.owners.ownerOf(c.addr); {
+	case c.isRefused() && c.owners.reservedFor(hostPrefix(c.addr)) == "":
+		return *c.refusal
+	case owner != "":
+		return owner
+	case rival != "":
+		return fmt.Sprintf("%s has used %s too", rival, c.addr)
+	case len(c.owners.free([]netip.Addr{c.addr})) == 0:
+		return uncheckedOnSegment
+	case c.refusal == nil:
+		return uncheckedWithController
+	}
+	return ""
+}
+
+func (nic auditedNIC) judgeAddress(s auditedSender, rival string) auditVerdict {
+	c := s.drop
+	_, isOpen := c.Adoption.RangeOf(c.addr)
+	subnets := slices.Concat(s.review.Subnets, c.Subnets)
+	onLink := slices.IndexFunc(subnets, func(subnet netip.Prefix) bool { return subnet.Contains(c.addr) })
+	objection := c.objection(rival)
+	switch {
+	case c.Adoption.Grants(c.addr):
+		return auditVerdict{need: NeedsTraffic} // The node is about to close the finding.
+	case objection != "":
+		return toReview("%s", objection)
+	case c.OffLink && !c.Claimed && onLink < 0:
+		routed := podnet.Privileges{RoutedPrefixes: []netip.Prefix{hostPrefix(c.addr)}}
+		return auditVerdict{NeedsAnnotation, c.ifBehindWorkload() + "grant that address or its prefix", granttext.Proposal{Privileges: routed, Subnets: subnets}}
+	case c.OffLink:
+		return toReview("%s is outside of the interface's subnet; trace shows what to do", c.addr)
+	case !c.Claimed:
+		return toReview("no %s has shown that %s is its own address, so it may be forwarding another host's packets", c.neighborProtocol(), c.addr)
+	case isOpen && c.IsWatched:
+		return auditVerdict{need: NeedsTraffic}
+	case onLink < 0:
+		return toReview("%s is in no known subnet of the network; if it belongs there, add its subnet to spec.subnets of the grant for audit mode", c.addr)
+	}
+	wants := granttext.Proposal{Addrs: []netip.Addr{c.addr}, Subnets: subnets[onLink : onLink+1]}
+	total := nic.addressesToAdopt(c.addr.Is6())
+	if !c.IsWatched || total > podnet.MaxAdoptedPerFamily {
+		return auditVerdict{need: NeedsAnnotation, wants: wants}
+	}
+	wants.Adoption = true
+	wants.AddressesPerNIC = total
+	return auditVerdict{need: NeedsGrant, wants: wants}
+}
+
+// addressesToAdopt counts the addresses of one family that the NIC has adopted, or claims without being known to be wrong.
+func (nic auditedNIC) addressesToAdopt(isIPv6 bool) int {
+	var addrs []netip.Addr
+	for _, adopted := range nic.port.Adoption.Addrs() {
+		addrs = append(addrs, adopted.Addr())
+	}
+	for _, s := range nic.senders {
+		c := s.drop
+		if s.claimsAddress() && !c.OffLink && !c.isRefused() && c.owners.reservedFor(hostPrefix(c.addr)) == "" && !slices.Contains(addrs, c.addr) {
+			addrs = append(addrs, c.addr) // Another host may answer for it, as in a failover pair.
+		}
+	}
+	return len(slices.DeleteFunc(addrs, func(addr netip.Addr) bool { return addr.Is6() != isIPv6 }))
+}
+
+func (s auditedSender) claimsAddress() bool {
+	return s.drop != nil && s.drop.reason == DropForeignAddress && s.Claimed && s.Source.IsGlobalUnicast()
+}
+
+// judgeStation is for a further MAC address. Only a DHCP client can be a station.
+func (nic auditedNIC) judgeStation(c *dropCase) auditVerdict {
+	clients := slices.Clone(c.Stations)
+	for _, s := range nic.senders {
+		if DropReason(s.reason) == c.reason && s.Protocol == protocolDHCP && !slices.Contains(clients, s.SourceMAC) {
+			clients = append(clients, s.SourceMAC)
+		}
+	}
+	fits := c.Granted.Stations < len(clients) && len(clients) <= podnet.MaxStations
+	if !fits || len(c.furtherStation()) == 0 || !slices.Contains(clients, c.sample.SourceMAC) {
+		return asTraced(NeedsAuditMode, c)
+	}
+	return auditVerdict{need: NeedsAnnotation, wants: granttext.Proposal{Privileges: podnet.Privileges{Stations: len(clients)}}}
+}
+
+// protocolDHCP is the Protocol of a DHCP client's frames.
+const protocolDHCP = "DHCP"
+
+func judgeVirtualMAC(c *dropCase) auditVerdict {
+	if remedy := c.remedyForVirtualMAC(); len(remedy.Changes) == 0 {
+		return toReview("%s is a virtual MAC address of VRRP: %s", c.virtualMAC(), remedy.Text)
+	}
+	wants := granttext.Proposal{Privileges: podnet.Privileges{VirtualMACs: []string{c.virtualMAC()}}}
+	return auditVerdict{NeedsAnnotation, "check that no other group on the network has the virtual router ID of " + c.virtualMAC(), wants}
+}
