@@ -9,53 +9,89 @@ import (
 	"encoding/json"
 	"net/netip"
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/yaml"
+
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/status"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/manual"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
-// TestImportGuide follows docs/guides/import-vms.md from audit mode to Enforce, with its own manifests and commands.
+// TestImportGuide follows docs/guides/import-vms.md from the network to Enforce, with its own manifests and commands.
 func TestImportGuide(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../../docs/guides/import-vms.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	quote := func(text string) string {
-		t.Helper()
-		if !strings.Contains(string(page), text) {
-			t.Fatalf("the guide doesn't say %q", text)
-		}
-		return text
-	}
-	command := func(text string) []string { return strings.Fields(quote("kubectl ovn-dhcp " + text + "\n"))[2:] }
-
+	const page = "docs/guides/import-vms.md"
 	w := newKubeWorld(t, site.Options{Form: string(installation.InPlace)})
-	config := map[string]any{"name": "servers"}
-	w.must(json.Unmarshal([]byte("{"+quote(`"ipam": {"type": "dhcp", "ipv4": "static"}`)+"}"), &config))
-	w.lan = w.putFurtherNAD("default", "servers", config)
-	rangeGrant := w.followGuide("import-vms.md")[0]
+	manifests := w.yamlBlocksOf(page)
+	var nad struct{ Spec struct{ Config string } }
+	w.must(yaml.Unmarshal([]byte(strings.Replace(manifests[0], `"ovn-dhcp"`, `"ovn-k8s-cni-overlay"`, 1)), &nad))
+	w.lan = site.Network{Namespace: "default", Name: "servers"}
+	w.must(json.Unmarshal([]byte(nad.Spec.Config), &w.lan.Config))
+	w.must(w.PutNetwork(w.lan))
+	w.applyGrant(manifests[1])
 
-	addr := w.hostPrefix(20)
-	db := w.startImported(w.importedMachine("default", "db"), 0)
-	db.addAddress(addr)
-	w.waitForReachable(addr.Addr().String())
-	pings, _ := w.startPingRounds([]netip.Addr{addr.Addr()})
-	traceDB := append(command("trace vm/db"), "--node-socket", w.CNISocket(0), "--controller-socket", w.ControllerSocket(0))
-	w.waitForAdminReport(command("status"), quote("audit:not-ready")+" -")
+	pods := w.startStandInVMs()
+	addrs := []netip.Addr{w.hostPrefix(20).Addr(), w.hostPrefix(21).Addr()}
+	for _, addr := range addrs {
+		w.waitForReachable(addr.String())
+	}
+	pings, _ := w.startPingRounds(addrs)
+	sockets := w.socketArgs(0)
+	w.waitForManual(manual.Output{Page: page, Command: "kubectl ovn-dhcp audit", Await: []string{"10.1.192.20", "10.1.192.21", "NetworkGrants: 1"}}, sockets...)
+	w.waitForManual(manual.Output{Page: page, Command: "kubectl ovn-dhcp audit -o yaml", Await: []string{"10.1.192.20-10.1.192.21"}}, sockets...)
+	w.waitForAdminReport([]string{"status"}, "audit:not-ready -")
 	w.waitForAdminReport([]string{"status", "--problems"}, "No attachments")
-	w.waitForAdminReport(traceDB, "with Enforce: port security drops the frames from 10.1.192.20", "allow adoption")
+	w.waitForAdminReport(append([]string{"trace", "vm/db"}, sockets...), "with Enforce: port security drops the frames from 10.1.192.20", "allow adoption")
 
-	w.applyGrant(rangeGrant)
-	w.waitForAuditState(db.pod, status.AuditReady)
-	w.waitForAdminReport(command("status"), "10.1.192.20/24 "+quote("adopted"), quote("audit:ready"))
-	pings.assertNoLoss("with the range")
+	w.applyGrant(w.runAudit("-o", "yaml"))
+	for _, pod := range pods {
+		w.waitForAuditState(pod, status.AuditReady)
+	}
+	w.waitForManual(manual.Output{Page: page, Command: "kubectl ovn-dhcp audit", Skip: 1, Await: []string{"2 of 2"}}, sockets...)
+	pings.assertNoLoss("with the grant")
 
-	w.deleteObject("NetworkGrant", "", strings.Fields(quote("kubectl delete networkgrant audit\n"))[3])
-	db.waitForAdopted(addr)
-	w.waitForAdminReport(command("status"), " adopted never address -")
+	w.deleteObject("NetworkGrant", "", "audit")
+	for _, pod := range pods {
+		w.waitForAuditState(pod, "")
+	}
+	w.waitForManual(manual.Output{Page: page, Command: "kubectl ovn-dhcp status --network servers", Await: []string{"10.1.192.20/24 adopted never address -"}})
 	pings.assertNoLoss("with Enforce")
+	w.applyGrant(manifests[2])
+	pings.assertNoLoss("with the whole range")
+}
+
+func (w *world) yamlBlocksOf(page string) (blocks []string) {
+	w.t.Helper()
+	text, err := os.ReadFile("../../" + page)
+	w.must(err)
+	for _, match := range regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(string(text), -1) {
+		blocks = append(blocks, match[1])
+	}
+	return blocks
+}
+
+// startStandInVMs attaches the pods of the example, and runs their scripts with BusyBox's commands.
+func (w kubeWorld) startStandInVMs() (pods []*corev1.Pod) {
+	w.t.Helper()
+	text, err := os.ReadFile("../../deploy/examples/stand-in-vms.yaml")
+	w.must(err)
+	for manifest := range strings.SplitSeq(string(text), "\n---\n") {
+		pod := &corev1.Pod{}
+		w.must(yaml.UnmarshalStrict([]byte(manifest), pod))
+		pod.Spec.NodeName = w.Lab.Nodes[0].Name
+		w.must(w.PutPod(pod))
+		netns := w.addNetns(pod.Name)
+		w.callCNI(0, w.AttachAs("ADD", pod, w.lan, netns, "net1"))
+		script := strings.NewReplacer("ip ", "busybox ip ", "arping ", "busybox arping ").Replace(pod.Spec.Containers[0].Command[2])
+		guest := w.Lab.InNetns(w.t.Context(), netns, "busybox", "sh", "-c", script)
+		w.must(guest.Start())
+		w.t.Cleanup(func() { _ = guest.Wait() }) // The test's context has killed it.
+		pods = append(pods, pod)
+	}
+	return pods
 }

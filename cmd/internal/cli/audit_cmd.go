@@ -131,7 +131,7 @@ func (c *auditCommand) print(report assess.AuditReport) error {
 		return nil
 	case c.output == formatYAML:
 		fmt.Fprint(os.Stderr, text.besideGrants())
-		return printGrants(os.Stdout, report.Grants)
+		return printProposedGrants(os.Stdout, report.Grants)
 	}
 	_, err := fmt.Fprint(os.Stdout, text.whole())
 	return err

@@ -32,11 +32,11 @@ func (t auditText) whole() string {
 	parts := []string{
 		t.workloads(),
 		t.findings(),
-		t.section("These need an annotation in their pod template, and a restart:", annotationLines),
-		t.section("These must stay in audit mode, unless you change them:", reasonsFor(assess.NeedsAuditMode)),
-		t.section("These need your review, and get no grant for it:", reasonsFor(assess.NeedsReview)),
+		t.section("These need an annotation in their pod template, and a restart:", t.annotationLines),
+		t.section("These must stay in audit mode, unless you change them:", t.reasonsFor(assess.NeedsAuditMode)),
+		t.section("These need your review, and get no grant for it:", t.reasonsFor(assess.NeedsReview)),
 		t.section("Frames may have gone unnoticed:", t.gapLines),
-		t.section("Notes:", func(w assess.AuditedWorkload) []string { return w.Notes }),
+		t.section("Notes:", func(w assess.AuditedWorkload) []string { return t.wrapped(w.Notes) }),
 		t.summary(),
 	}
 	return strings.Join(slices.DeleteFunc(parts, func(part string) bool { return part == "" }), "\n")
@@ -140,7 +140,7 @@ func (t auditText) section(heading string, linesOf func(assess.AuditedWorkload) 
 				shown = nil
 			}
 			if !slices.Contains(shown, line) {
-				b.WriteString(plaintext.Wrap("    ", line, t.width))
+				b.WriteString(line)
 				shown = append(shown, line)
 			}
 		}
@@ -151,22 +151,33 @@ func (t auditText) section(heading string, linesOf func(assess.AuditedWorkload) 
 	return heading + "\n" + b.String()
 }
 
-func reasonsFor(need assess.AuditNeed) func(assess.AuditedWorkload) []string {
+const itemIndent = "    "
+
+// wrapped returns texts as the lines of a section.
+func (t auditText) wrapped(texts []string) (lines []string) {
+	for _, text := range texts {
+		lines = append(lines, plaintext.Wrap(itemIndent+"- ", text, t.width))
+	}
+	return lines
+}
+
+func (t auditText) reasonsFor(need assess.AuditNeed) func(assess.AuditedWorkload) []string {
 	return func(w assess.AuditedWorkload) (lines []string) {
 		for _, f := range w.WouldDrop {
 			if f.Needs == need && f.Why != "" {
 				lines = append(lines, f.Why)
 			}
 		}
-		return lines
+		return t.wrapped(lines)
 	}
 }
 
-func annotationLines(w assess.AuditedWorkload) (lines []string) {
+// annotationLines neither wraps nor shortens an annotation, so that it can be copied.
+func (t auditText) annotationLines(w assess.AuditedWorkload) (lines []string) {
 	for _, key := range slices.Sorted(maps.Keys(w.Annotations)) {
-		lines = append(lines, fmt.Sprintf("%s: '%s'", key, strings.ReplaceAll(w.Annotations[key], "'", "''")))
+		lines = append(lines, fmt.Sprintf("%s%s: '%s'\n", itemIndent, key, plaintext.Escape(strings.ReplaceAll(w.Annotations[key], "'", "''"))))
 	}
-	return append(lines, reasonsFor(assess.NeedsAnnotation)(w)...)
+	return append(lines, t.reasonsFor(assess.NeedsAnnotation)(w)...)
 }
 
 // gapLines leaves the short gaps of upgrades and migrations to the table, since every workload has some.
@@ -188,7 +199,7 @@ func (t auditText) gapLines(w assess.AuditedWorkload) (lines []string) {
 			lines = append(lines, fmt.Sprintf("for up to %s, until %s: %s", duration.HumanDuration(gap.Length()), t.ago(gap.To), cause))
 		}
 	}
-	return lines
+	return t.wrapped(lines)
 }
 
 const omittedPrivileges = "Privileges are left out of the grants unless you add --privileges.\n"
@@ -239,8 +250,8 @@ func (t auditText) besideGrants() (text string) {
 	return text
 }
 
-// printGrants prints grants for kubectl apply, with comments that say whom they are for.
-func printGrants(w io.Writer, grants []assess.AuditGrant) error {
+// printProposedGrants prints grants for kubectl apply, with comments that say whom they are for.
+func printProposedGrants(w io.Writer, grants []assess.AuditGrant) error {
 	var b strings.Builder
 	for _, grant := range grants {
 		document, err := formatYAML.encode(grant.Object)

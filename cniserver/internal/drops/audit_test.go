@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/audit"
 )
 
 func (n *testNode) setAudit(phase state.AuditPhase) {
@@ -35,7 +36,7 @@ func TestFindingsAreNoProblems(t *testing.T) {
 		n.send(packetFrom("198.51.100.1"), 60)
 		n.want("in audit mode", 0, 0, "")
 		n.wantFindings("at first", 1, 1)
-		time.Sleep(2 * time.Hour)
+		time.Sleep(9 * 24 * time.Hour)
 		n.wantFindings("much later", 1, 1)
 		n.setAudit(state.AuditGuarded)
 		n.wantFindings("with Enforce", 0, 0)
@@ -77,5 +78,49 @@ func TestRestoredFindingEndsWithItsGrant(t *testing.T) {
 		n.wantFindings("after the restart", 1, 1)
 		n.locked(func() { n.lease = "192.0.2.20/24" })
 		n.wantFindings("after the grant", 0, 0)
+	})
+}
+
+// TestForgottenSenderKeepsFindingOpen allows every sender that a restarted daemon still knows.
+func TestForgottenSenderKeepsFindingOpen(t *testing.T) {
+	runNode(t, func(n *testNode) {
+		n.setAudit(state.AuditActive)
+		for host := range audit.MaxSamples + 1 {
+			n.send(packetFrom(fmt.Sprint("192.0.2.", 20+host)), 1)
+		}
+		stored := n.WouldDrop(n.a)[string(ForeignAddress)]
+		n.ForgetFindings(n.a)
+		n.RestoreFinding(n.a, string(ForeignAddress), stored)
+		for _, s := range stored.Samples {
+			n.wantFindings("before the grant for "+s.Source.String(), 1, 1)
+			n.locked(func() { n.lease = s.Source.String() + "/24" })
+		}
+		n.wantFindings("after these grants", 1, 0)
+	})
+}
+
+func TestEachSenderHasItsTimes(t *testing.T) {
+	runNode(t, func(n *testNode) {
+		n.setAudit(state.AuditActive)
+		n.send(packetFrom("192.0.2.21"), 10)
+		n.wantFindings("at night", 1, 1)
+		time.Sleep(time.Hour)
+		n.send(packetFrom("192.0.2.20"), 1)
+		samples := n.WouldDrop(n.a)[string(ForeignAddress)].Samples
+		if len(samples) != 2 || samples[0].Last.Sub(samples[0].First) != 9*time.Second || time.Since(samples[1].First) != time.Second {
+			t.Errorf("got %+v", samples)
+		}
+	})
+}
+
+func TestPausedSamplerSeesNotAll(t *testing.T) {
+	runNode(t, func(n *testNode) {
+		n.setAudit(state.AuditActive)
+		n.notePause(n.a)
+		during := n.SeesAllFindings(n.a)
+		time.Sleep(pauseTime)
+		if after := n.SeesAllFindings(n.a); during || !after {
+			t.Errorf("got %t during the pause, and %t after it", during, after)
+		}
 	})
 }

@@ -1,0 +1,140 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package assess
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/netip"
+	"strings"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/audit"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// auditCase is a guest that has claimed a free address, unless a test changes that.
+type auditCase struct {
+	reason       DropReason
+	sample       audit.Sample
+	isIncomplete bool
+	port         AuditedPort
+	review       GrantReview
+}
+
+func newAuditCase(namespace string) *auditCase {
+	addr := netip.MustParseAddr("192.0.2.20")
+	c := &auditCase{reason: DropForeignAddress, review: GrantReview{Refusal: new(""), LacksGrant: true}}
+	c.sample = audit.Sample{Frame: audit.Frame{SourceMAC: "02:00:00:00:00:01", Source: addr}, Sighting: audit.Sighting{First: time.Now(), Claimed: true}}
+	c.port = AuditedPort{Pod: "db", Holders: map[netip.Addr]string{addr: ""}, DropPort: DropPort{
+		NIC: NIC{Network: "lan"}, Namespace: namespace, NADKey: "default/lan", IsVM: true, IsWatched: true, IsAudited: true, HasDHCP: true,
+		Subnets: []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")},
+	}}
+	return c
+}
+
+func auditFactsOf(cases ...*auditCase) AuditFacts {
+	f := AuditFacts{Now: time.Now(), Ports: map[string][]AuditedPort{}}
+	for _, c := range cases {
+		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: c.port.Namespace, Name: "db", Annotations: map[string]string{}}, Spec: corev1.PodSpec{NodeName: "n1"}}
+		findings := map[string]audit.Finding{string(c.reason): {Samples: []audit.Sample{c.sample}, Incomplete: c.isIncomplete}}
+		report := &audit.Report{WouldDrop: []string{string(c.reason)}, Findings: findings}
+		f.Records = append(f.Records, Record{Pod: pod, NADKey: c.port.NADKey, Audit: audit.State{Grant: &audit.Grant{}, Report: report}})
+		f.Ports["n1"] = append(f.Ports["n1"], c.port)
+		f.Reviews = append(f.Reviews, c.review)
+	}
+	return f
+}
+
+func (c *auditCase) becomeRouter() {
+	c.reason = DropForwarded
+	c.sample.Claimed = false
+	c.sample.Source = netip.MustParseAddr("198.51.100.7")
+	c.port.OffLink = []netip.Addr{c.sample.Source}
+	c.port.Holders[c.sample.Source] = ""
+}
+
+func (c *auditCase) becomeHypervisor() {
+	c.reason = DropForeignMAC
+	c.sample.Protocol = protocolDHCP
+}
+
+func TestAuditGrantsOnlyWhatIsChecked(t *testing.T) {
+	for name, test := range map[string]struct {
+		change func(*auditCase)
+		need   AuditNeed
+		grants int
+	}{
+		"free address":       {func(*auditCase) {}, NeedsGrant, 1},
+		"pod":                {func(c *auditCase) { c.port.IsWatched = false }, NeedsAnnotation, 1},
+		"gateway":            {func(c *auditCase) { c.port.Gateway = c.sample.Source }, NeedsReview, 0},
+		"outside host":       {func(c *auditCase) { c.port.Holders[c.sample.Source] = "02:00:00:00:00:02" }, NeedsReview, 0},
+		"stopped VM":         {func(c *auditCase) { c.review.Refusal = new("it is adopted") }, NeedsReview, 0},
+		"no probe":           {func(c *auditCase) { c.port.Holders = nil }, NeedsReview, 0},
+		"no controller":      {func(c *auditCase) { c.review = GrantReview{} }, NeedsReview, 0},
+		"no node":            {func(c *auditCase) { c.port.Pod = "other" }, NeedsReview, 0},
+		"balancer":           {func(c *auditCase) { c.sample.Claimed = false }, NeedsReview, 0},
+		"unknown subnet":     {func(c *auditCase) { c.port.Subnets = nil }, NeedsReview, 0},
+		"too many senders":   {func(c *auditCase) { c.isIncomplete = true }, NeedsAuditMode, 0},
+		"static nested host": {func(c *auditCase) { c.reason = DropForeignMAC }, NeedsAuditMode, 0},
+		"router":             {(*auditCase).becomeRouter, NeedsAnnotation, 0},
+		"nested DHCP client": {(*auditCase).becomeHypervisor, NeedsAnnotation, 0},
+	} {
+		c := newAuditCase("shop")
+		test.change(c)
+		if got := Audit(auditFactsOf(c)); got.Workloads[0].Needs != test.need || len(got.Grants) != test.grants {
+			t.Errorf("%s: got %+v, want %s and %d grants", name, got, test.need, test.grants)
+		}
+	}
+	if got := Audit(auditFactsOf(newAuditCase("shop"), newAuditCase("bank"))); len(got.Grants) > 0 {
+		t.Errorf("an address of two namespaces gets %+v", got.Grants)
+	}
+}
+
+// TestAuditGrantsNoRole includes the reasons that only a forged entry can have.
+func TestAuditGrantsNoRole(t *testing.T) {
+	for _, reason := range append(DropReasons(), "unknown") {
+		c := newAuditCase("shop")
+		c.reason = reason
+		f := auditFactsOf(c)
+		f.WithPrivileges = true
+		if got := fmt.Sprint(Audit(f).Grants); strings.Contains(got, "roles") || strings.Contains(got, "portSecurity") {
+			t.Errorf("%s gets %s", reason, got)
+		}
+	}
+}
+
+func TestAuditMergesPrivilegesOfTwoNICs(t *testing.T) {
+	router, hypervisor := newAuditCase("shop"), newAuditCase("shop")
+	router.becomeRouter()
+	hypervisor.becomeHypervisor()
+	hypervisor.port.NADKey = "default/lan/1"
+	f := auditFactsOf(router, hypervisor)
+	f.Records[1].Pod = f.Records[0].Pod
+	f.WithPrivileges = true
+	got := Audit(f)
+	const annotation = `{"default/lan":{"routedPrefixes":["198.51.100.7/32"]},"default/lan/1":{"stations":1}}`
+	grants, _ := json.Marshal(got.Grants)
+	if got.Workloads[0].Annotations["ovn-dhcp-ipam/appliance"] != annotation || !strings.Contains(string(grants), `{"routedPrefixes":["198.51.100.7/32"],"stations":1}`) {
+		t.Errorf("got %+v", got)
+	}
+}
+
+func TestUnwatchedWorkloadIsNotReady(t *testing.T) {
+	f := auditFactsOf(newAuditCase("shop"))
+	r := &f.Records[0]
+	r.Entry = podnet.Entry{MAC: []byte{2, 0, 0, 0, 0, 1}, Addrs: []netip.Prefix{netip.MustParsePrefix("192.0.2.7/24")}, DHCP: podnet.DHCPStatus{State: podnet.StateBound}}
+	r.Audit.Report = &audit.Report{Observed: true, Watch: audit.Watch{Since: f.Now.Add(-time.Hour), Until: f.Now.Add(-time.Minute)}}
+	if got := Audit(f).Workloads[0]; got.State != AuditReady || got.Watched.Seconds != 3600 {
+		t.Errorf("with a daemon: got %s, %+v", got.State, got.Watched)
+	}
+	f.Daemons = &Daemons{}
+	if got := Audit(f).Workloads[0]; got.State != AuditWatching || got.Watched.Seconds != 3540 || got.Watched.GapCount != 1 {
+		t.Errorf("without one: got %s, %+v", got.State, got.Watched)
+	}
+}
