@@ -493,7 +493,7 @@ const (
 	// Remedy: Check that the controller may watch, create, update and delete Leases in its namespace.
 	AdoptionNotRecorded = "AdoptionNotRecorded"
 
-	// The guest uses more than 16 addresses. Its ARP traffic is ignored for five minutes. `status` also gives this reason for a [full port in audit mode](../guides/audit-mode.md#further-mac-addresses).
+	// The guest uses more than 16 addresses. Its ARP traffic is ignored for five minutes. `status` also gives this reason for a [full port in audit mode](../reference/audit-mode.md#further-mac-addresses).
 	//
 	// Type: Warning
 	// Object: Pod
