@@ -36,7 +36,7 @@ func TestFindingsAreNoProblems(t *testing.T) {
 		n.send(packetFrom("198.51.100.1"), 60)
 		n.want("in audit mode", 0, 0, "")
 		n.wantFindings("at first", 1, 1)
-		time.Sleep(9 * 24 * time.Hour)
+		time.Sleep(2 * time.Hour)
 		n.wantFindings("much later", 1, 1)
 		n.setAudit(state.AuditGuarded)
 		n.wantFindings("with Enforce", 0, 0)
@@ -96,6 +96,16 @@ func TestForgottenSenderKeepsFindingOpen(t *testing.T) {
 			n.locked(func() { n.lease = s.Source.String() + "/24" })
 		}
 		n.wantFindings("after these grants", 1, 0)
+	})
+}
+
+func TestFindingDoesNotExpire(t *testing.T) {
+	runNode(t, func(n *testNode) {
+		n.setAudit(state.AuditActive)
+		lastYear := time.Now().AddDate(-1, 0, 0)
+		sample := audit.Sample{Frame: audit.Frame(packetFrom("192.0.2.20")), Sighting: audit.Sighting{First: lastYear, Last: lastYear}}
+		n.RestoreFinding(n.a, string(ForeignAddress), audit.Finding{First: lastYear, Last: lastYear, Samples: []audit.Sample{sample}})
+		n.wantFindings("a year later", 1, 1)
 	})
 }
 
