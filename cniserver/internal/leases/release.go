@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/netip"
 	"slices"
 
@@ -176,6 +177,11 @@ func (r *Releaser) ReleaseUnlessTaken(ctx context.Context, a state.Attachment, l
 	ctx = a.WithFrameBudget(ctx)
 	access := r.links.NodeAccessTo(a.Segment())
 	own := podif.HostMAC(a.ContainerID, a.IfName)
+	if a.Watched != nil && a.Watched.Unused != nil && lease.Addr.Addr().Is4() {
+		// The guest may be running with another address. A frame from its MAC address would teach the bridge to send the
+		// guest's traffic to the node's own port.
+		lease = sentFrom(own, lease)
+	}
 	err := access.Release(ctx, own, lease, successors)
 	lookUp := r.prober.LookupOn(a.Segment())
 	if !errors.Is(err, rawlink.ErrNoAnswer) || len(lease.ServerHW) > 0 || lookUp == nil || !lease.NextHop().Is4() {
@@ -187,6 +193,15 @@ func (r *Releaser) ReleaseUnlessTaken(ctx context.Context, a state.Attachment, l
 		return err
 	}
 	return access.Release(ctx, own, lease, successors)
+}
+
+// sentFrom returns a lease whose RELEASE names the same client, in a frame from another MAC address.
+func sentFrom(mac net.HardwareAddr, lease dhcp.Lease) dhcp.Lease {
+	if lease.GrantedTo == nil {
+		lease.GrantedTo = lease.HardwareAddr
+	}
+	lease.HardwareAddr = mac
+	return lease
 }
 
 func unknownNetworkError(key string) error {
