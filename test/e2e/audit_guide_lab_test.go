@@ -41,18 +41,17 @@ func TestImportGuide(t *testing.T) {
 		w.waitForReachable(addr.String())
 	}
 	pings, _ := w.startPingRounds(addrs)
-	sockets := w.socketArgs(0)
-	w.waitForManual(manual.Output{Page: page, Command: "kubectl ovn-dhcp audit", Await: []string{"10.1.192.20", "10.1.192.21", "NetworkGrants: 1"}}, sockets...)
-	w.waitForManual(manual.Output{Page: page, Command: "kubectl ovn-dhcp audit -o yaml", Await: []string{"10.1.192.20-10.1.192.21"}}, sockets...)
+	w.waitForAuditInManual(manual.Output{Page: page, Command: "kubectl ovn-dhcp audit", Await: []string{"10.1.192.20", "10.1.192.21", "NetworkGrants: 1"}})
+	w.waitForAuditInManual(manual.Output{Page: page, Command: "kubectl ovn-dhcp audit -o yaml", Await: []string{"10.1.192.20-10.1.192.21"}})
 	w.waitForAdminReport([]string{"status"}, "audit:not-ready -")
 	w.waitForAdminReport([]string{"status", "--problems"}, "No attachments")
-	w.waitForAdminReport(append([]string{"trace", "vm/db"}, sockets...), "with Enforce: port security drops the frames from 10.1.192.20", "allow adoption")
+	w.waitForAdminReport(append([]string{"trace", "vm/db"}, w.socketArgs(0)...), "with Enforce: port security drops the frames from 10.1.192.20", "allow adoption")
 
 	w.applyGrant(w.runAudit("-o", "yaml"))
 	for _, pod := range pods {
 		w.waitForAuditState(pod, status.AuditReady)
 	}
-	w.waitForManual(manual.Output{Page: page, Command: "kubectl ovn-dhcp audit", Skip: 1, Await: []string{"2 of 2"}}, sockets...)
+	w.waitForAuditInManual(manual.Output{Page: page, Command: "kubectl ovn-dhcp audit", Skip: 1, Await: []string{"2 of 2"}})
 	pings.assertNoLoss("with the grant")
 
 	w.deleteObject("NetworkGrant", "", "audit")
@@ -63,6 +62,12 @@ func TestImportGuide(t *testing.T) {
 	pings.assertNoLoss("with Enforce")
 	w.applyGrant(manifests[2])
 	pings.assertNoLoss("with the whole range")
+}
+
+// waitForAuditInManual compares only the standard output, since a busy machine adds lines of progress.
+func (w kubeWorld) waitForAuditInManual(o manual.Output) {
+	w.t.Helper()
+	manual.Shows(w.t, o, func() string { return w.runAudit(strings.Fields(o.Command)[3:]...) })
 }
 
 func (w *world) yamlBlocksOf(page string) (blocks []string) {

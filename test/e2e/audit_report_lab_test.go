@@ -14,6 +14,7 @@ import (
 	"net/http/httputil"
 	"net/netip"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -35,6 +36,9 @@ import (
 )
 
 const auditGuide = "docs/guides/audit-mode.md"
+
+// longGaps matches the part of the report that only a busy machine adds.
+var longGaps = regexp.MustCompile(`(?s)Frames may have gone unnoticed:.*?\n\n`)
 
 // TestAuditReport takes guests of mixed kinds from audit mode to Enforce, with only the grants that the audit command prints.
 func TestAuditReport(t *testing.T) {
@@ -72,8 +76,9 @@ func testAuditReport(t *testing.T, guests int) {
 	w.waitForReachable(w.hostPrefix(nightlyHost).Addr().String())
 	f.db.removeAddress(w.hostPrefix(nightlyHost))
 	f.interruptWatching()
-	w.waitForManual(manual.Output{Page: auditGuide, Command: "kubectl ovn-dhcp audit", Await: []string{"Enforce: 1 of 5"},
-		Varies: []string{`(?s)Frames may have gone unnoticed:.*?\n\n`}}, w.auditSockets(w.CNISocket)...)
+	manual.Shows(t, manual.Output{Page: auditGuide, Command: "kubectl ovn-dhcp audit", Await: []string{"Enforce: 1 of 5"}}, func() string {
+		return longGaps.ReplaceAllString(w.runAudit(), "")
+	})
 	f.assertNodesAreAskedOnce()
 
 	var all []netip.Addr
@@ -86,10 +91,10 @@ func testAuditReport(t *testing.T, guests int) {
 	pings, stop := w.startPingRounds(all)
 	f.applyProposedGrants()
 	f.closeRemainingFindings()
+	report := f.waitForExpected()
 	pings.assertNoLoss("with the grants")
 	stop()
 
-	report := f.waitForExpected()
 	working := slices.Clone(f.addrs["vm/nested"])
 	for _, workload := range report.Workloads {
 		if workload.State == assess.AuditReady {

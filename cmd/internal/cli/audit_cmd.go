@@ -122,7 +122,7 @@ func (c *auditCommand) chooseWorkloads(ctx context.Context, args []string) error
 }
 
 func (c *auditCommand) print(report assess.AuditReport) error {
-	text := auditText{AuditReport: report, now: c.facts.Now, width: outputWidth(), showsNamespaces: c.namespace == ""}
+	text := auditText{AuditReport: report, now: c.facts.Now, width: min(outputWidth(), auditTextWidth), showsNamespaces: c.namespace == ""}
 	switch {
 	case c.output == formatJSON:
 		return c.output.print(report)

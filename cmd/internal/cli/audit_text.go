@@ -20,6 +20,9 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 )
 
+// auditTextWidth is about that of the tables.
+const auditTextWidth = 110
+
 // auditText formats the report of the audit command.
 type auditText struct {
 	assess.AuditReport
@@ -118,7 +121,7 @@ func (t auditText) ago(at time.Time) string {
 // lastSeen is like ago, but claims no more precision than the entries have for traffic that may go on.
 func (t auditText) lastSeen(at time.Time) string {
 	if t.now.Sub(at) <= audit.TimeResolution {
-		return "<" + t.ago(t.now.Add(-audit.TimeResolution))
+		return "within " + duration.HumanDuration(max(0, t.now.Sub(at)))
 	}
 	return t.ago(at)
 }
