@@ -64,7 +64,7 @@ func (c *auditCollector) collect(ctx context.Context) error {
 		c.failures = append(c.failures, err.Error())
 		return ctx.Err()
 	}
-	c.daemons.pluginType = c.pluginTypeOf(ctx, open)
+	c.daemons.pluginType = cmp.Or(c.daemons.pluginType, c.pluginTypeOf(ctx, open))
 	if api := c.daemons.api; api != nil {
 		// Without the list, the controller and the probes still find the nodes on a workload's own VLAN.
 		_ = api.EachNode(ctx, "", func(node *corev1.Node) { c.facts.Nodes = append(c.facts.Nodes, node) })
@@ -117,7 +117,7 @@ func (c *auditCollector) pluginTypeOf(ctx context.Context, records []assess.Reco
 		namespace, name, _ := strings.Cut(nad, "/")
 		config, _ := nads.NADConfig(ctx, namespace, name) // The NAD of a running pod may have been deleted.
 		conf := nadconfig.Read(nad, config, "").Conf
-		if conf == nil {
+		if conf == nil || !nadconfig.StandardType(conf.Type) { // A tenant's NAD must not choose the socket.
 			continue
 		}
 		counts[conf.Type]++

@@ -57,6 +57,7 @@ $ audit -n shop -o yaml > grants.yaml`),
 	flags.String("daemon-namespace", defaultNamespace, "Look for the daemons' pods in this `namespace`")
 	flags.StringVar(&c.daemons.nodeSocket, "node-socket", "", "Query the node daemon on this Unix `socket` instead of through the API server; separate several with commas")
 	flags.StringVar(&c.daemons.controllerSocket, "controller-socket", "", "Query the controller on this Unix `socket` instead of through the API server")
+	flags.StringVar(&c.daemons.pluginType, "plugin-type", "", "CNI plugin `type` that the daemons serve (default: ovn-dhcp if the networks have that type, otherwise ovn-k8s-cni-overlay)")
 	completeFlag(cmd, "daemon-namespace", source.completeNamespaces)
 	completeFiles(cmd, "node-socket", "controller-socket")
 	return cmd
