@@ -14,6 +14,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/policy"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -205,4 +206,27 @@ func restartZones(one, two *bench, meanwhile func()) {
 	connectZones(one, two)
 	time.Sleep(time.Minute)
 	synctest.Wait()
+}
+
+func TestNoProposalFromOthersRangeOnSegment(t *testing.T) {
+	for name, c := range map[string]struct {
+		owner, segment string
+		isProposed     bool
+	}{
+		"another namespace's range": {"bank", onFirstSegment, false},
+		"the namespace's own range": {"ns", onFirstSegment, true},
+		"a range on another VLAN":   {"bank", onFirstSegment + `"vlanID":7,`, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			ranges := "[{network: second, range: 192.0.2.10-192.0.2.19, subnet: 192.0.2.0/24, namespaces: [" + c.owner + "]}]"
+			withRanges(t, ranges, func(b *bench) {
+				synctest.Wait()
+				request := assess.GrantRequest{Namespace: "ns", Pod: "p1", NADKey: "ns/net", Static: podnet.Static{Virtual: []netip.Addr{hostAddr(10)}}}
+				review := b.loop.state.ReviewRequests([]assess.GrantRequest{request})[0]
+				if (*review.Refusal == "") != c.isProposed || review.LacksGrant != c.isProposed {
+					b.t.Errorf("the refusal is %q, and LacksGrant is %t", *review.Refusal, review.LacksGrant)
+				}
+			}, fixture.NAD, secondNAD(c.segment), fixture.Pod("p1", mac1, "192.0.2.1/24"))
+		})
+	}
 }

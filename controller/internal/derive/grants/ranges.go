@@ -128,7 +128,7 @@ func (s *Ranges) GrantRequest(network, namespace string, request *podnet.Static)
 // Propose returns the grant that a namespace lacks for a request, or nil if none would help or an existing one needs correcting.
 func (s *Ranges) Propose(network, namespace string, request *podnet.Static) *granttext.Proposal {
 	proposal, ok := s.lists.whole.Get(network).Propose(network, namespace, request)
-	if !ok || staticrange.CheckProposal(proposal) != nil || s.likelyMistake(network, namespace, request.All()) != nil {
+	if !ok || s.checkProposal(proposal) != nil || s.likelyMistake(network, namespace, request.All()) != nil {
 		return nil
 	}
 	return &proposal
@@ -148,7 +148,22 @@ func (s *Ranges) CheckProposable(network, namespace string, request *podnet.Stat
 		return err
 	}
 	proposal.Subnets = append(proposal.Subnets, subnets...)
-	return staticrange.CheckProposal(proposal)
+	return s.checkProposal(proposal)
+}
+
+// checkProposal returns an error if no grant can give what a proposal has, or if another network on the segment keeps one of
+// its addresses for other namespaces.
+func (s *Ranges) checkProposal(p granttext.Proposal) error {
+	for _, other := range s.networks.Neighbors.Get(p.Network) {
+		for _, a := range p.Addrs {
+			ranges := s.ForAddress(other, a)
+			isOwn := func(r staticrange.Range) bool { return r.Contains(a) && slices.Contains(r.Namespaces, p.Namespace) }
+			if ranges.Contains(a) && !slices.ContainsFunc(ranges, isOwn) {
+				return fmt.Errorf("%s is in a range that namespace %s may not use, of network %q on the same VLAN", a, p.Namespace, other)
+			}
+		}
+	}
+	return staticrange.CheckProposal(p)
 }
 
 func grantFrom(list staticrange.List, network, namespace string, request *podnet.Static) (*podnet.Grant, error) {
