@@ -106,7 +106,7 @@ type AuditFacts struct {
 	// Daemons is nil if nothing is known about their pods.
 	Daemons *Daemons
 	Nodes   []*corev1.Node
-	// Ports has the answers of the nodes, by their names.
+	// Ports has the answers of the nodes, by their names. It is nil if none was asked.
 	Ports map[string][]AuditedPort
 	// Reviews answers the first items of Requests.
 	Reviews []GrantReview
@@ -152,8 +152,9 @@ func (f AuditFacts) Requests() (requests []GrantRequest) {
 type auditedNIC struct {
 	Record
 	// port is nil unless the node has described it.
-	port    *AuditedPort
-	senders []auditedSender
+	port        *AuditedPort
+	isNodeAsked bool
+	senders     []auditedSender
 }
 
 // auditedSender has the facts about one sample, or about a whole finding that its samples don't cover.
@@ -172,7 +173,7 @@ func (f AuditFacts) nics() (nics []auditedNIC) {
 	ofNodes := ownersIn(Evidence{ClusterNodes: f.Nodes})
 	reviews := f.Reviews
 	for _, r := range f.Records {
-		nic := auditedNIC{Record: r, port: f.portOf(r), senders: sendersIn(r.Audit.Report)}
+		nic := auditedNIC{Record: r, port: f.portOf(r), isNodeAsked: f.Ports != nil, senders: sendersIn(r.Audit.Report)}
 		for i := range nic.senders {
 			s := &nic.senders[i]
 			if nic.port == nil || s.isIncomplete || s.First.IsZero() || !DropReason(s.reason).IsKnown() {

@@ -59,6 +59,8 @@ func (nic auditedNIC) judge(s auditedSender, rival string) auditVerdict {
 		return auditVerdict{need: NeedsAuditMode, why: "it has used more addresses than the node records; " + grantUnknownPrefix}
 	case s.First.IsZero():
 		return toReview("an older daemon has reported this without details; use trace")
+	case !nic.isNodeAsked:
+		return toReview("not checked, because no node was asked")
 	case c == nil:
 		return toReview("not checked, because node %s has not described the port", nic.Pod.Spec.NodeName)
 	}
@@ -99,7 +101,7 @@ func (c dropCase) objection(rival string) string {
 
 func (nic auditedNIC) judgeAddress(s auditedSender, rival string) auditVerdict {
 	c := s.drop
-	_, isOpen := c.Adoption.RangeOf(c.addr)
+	open, isOpen := c.Adoption.RangeOf(c.addr)
 	subnets := slices.Concat(s.review.Subnets, c.Subnets)
 	onLink := slices.IndexFunc(subnets, func(subnet netip.Prefix) bool { return subnet.Contains(c.addr) })
 	objection := c.objection(rival)
@@ -115,6 +117,8 @@ func (nic auditedNIC) judgeAddress(s auditedSender, rival string) auditVerdict {
 		return toReview("%s is outside of the interface's subnet; trace shows what to do", c.addr)
 	case !c.Claimed:
 		return toReview("no %s has shown that %s is its own address, so it may be forwarding another host's packets", c.neighborProtocol(), c.addr)
+	case isOpen && c.IsWatched && len(nic.adoptedAddrs(c.addr.Is6())) >= open.PerNIC:
+		return toReview("the range of %s has addressesPerNIC: %d, and the NIC has reached that limit; if the guest needs this address too, raise the limit", c.addr, open.PerNIC)
 	case isOpen && c.IsWatched:
 		return auditVerdict{need: NeedsTraffic}
 	case onLink < 0:
@@ -130,12 +134,18 @@ func (nic auditedNIC) judgeAddress(s auditedSender, rival string) auditVerdict {
 	return auditVerdict{need: NeedsGrant, wants: wants}
 }
 
+func (nic auditedNIC) adoptedAddrs(isIPv6 bool) (addrs []netip.Addr) {
+	for _, adopted := range nic.port.Adoption.Addrs() {
+		if adopted.Addr().Is6() == isIPv6 {
+			addrs = append(addrs, adopted.Addr())
+		}
+	}
+	return addrs
+}
+
 // addressesToAdopt counts the addresses of one family that the NIC has adopted, or claims without being known to be wrong.
 func (nic auditedNIC) addressesToAdopt(isIPv6 bool) int {
-	var addrs []netip.Addr
-	for _, adopted := range nic.port.Adoption.Addrs() {
-		addrs = append(addrs, adopted.Addr())
-	}
+	addrs := nic.adoptedAddrs(isIPv6)
 	for _, s := range nic.senders {
 		c := s.drop
 		if s.claimsAddress() && !c.OffLink && !c.isRefused() && c.owners.reservedFor(hostPrefix(c.addr)) == "" && !slices.Contains(addrs, c.addr) {

@@ -44,6 +44,8 @@ type AuditedWorkload struct {
 	WouldDrop []AuditedFrames `json:"wouldDrop,omitempty"`
 	// Annotations are those that the workload's next pod needs, for all of its attachments.
 	Annotations map[string]string `json:"annotations,omitempty"`
+	// OmitsPrivileges says that Annotations ask for privileges that the report's grants leave out.
+	OmitsPrivileges bool `json:"omitsPrivileges,omitempty"`
 	// Notes explain a state without findings, and name what is wrong even in audit mode.
 	Notes []string `json:"notes,omitempty"`
 }
@@ -88,6 +90,7 @@ func Audit(f AuditFacts) AuditReport {
 	nics := f.nics()
 	claims := claimsOf(nics)
 	annotations := map[*corev1.Pod]map[string]string{}
+	isOmitted := func(w wish) bool { return !f.WithPrivileges && !w.IsEmpty() }
 	var wishes []wish
 	for _, nic := range nics {
 		if annotations[nic.Pod] == nil {
@@ -95,14 +98,15 @@ func Audit(f AuditFacts) AuditReport {
 		}
 		w := f.describe(nic.Record)
 		w.Annotations = annotations[nic.Pod]
-		wishes = append(wishes, nic.addFindingsTo(&w, claims)...)
+		own := nic.addFindingsTo(&w, claims)
+		w.OmitsPrivileges = slices.ContainsFunc(own, isOmitted)
+		report.OmitsPrivileges = report.OmitsPrivileges || w.OmitsPrivileges
+		wishes = append(wishes, own...)
 		report.Workloads = append(report.Workloads, w)
 	}
 	slices.SortStableFunc(report.Workloads, func(a, b AuditedWorkload) int {
 		return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name))
 	})
-	isOmitted := func(w wish) bool { return !f.WithPrivileges && !w.IsEmpty() }
-	report.OmitsPrivileges = slices.ContainsFunc(wishes, isOmitted)
 	report.Grants = grantsFor(slices.DeleteFunc(wishes, isOmitted))
 	return report
 }
@@ -155,16 +159,25 @@ func describeWatch(now time.Time, w audit.Watch) *AuditWatch {
 // addFindingsTo completes a workload, and returns what it lacks a grant for.
 func (nic auditedNIC) addFindingsTo(w *AuditedWorkload, claims addressClaims) (wishes []wish) {
 	var requested granttext.Proposal
+	var verdicts []auditVerdict
 	for _, s := range nic.senders {
 		v := nic.judge(s, claims.rivalOf(s))
+		if v.need == NeedsAnnotation {
+			requested.Addrs = append(requested.Addrs, v.wants.Addrs...)
+			requested.Privileges = granttext.SumOf(requested.Privileges, v.wants.Privileges)
+		}
+		verdicts = append(verdicts, v)
+	}
+	invalid := nic.addRequest(w.Annotations, requested)
+	for i, s := range nic.senders {
+		v := verdicts[i]
+		if v.need == NeedsAnnotation && invalid != nil {
+			v = toReview("a request for all that it has used would be rejected: %v", invalid)
+		}
 		frames := AuditedFrames{Reason: s.reason, What: s.what(), Incomplete: s.isIncomplete, Example: Frame(s.Frame), First: s.First, Last: s.Last, Needs: v.need, Why: v.why}
 		w.WouldDrop = append(w.WouldDrop, frames)
 		if slices.Index(AuditNeeds(), v.need) > slices.Index(AuditNeeds(), w.Needs) {
 			w.Needs = v.need
-		}
-		if v.need == NeedsAnnotation {
-			requested.Addrs = append(requested.Addrs, v.wants.Addrs...)
-			requested.Privileges = granttext.SumOf(requested.Privileges, v.wants.Privileges)
 		}
 		if v.need == NeedsGrant || v.need == NeedsAnnotation && (s.request == nil || s.review.LacksGrant) {
 			v.wants.Network = nic.port.Network
@@ -172,24 +185,31 @@ func (nic auditedNIC) addFindingsTo(w *AuditedWorkload, claims addressClaims) (w
 			wishes = append(wishes, wish{v.wants, w.Name + " uses " + frames.What})
 		}
 	}
-	nic.addRequest(w.Annotations, requested)
 	return wishes
 }
 
 // addRequest adds virtual IPs and privileges to the annotations that a pod needs. They keep all that it asks for already.
-func (nic auditedNIC) addRequest(needed map[string]string, requested granttext.Proposal) {
+// It changes nothing, and returns an error, if no pod could start with the result.
+func (nic auditedNIC) addRequest(needed map[string]string, requested granttext.Proposal) error {
+	added := map[string]string{}
 	pod := *nic.Pod
 	pod.Annotations = maps.Clone(pod.Annotations)
 	maps.Copy(pod.Annotations, needed)
 	g := grantee{evidence: Evidence{Question: Question{Namespace: pod.Namespace, NADKey: nic.NADKey}, Subject: &pod}}
 	if len(requested.Addrs) > 0 {
 		all := addrspan.Of(slices.Concat(nic.port.VirtualIPs, requested.Addrs))
-		needed[selection.VirtualAnnotation] = g.annotationWith(selection.VirtualAnnotation, podnet.Texts(all))
+		added[selection.VirtualAnnotation] = g.annotationWith(selection.VirtualAnnotation, podnet.Texts(all))
 	}
 	if !requested.IsEmpty() {
 		g.privileges = nic.port.Granted
-		needed[selection.ApplianceAnnotation] = g.annotationFor(requested.Privileges)
+		added[selection.ApplianceAnnotation] = g.annotationFor(requested.Privileges)
 	}
+	maps.Copy(pod.Annotations, added)
+	if _, err := selection.Parse(pod.Annotations, pod.Namespace).StaticRequest(nic.NADKey); err != nil {
+		return err
+	}
+	maps.Copy(needed, added)
+	return nil
 }
 
 // what returns the part of a sender's frames that port security doesn't allow.

@@ -115,6 +115,7 @@ func TestAuditMergesPrivilegesOfTwoNICs(t *testing.T) {
 	hypervisor.becomeHypervisor()
 	hypervisor.port.NADKey = "default/lan/1"
 	f := auditFactsOf(router, hypervisor)
+	f.Records[0].Pod.Annotations["k8s.v1.cni.cncf.io/networks"] = "default/lan,default/lan"
 	f.Records[1].Pod = f.Records[0].Pod
 	f.WithPrivileges = true
 	got := Audit(f)
@@ -136,5 +137,40 @@ func TestUnwatchedWorkloadIsNotReady(t *testing.T) {
 	f.Daemons = &Daemons{}
 	if got := Audit(f).Workloads[0]; got.State != AuditWatching || got.Watched.Seconds != 3540 || got.Watched.GapCount != 1 {
 		t.Errorf("without one: got %s, %+v", got.State, got.Watched)
+	}
+}
+
+func TestAuditProposesNoInvalidAnnotation(t *testing.T) {
+	c := newAuditCase("shop")
+	c.port.IsWatched = false
+	for i := range podnet.MaxVirtualIPs {
+		c.port.VirtualIPs = append(c.port.VirtualIPs, netip.AddrFrom4([4]byte{192, 0, 2, byte(100 + 2*i)}))
+	}
+	if got := Audit(auditFactsOf(c)); got.Workloads[0].Needs != NeedsReview || len(got.Workloads[0].Annotations)+len(got.Grants) > 0 {
+		t.Errorf("one virtual IP too many gets %+v", got)
+	}
+}
+
+func TestAuditMarksAnnotationWithoutGrant(t *testing.T) {
+	c := newAuditCase("shop")
+	c.becomeRouter()
+	f := auditFactsOf(c)
+	for _, f.WithPrivileges = range []bool{false, true} {
+		if got := Audit(f).Workloads[0]; got.OmitsPrivileges == f.WithPrivileges {
+			t.Errorf("with privileges %t: got %+v", f.WithPrivileges, got)
+		}
+	}
+}
+
+func TestAuditPromisesNoAdoptionOverLimit(t *testing.T) {
+	for limit, want := range map[int]AuditNeed{1: NeedsReview, 2: NeedsTraffic} {
+		c := newAuditCase("shop")
+		c.port.Adoption = &podnet.Adoption{
+			Ranges:  []podnet.AdoptionRange{{First: c.sample.Source, Last: c.sample.Source.Next(), PerNIC: limit}},
+			Granted: []podnet.AdoptedAddress{{Addr: netip.PrefixFrom(c.sample.Source.Next(), 24)}},
+		}
+		if got := Audit(auditFactsOf(c)).Workloads[0]; got.Needs != want {
+			t.Errorf("limit %d: got %+v, want %s", limit, got, want)
+		}
 	}
 }

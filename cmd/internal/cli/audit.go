@@ -51,11 +51,9 @@ type auditCollector struct {
 func (c *auditCollector) collect(ctx context.Context) error {
 	p := startProgress(os.Stderr)
 	defer p.stop()
-	if err := c.readPods(ctx, p); err != nil {
-		return fmt.Errorf("read pods: %w", err)
+	if err := c.readObjects(ctx, p); err != nil {
+		return err
 	}
-	c.facts.Now = time.Now()
-	c.readDaemonPods(ctx)
 	open := slices.DeleteFunc(slices.Clone(c.facts.Records), func(r assess.Record) bool { return assess.AuditReadiness(r) != assess.AuditNotReady })
 	if len(open) == 0 {
 		return nil
@@ -74,6 +72,16 @@ func (c *auditCollector) collect(ctx context.Context) error {
 		c.failures = append(c.failures, "ask the controller: "+err.Error())
 	}
 	return ctx.Err()
+}
+
+// readObjects collects what the API server knows. It asks no daemon, so no frame is sent to a network.
+func (c *auditCollector) readObjects(ctx context.Context, p *progress) error {
+	if err := c.readPods(ctx, p); err != nil {
+		return fmt.Errorf("read pods: %w", err)
+	}
+	c.facts.Now = time.Now()
+	c.readDaemonPods(ctx)
+	return nil
 }
 
 func (c *auditCollector) readPods(ctx context.Context, p *progress) error {

@@ -180,6 +180,9 @@ func (t auditText) annotationLines(w assess.AuditedWorkload) (lines []string) {
 	for _, key := range slices.Sorted(maps.Keys(w.Annotations)) {
 		lines = append(lines, fmt.Sprintf("%s%s: '%s'\n", itemIndent, key, plaintext.Escape(strings.ReplaceAll(w.Annotations[key], "'", "''"))))
 	}
+	if w.OmitsPrivileges {
+		lines = append(lines, t.wrapped([]string{"first apply the grants that --privileges adds, or it won't start with this annotation"})...)
+	}
 	return append(lines, t.reasonsFor(assess.NeedsAnnotation)(w)...)
 }
 

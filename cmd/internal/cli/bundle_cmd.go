@@ -14,9 +14,11 @@ import (
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/internal/bundle"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/source/kube"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/status"
@@ -152,5 +154,25 @@ func (c *bundleCommand) findings(api *kube.User) []bundle.Part {
 		document, err := formatJSON.encode(collectHealth(ctx, api, healthOptions{namespace: c.Namespace, daemonNamespace: c.DaemonNamespace}))
 		return document, errors.Join(err, ctx.Err())
 	}
-	return []bundle.Part{{File: "findings/status.json", Read: readStatus}, {File: "findings/health.json", Read: readHealth}}
+	return []bundle.Part{
+		{File: "findings/status.json", Read: readStatus},
+		{File: "findings/health.json", Read: readHealth},
+		{File: "findings/audit.json", Read: func(ctx context.Context) ([]byte, error) { return c.readAudit(ctx, api) }},
+	}
+}
+
+// readAudit returns the report of audit without proposals, since the nodes would have to probe for their addresses.
+func (c *bundleCommand) readAudit(ctx context.Context, api *kube.User) ([]byte, error) {
+	collector := auditCollector{
+		from: api, daemons: daemons{api: api, namespace: c.DaemonNamespace},
+		namespace: c.Namespace, selects: func(*corev1.Pod) bool { return true },
+	}
+	if err := collector.readObjects(ctx, nil); err != nil {
+		return nil, err
+	}
+	document, err := formatJSON.encode(assess.Audit(collector.facts))
+	for _, warning := range collector.warnings {
+		err = errors.Join(err, errors.New(warning))
+	}
+	return document, err
 }
