@@ -194,7 +194,7 @@ func (t auditText) gapLines(w assess.AuditedWorkload) (lines []string) {
 	causes := map[audit.GapCause]string{
 		audit.DaemonDown: "its node had no working daemon",
 		audit.Migration:  "it migrated, and the previous node's last report was that old",
-		audit.NotSampled: "it had too many senders at once, or the node could not read its frames",
+		audit.NotSampled: "it had too many senders at once, or no known address on a network with learn: all, or the node could not read its frames",
 	}
 	for _, gap := range w.Watched.Gaps {
 		cause := cmp.Or(causes[gap.Cause], string(gap.Cause))

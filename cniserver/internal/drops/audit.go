@@ -123,7 +123,7 @@ func (m *Monitor) SeesAllFindings(a state.Attachment) (sees bool) {
 	m.update(a, func(w *watch) {
 		sees = w.findings != nil && w.samplingFailure == nil && w.inboundFailure == nil && time.Since(w.lastPause) >= pauseTime
 	})
-	return sees && !a.AwaitsMigration()
+	return sees && !a.AwaitsMigration() && !mayUseUnknownAddress(a)
 }
 
 // ForgetFindings closes all findings of an attachment.

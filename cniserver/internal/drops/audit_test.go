@@ -5,6 +5,7 @@ package drops
 
 import (
 	"fmt"
+	"net/netip"
 	"reflect"
 	"strings"
 	"testing"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/audit"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 func (n *testNode) setAudit(phase state.AuditPhase) {
@@ -131,6 +133,26 @@ func TestPausedSamplerSeesNotAll(t *testing.T) {
 		time.Sleep(pauseTime)
 		if after := n.SeesAllFindings(n.a); during || !after {
 			t.Errorf("got %t during the pause, and %t after it", during, after)
+		}
+	})
+}
+
+// TestGuestThatMayChooseIsNotSeen has a guest without a lease on a network with learn: all.
+func TestGuestThatMayChooseIsNotSeen(t *testing.T) {
+	runNode(t, func(n *testNode) {
+		n.setAudit(state.AuditActive)
+		n.send(packetFrom("192.0.2.20"), 10)
+		n.wantFindings("at first", 1, 1)
+		guest := n.a
+		guest.VM = "vm"
+		guest.Watched = &state.GuestPort{}
+		guest.Watched.State.Chooses = true
+		if found, sees := n.WouldDrop(guest), n.SeesAllFindings(guest); len(found) != 1 || sees {
+			t.Errorf("the findings are %v, and SeesAllFindings is %t", found, sees)
+		}
+		guest.Adoption = &podnet.Adoption{Granted: []podnet.AdoptedAddress{{Addr: netip.MustParsePrefix("192.0.2.30/24")}}}
+		if reason, sees := n.portOf(guest).reasonFor(packetFrom("192.0.2.21")), n.SeesAllFindings(guest); reason != ForeignAddress || !sees {
+			t.Errorf("after an adoption, a second address has the reason %q, and SeesAllFindings is %t", reason, sees)
 		}
 	})
 }

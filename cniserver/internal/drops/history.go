@@ -144,6 +144,7 @@ func (h history) prune(now time.Time, p port) {
 
 func (h history) pruneAllowed(p port) {
 	for reason, r := range h {
+		p.isStrict = r.isFinding
 		wasSampled := len(r.samples) > 0
 		r.samples = slices.DeleteFunc(r.samples, func(s sampler.Sample) bool {
 			if p.stillDrops(reason, s) {

@@ -39,6 +39,14 @@ type port struct {
 	state.Attachment
 	addrs      portaddr.List
 	ovnVersion string
+	// isStrict says that an address counts as allowed only if the node knows that it is.
+	isStrict bool
+}
+
+// mayUseUnknownAddress reports whether only the controller knows which IPv4 address a guest may use. It learns none
+// for a guest that has adopted one.
+func mayUseUnknownAddress(a state.Attachment) bool {
+	return a.MayLearnAddress() && a.MayChooseAddress() && !state.HasAdoptedIPv4(a.Adoption)
 }
 
 // allowed returns the frames that pass port security, and those from unconfigured sources.
@@ -52,7 +60,7 @@ func (p port) allowed() sampler.Allowed {
 	}
 	virtual := p.addrs.Where(portaddr.Address.IsShared)
 	allowed.Sources = slices.Concat(addrspan.PrefixesOf(p.addrs.Own().Addrs()), addrspan.PrefixesOf(virtual.Addrs()), p.linkLocalSources(), unconfigured)
-	if p.MayLearnAddress() && p.MayChooseAddress() { // only the controller knows which address the guest may use
+	if mayUseUnknownAddress(p.Attachment) && !p.isStrict {
 		allowed.Sources = append(allowed.Sources, allIPv4)
 	}
 	return allowed
