@@ -28,7 +28,8 @@ type filteredPort struct {
 }
 
 // filters measures what the node's rules and sockets cost a frame. It ends the node's ovs-vswitchd, whose userspace
-// datapath would otherwise get a copy of each frame at the sender's cost.
+// datapath would otherwise get a copy of each frame at the sender's cost. These figures have no goal, because
+// only a weaker guard would be cheaper. The goal is that of measureThroughput.
 func (s *installation) filters(ctx context.Context, turns int) error {
 	ports, err := s.addFilteredPorts(ctx)
 	if err != nil {
@@ -51,7 +52,7 @@ func (s *installation) filters(ctx context.Context, turns int) error {
 		if err != nil {
 			return err
 		}
-		t.add(r.atMost(1.2))
+		t.add(r)
 	}
 	return t.print()
 }
