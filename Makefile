@@ -68,7 +68,7 @@ CLUSTER := $(CURDIR)/.cluster
 cluster: override IMAGE =
 cluster: IMAGE_ARGS = --arch $(shell go env GOARCH)
 cluster: root packages tools build image ## start a Kubernetes cluster of two real nodes, with pods on a network, that stays up
-	@test/cluster/cluster.sh up "$(CLUSTER)" $(BIN)/image/image.tar
+	@VLANS=yes test/cluster/cluster.sh up "$(CLUSTER)" $(BIN)/image/image.tar
 	@ln -s "$(CURDIR)/$(BIN)/ovn-dhcp-ipam" "$(CLUSTER)/bin/kubectl-ovn_dhcp"
 	@ln -s kubectl-ovn_dhcp "$(CLUSTER)/bin/kubectl_complete-ovn_dhcp"
 	@. "$(CLUSTER)/env" && test/cluster/install.sh manifest && \

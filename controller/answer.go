@@ -129,6 +129,7 @@ func (l *loop) answer(db Database, q assess.Question) assess.Controller {
 	}
 	if q.Request != nil {
 		out.RequestRefusal = l.state.ReviewRequest(k, q.Request)
+		out.GrantedSubnets = l.state.GrantedSubnets(k)
 		out.Proposal = l.state.ProposeGrant(k, q.Request)
 	}
 	if q.Network != nil {

@@ -95,10 +95,10 @@ func TestTable(t *testing.T) {
 shop        web   node1   default/lan   7e:c9:bb:84:00:55   10.1.192.142/24   bound   1h0m0s+   address   PortNotBound (1m0s ago)
 shop        vm       node1   default/lan     7e:c9:bb:84:00:55   10.1.192.9/24     open      1h0m0s+   open       -
 shop        vm2      node1   default/lan     7e:c9:bb:84:00:55   10.1.192.9/24     open      1h0m0s+   disabled   -
-shop        new      node1   default/lan     -                   -                 pending   -         dhcp       -
-shop        new      node1   default/lan/1   -                   -                 pending   -         dhcp       -
+shop        new      node1   default/lan     -                   -                 pending   -         -          -
+shop        new      node1   default/lan/1   -                   -                 pending   -         -          -
 shop        lost     node1   default/lan     7e:c9:bb:84:00:55   -                 lost      -         dhcp       DHCPLeaseLost
-shop        broken   node1   default/lan     -                   -                 pending   -         dhcp       InvalidAnnotation
+shop        broken   node1   default/lan     -                   -                 pending   -         -          InvalidAnnotation
 not read: Events: forbidden
 `
 	if diff := cmp.Diff(want, b.String()); diff != "" {

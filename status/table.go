@@ -199,6 +199,9 @@ func (t *table) row(a Attachment) []string {
 		lease = "node-renewed"
 	}
 	port := a.PortSecurity
+	if a.MAC == "" && port == SecurityDHCP { // There is no port. The schema has no value for that.
+		port = ""
+	}
 	if a.Audit != nil && port != SecurityDisabled {
 		port = "audit:" + a.Audit.State
 	}

@@ -19,3 +19,17 @@ func TestEmptyTableDoesNotDenyThatAttachmentsExist(t *testing.T) {
 		t.Errorf("got %q, want %q", out.String(), want)
 	}
 }
+
+func TestTableShowsNoPortWithoutEntry(t *testing.T) {
+	for mac, want := range map[string]bool{"": false, "02:00:00:00:00:01": true} {
+		var out strings.Builder
+		printer, err := NewPrinter(&out, "", false, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		err = printer.Print([]Attachment{{MAC: mac, PortSecurity: SecurityDHCP}})
+		if err != nil || strings.Contains(out.String(), SecurityDHCP) != want {
+			t.Errorf("MAC address %q: %v:\n%s", mac, err, &out)
+		}
+	}
+}

@@ -152,9 +152,9 @@ func (f AuditFacts) Requests() (requests []GrantRequest) {
 type auditedNIC struct {
 	Record
 	// port is nil unless the node has described it.
-	port        *AuditedPort
-	isNodeAsked bool
-	senders     []auditedSender
+	port                         *AuditedPort
+	isNodeAsked, hasNodeAnswered bool
+	senders                      []auditedSender
 }
 
 // auditedSender has the facts about one sample, or about a whole finding that its samples don't cover.
@@ -174,6 +174,7 @@ func (f AuditFacts) nics() (nics []auditedNIC) {
 	reviews := f.Reviews
 	for _, r := range f.Records {
 		nic := auditedNIC{Record: r, port: f.portOf(r), isNodeAsked: f.Ports != nil, senders: sendersIn(r.Audit.Report)}
+		_, nic.hasNodeAnswered = f.Ports[r.Pod.Spec.NodeName]
 		for i := range nic.senders {
 			s := &nic.senders[i]
 			if nic.port == nil || s.isIncomplete || s.First.IsZero() || !DropReason(s.reason).IsKnown() {

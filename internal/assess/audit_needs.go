@@ -27,11 +27,13 @@ const (
 	NeedsAuditMode AuditNeed = "audit-mode"
 	// NeedsReview means that nothing is proposed, because the address may be another's, or a setting is wrong or unknown.
 	NeedsReview AuditNeed = "review"
+	// NeedsUnknown means that the command has no answer from a daemon.
+	NeedsUnknown AuditNeed = "unknown"
 )
 
 // AuditNeeds returns all needs, the easiest first.
 func AuditNeeds() []AuditNeed {
-	return []AuditNeed{NeedsTraffic, NeedsGrant, NeedsAnnotation, NeedsAuditMode, NeedsReview}
+	return []AuditNeed{NeedsTraffic, NeedsGrant, NeedsAnnotation, NeedsAuditMode, NeedsReview, NeedsUnknown}
 }
 
 // auditVerdict is the conclusion about one sender. wants has the addresses or privileges that would allow its frames.
@@ -60,7 +62,9 @@ func (nic auditedNIC) judge(s auditedSender, rival string) auditVerdict {
 	case s.First.IsZero():
 		return toReview("an older daemon has reported this without details; use trace")
 	case !nic.isNodeAsked:
-		return toReview("not checked, because no node was asked")
+		return auditVerdict{need: NeedsUnknown, why: "not checked, because no node was asked"}
+	case !nic.hasNodeAnswered:
+		return auditVerdict{need: NeedsUnknown, why: "not checked, because this command could not ask node " + nic.Pod.Spec.NodeName}
 	case c == nil:
 		return toReview("not checked, because node %s has not described the port", nic.Pod.Spec.NodeName)
 	}
@@ -108,6 +112,8 @@ func (nic auditedNIC) judgeAddress(s auditedSender, rival string) auditVerdict {
 	switch {
 	case c.Adoption.Grants(c.addr):
 		return auditVerdict{need: NeedsTraffic} // The node is about to close the finding.
+	case objection == uncheckedWithController:
+		return auditVerdict{need: NeedsUnknown, why: objection}
 	case objection != "":
 		return toReview("%s", objection)
 	case c.OffLink && !c.Claimed && onLink < 0:

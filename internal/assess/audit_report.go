@@ -76,6 +76,8 @@ type AuditedFrames struct {
 type AuditGrant struct {
 	For    []string       `json:"for"`
 	Object map[string]any `json:"object"`
+	// LacksGateway says that the grant has IPv4 ranges, whose gateway a person has to add.
+	LacksGateway bool `json:"-"`
 }
 
 // wish is a proposal for one sender. user names the workload and what it has used.
@@ -273,7 +275,7 @@ func grantsFor(wishes []wish) []AuditGrant {
 		}
 		slices.Sort(users)
 		object, _ := merged.Object() // There is no wish with an unknown subnet.
-		grants = append(grants, AuditGrant{For: slices.Compact(users), Object: object})
+		grants = append(grants, AuditGrant{For: slices.Compact(users), Object: object, LacksGateway: slices.ContainsFunc(merged.Addrs, netip.Addr.Is4)})
 	}
 	return grants
 }

@@ -76,7 +76,7 @@ func TestAuditGrantsOnlyWhatIsChecked(t *testing.T) {
 		"outside host":       {func(c *auditCase) { c.port.Holders[c.sample.Source] = "02:00:00:00:00:02" }, NeedsReview, 0},
 		"stopped VM":         {func(c *auditCase) { c.review.Refusal = new("it is adopted") }, NeedsReview, 0},
 		"no probe":           {func(c *auditCase) { c.port.Holders = nil }, NeedsReview, 0},
-		"no controller":      {func(c *auditCase) { c.review = GrantReview{} }, NeedsReview, 0},
+		"no controller":      {func(c *auditCase) { c.review = GrantReview{} }, NeedsUnknown, 0},
 		"no node":            {func(c *auditCase) { c.port.Pod = "other" }, NeedsReview, 0},
 		"balancer":           {func(c *auditCase) { c.sample.Claimed = false }, NeedsReview, 0},
 		"unknown subnet":     {func(c *auditCase) { c.port.Subnets = nil }, NeedsReview, 0},
@@ -172,5 +172,30 @@ func TestAuditPromisesNoAdoptionOverLimit(t *testing.T) {
 		if got := Audit(auditFactsOf(c)).Workloads[0]; got.Needs != want {
 			t.Errorf("limit %d: got %+v, want %s", limit, got, want)
 		}
+	}
+}
+
+func TestAuditBlamesNoUnaskedNode(t *testing.T) {
+	f := auditFactsOf(newAuditCase("shop"))
+	clear(f.Ports)
+	if got := Audit(f).Workloads[0]; got.Needs != NeedsUnknown || !strings.Contains(got.WouldDrop[0].Why, "could not ask node n1") {
+		t.Errorf("got %+v", got)
+	}
+}
+
+func TestAuditAsksForGateway(t *testing.T) {
+	if got := Audit(auditFactsOf(newAuditCase("shop"))).Grants[0]; !got.LacksGateway {
+		t.Errorf("got %+v", got)
+	}
+}
+
+func TestTraceTakesSubnetFromGrants(t *testing.T) {
+	c := newAuditCase("shop")
+	answer := &Controller{RequestRefusal: new(""), GrantedSubnets: c.port.Subnets}
+	c.port.Subnets = nil
+	drop := c.port.dropOf(string(c.reason), c.sample).Reviewed(answer)
+	got := fmt.Sprint(newDropCase(drop, Evidence{Node: &Node{Holders: c.port.Holders}}).explain().remedies)
+	if strings.Contains(got, "SUBNET") || !strings.Contains(got, "subnet:192.0.2.0/24") {
+		t.Errorf("got %s", got)
 	}
 }

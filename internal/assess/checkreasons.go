@@ -11,6 +11,7 @@ import (
 // These reasons come only from the checks of a trace, and have no Event.
 const (
 	reasonPodNotRunning     = "PodNotRunning"
+	reasonPodStarting       = "PodStarting"
 	reasonNoNodeForNetwork  = "NoNodeForNetwork"
 	reasonNotRequested      = "ResourceNotRequested"
 	reasonNoVSwitch         = "OpenVSwitchUnavailable"
@@ -74,6 +75,7 @@ var checkMeanings = map[string]meaning{
 	podevent.StartedWithoutLease: {finding.Workload, finding.Advice, placeLease, nil, "if the guest needs a lease on this NIC, check the DHCP server and the way to it"},
 
 	reasonPodNotRunning: {kind: finding.Workload, impact: finding.Advice},
+	reasonPodStarting:   {kind: finding.Workload, impact: finding.Advice},
 	reasonIsolated:      {kind: finding.Workload, impact: finding.Advice},
 	reasonNoVSwitch:     {kind: finding.Node, impact: finding.AtRisk},
 	reasonNoNorthbound:  {kind: finding.Node, impact: finding.AtRisk},

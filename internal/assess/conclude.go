@@ -23,7 +23,7 @@ func Trace(now time.Time, e Evidence) Results {
 	for _, f := range a.recordedFindings() {
 		results = a.merge(results, f)
 	}
-	results = a.withUnexplainedFailure(results)
+	results = a.allowingForStart(a.withUnexplainedFailure(results))
 	results.removeReferrals()
 	return a.withCancelRemedy(results)
 }
@@ -47,7 +47,7 @@ func (all Results) Findings() []finding.Finding {
 			continue
 		}
 		findings = append(findings, r.Finding)
-		hasStopped = hasStopped || r.hasFailed() && (r.Impact == finding.Outage || r.Place == placePod)
+		hasStopped = hasStopped || r.hasFailed() && (r.Impact == finding.Outage || r.Place == placePod || r.Reason == reasonPodStarting)
 	}
 	finding.SortByImpact(findings)
 	return findings

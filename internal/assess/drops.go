@@ -45,6 +45,7 @@ func (d Drop) Reviewed(c *Controller) Drop {
 	if d.Facts != nil && c != nil {
 		d.Facts = new(*d.Facts)
 		d.Facts.refusal = c.RequestRefusal
+		d.Facts.grantedSubnets = c.GrantedSubnets
 	}
 	switch {
 	case c == nil || c.RequestRefusal == nil:

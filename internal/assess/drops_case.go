@@ -44,7 +44,7 @@ func newDropCase(d Drop, e Evidence) dropCase {
 	e.Namespace = port.Namespace
 	e.NADKey = port.NADKey
 	c := dropCase{DropFacts: *d.Facts, DropPort: port, reason: DropReason(d.Reason), owners: ownersAround(port, e)}
-	c.grantee = grantee{evidence: e, network: port.Network, subnets: port.Subnets, isGuest: port.IsVM, privileges: port.Granted}
+	c.grantee = grantee{evidence: e, network: port.Network, subnets: slices.Concat(port.Subnets, c.grantedSubnets), isGuest: port.IsVM, privileges: port.Granted}
 	if len(d.Samples) > 0 {
 		c.sample = d.Samples[len(d.Samples)-1]
 	}

@@ -33,6 +33,8 @@ type DropFacts struct {
 
 	// refusal is the controller's RequestRefusal for the Drop's Request.
 	refusal *string
+	// grantedSubnets is from the same answer.
+	grantedSubnets []netip.Prefix
 }
 
 // DropPort describes the port whose frames are dropped, as its node has set it up.

@@ -331,6 +331,8 @@ type Controller struct {
 	Advisories map[string]string `json:"advisories,omitempty"`
 	// RequestRefusal says why no grant would allow the question's Request; "" if one would. It is nil if that wasn't checked.
 	RequestRefusal *string `json:"requestRefusal,omitempty"`
+	// GrantedSubnets are those that the network's grants name. They come only with the answer to a Request.
+	GrantedSubnets []netip.Prefix `json:"grantedSubnets,omitempty"`
 	// Audit has an item for each of the requests in an AuditQuestion, unless the controller is too old for that.
 	Audit []GrantReview `json:"audit,omitempty"`
 	// Proposal is the grant that the pod's namespace lacks for that Request; nil if none would help.

@@ -86,7 +86,7 @@ func (h *Health) addMissingOffer(r ResourceHealth, nads []ReportedObject) {
 	}
 	var all obstacles
 	for _, why := range slices.Sorted(maps.Keys(r.NotOfferedBy)) {
-		all.add(obstacleOf(r.Name, why), r.NotOfferedBy[why]...)
+		all.add(obstacleOf(r.Name, nads[0].Namespace+"/"+nads[0].Name, why), r.NotOfferedBy[why]...)
 	}
 	for _, nad := range nads {
 		h.Findings = append(h.Findings, all.explain(nad.findingOf(reasonNoNodeForNetwork, "no node offers its resource, so workloads that request it can't start or migrate")))

@@ -177,3 +177,29 @@ func (r Record) hasAudited(a Address) bool {
 	}
 	return slices.ContainsFunc(report.MACs, func(mac string) bool { return a.isEither(report.Addrs[mac], mac) })
 }
+
+// SiteRole returns a text such as "the gateway of network shop/lan" if a pod relies on the host with an address, or else "".
+func SiteRole(pod *corev1.Pod, address Address) string {
+	annotation := podnet.AnnotationKeyOf(pod)
+	if !address.IP.IsValid() || podend.Completed(pod) || !strings.Contains(annotation.Value(pod), address.String()) {
+		return ""
+	}
+	networks, _ := annotation.Networks(pod) // It has no keys if it can't be read.
+	for _, key := range networks.Keys() {
+		e, _, err := networks.Entry(key)
+		if err != nil || e.IPAMMode != podnet.IPAMTypeDHCP {
+			continue
+		}
+		var roles []string
+		if slices.Contains(e.Gateways, address.IP) {
+			roles = append(roles, RoleGateway)
+		}
+		if e.DHCP.Server == address.IP {
+			roles = append(roles, RoleDHCPServer)
+		}
+		if len(roles) > 0 {
+			return fmt.Sprintf("the %s of network %s", strings.Join(roles, " and "), podnet.NADName(key))
+		}
+	}
+	return ""
+}

@@ -5,6 +5,7 @@ package assess
 
 import (
 	"fmt"
+	"net/netip"
 	"slices"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
@@ -27,7 +28,7 @@ func (n networkNode) checkNeighbor() NetworkCheck {
 	case network.IPv6Only && len(found.Neighbors) > 0:
 		return ok("a router or DHCPv6 server answers: %s", describeHosts(found.Neighbors)).showing(describeHosts(found.Neighbors))
 	case !network.IPv6Only && !network.neighbor().IsValid():
-		return newResult(Unknown, nameAHost, "not checked: no static range of the network names a gateway").showing("")
+		return withoutGateway(n.site().Peer, n.site().Passes).showing("")
 	case len(found.Neighbors) > 0:
 		return ok("%s answers ARP on %s", network.neighbor(), network.vlan()).showing(network.neighbor().String())
 	case found.NeighborError != "":
@@ -36,6 +37,16 @@ func (n networkNode) checkNeighbor() NetworkCheck {
 		return notReachingSite()
 	}
 	return n.explainSilentNeighbor().showing("none")
+}
+
+// withoutGateway is the result for a network that names no host to ask. The node may still have measured the unicast MTU,
+// with a peer that it knows from elsewhere.
+func withoutGateway(peer netip.Addr, passes int) Result {
+	r := newResult(Unknown, nameAHost, "not checked: no static range of the network names a gateway")
+	if !peer.IsValid() || passes == 0 {
+		return r
+	}
+	return r.alsoSeen("the unicast MTU was measured with %s, which the node knows on this VLAN", peer)
 }
 
 func (n networkNode) explainSilentNeighbor() Result {

@@ -111,17 +111,39 @@ func keepsAway(taint corev1.Taint, pod *corev1.Pod) bool {
 }
 
 // shortage returns why a node can't give a pod one of its resources.
-func (p *Placement) shortage(requests map[corev1.ResourceName]int64, node *corev1.Node) (o obstacle, isShort bool) {
+func (a *attachment) shortage(requests map[corev1.ResourceName]int64, node *corev1.Node) (o obstacle, isShort bool) {
+	nadOf := map[corev1.ResourceName]string{a.NADResource: podnet.NADName(a.NADKey)}
 	for _, name := range slices.Sorted(maps.Keys(requests)) {
 		offer := noderesource.OfferOf(node, name)
 		if why := whyNotOffered(offer); why != "" {
-			return obstacleOf(name, why), true
+			return obstacleOf(name, nadOf[name], why), true
 		}
-		if offer.Quantity-p.taken[node.Name][name] < requests[name] {
+		if offer.Quantity-a.Placement.taken[node.Name][name] < requests[name] {
 			return obstacle{fmt.Sprintf("too little of %s is left for the pod, which requests %d", name, requests[name]), freePorts}, true
 		}
 	}
 	return obstacle{}, false
+}
+
+// lacksOnlyTest reports whether a node has all that a pod requests, apart from the resources that it is still testing.
+func (p *Placement) lacksOnlyTest(requests map[corev1.ResourceName]int64, node *corev1.Node) bool {
+	for name, n := range requests {
+		offer := noderesource.OfferOf(node, name)
+		if whyNotOffered(offer) != noderesource.Testing && offer.Quantity-p.taken[node.Name][name] < n {
+			return false
+		}
+	}
+	return true
+}
+
+// placementFindings returns the finding of a trace about a pod that our resources keep from all nodes, or nothing.
+func (a *attachment) placementFindings(p *Placement) []finding.Finding {
+	a.Placement = p
+	r := a.unscheduled()
+	if r.Reason != reasonNoNodeForNetwork {
+		return nil
+	}
+	return a.withCancelRemedy(a.complete(Results{r})).Findings()
 }
 
 // unscheduled explains a pod that has no node. It blames our resources only if they rule out all nodes that the pod could use.
@@ -137,11 +159,13 @@ func (a *attachment) unscheduled() Result {
 	}
 	var short, excluded obstacles
 	var free []string
+	awaitsTest := false
 	for _, node := range p.Nodes {
 		if why := p.exclusion(a.Subject, node); why != "" {
 			excluded.add(obstacle{text: why}, node.Name)
-		} else if o, isShort := p.shortage(requests, node); isShort {
+		} else if o, isShort := a.shortage(requests, node); isShort {
 			short.add(o, node.Name)
+			awaitsTest = awaitsTest || p.lacksOnlyTest(requests, node)
 		} else {
 			free = append(free, node.Name)
 		}
@@ -151,6 +175,8 @@ func (a *attachment) unscheduled() Result {
 		r = r.alsoSeen("its networks are offered on %s, but other pods may have used them up, and were not read: %v", someNodes(free), p.PodsError)
 	case len(free) > 0:
 		r = r.alsoSeen("its networks have room on %s", someNodes(free))
+	case awaitsTest:
+		r = failed("", "it is not scheduled yet, because a node is still testing its networks").as(reasonPodStarting)
 	case len(short.order) > 0:
 		r = a.unschedulable(requests)
 	}

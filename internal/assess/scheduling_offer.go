@@ -4,6 +4,7 @@
 package assess
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -44,7 +45,7 @@ const freePorts = "stop or move workloads of that network, or add nodes (docs/re
 // offerObstacles describes each reason for which a node doesn't offer a resource.
 var offerObstacles = map[noderesource.Reason]obstacle{
 	noderesource.NoMapping: {"the physical network has no bridge", "map the physical network to an existing bridge in the node's ovn-bridge-mappings"},
-	noderesource.CutOff:    {"nothing on the VLAN answers, although another node was answered", `repair the node's connection to the VLAN; "kubectl ovn-dhcp trace network" shows the possible causes`},
+	noderesource.CutOff:    {"nothing on the VLAN answers, although another node was answered", "repair the node's connection to the VLAN"},
 	noderesource.Full:      {"the port limit is reached", freePorts},
 	noderesource.Testing:   {"the first test of the network is under way", "wait for a minute"},
 	notReported:            {"the node daemon has not reported on it", "check that a network has this name in its annotation " + noderesource.NADAnnotation + ", and that the node runs a daemon that is newer than v0.6.0"},
@@ -52,10 +53,14 @@ var offerObstacles = map[noderesource.Reason]obstacle{
 	notAllocatable:         {"the node daemon wants to offer it, but the Node's status doesn't have it", "if that lasts, see the logs of the node daemon and the kubelet"},
 }
 
-func obstacleOf(name corev1.ResourceName, why noderesource.Reason) obstacle {
+// obstacleOf describes why a node doesn't offer a resource. nad is a NAD that names it, or "" if none is known.
+func obstacleOf(name corev1.ResourceName, nad string, why noderesource.Reason) obstacle {
 	o, isKnown := offerObstacles[why]
 	if !isKnown {
 		o = obstacle{fmt.Sprintf("the node daemon reports %.40q", why), "see the node daemon's log"}
+	}
+	if why == noderesource.CutOff {
+		o.remedy += fmt.Sprintf(`; "kubectl ovn-dhcp trace network %s" shows the possible causes`, cmp.Or(nad, "NAME"))
 	}
 	o.text = fmt.Sprintf("%s is not offered, because %s", name, o.text)
 	return o

@@ -67,6 +67,8 @@ func TestPendingPod(t *testing.T) {
 		"completed pods":   {fill(corev1.PodSucceeded), reasonPodNotRunning, "have room on good"},
 		"cordon":           {func(e *Evidence) { e.Placement.Nodes[0].Spec.Unschedulable = true }, reasonNoNodeForNetwork, "nothing on the VLAN answers"},
 		"taint":            {taint(corev1.TaintEffectNoSchedule), reasonNoNodeForNetwork, "doesn't tolerate the taint control-plane"},
+		"first test":       {func(e *Evidence) { e.Placement.Nodes[0] = nodeWithLAN("good", noderesource.Testing) }, reasonPodStarting, "wait for a minute"},
+		"cut off":          {func(e *Evidence) { e.Placement.Nodes = e.Placement.Nodes[1:] }, reasonNoNodeForNetwork, `trace network default/lan"`},
 		"weak taint":       {taint(corev1.TaintEffectPreferNoSchedule), reasonPodNotRunning, "have room on good"},
 		"tolerated taint":  {taint(corev1.TaintEffectNoExecute, corev1.Toleration{Key: "control-plane"}), reasonPodNotRunning, "have room on good"},
 		"no mapping":       {func(e *Evidence) { e.Placement.Nodes[0] = nodeWithLAN("good", noderesource.NoMapping) }, reasonNoNodeForNetwork, "an existing bridge"},
@@ -102,6 +104,10 @@ func TestPendingPod(t *testing.T) {
 			got := Trace(now, *e).Findings()
 			if len(got) != 1 || got[0].Reason != test.reason || !strings.Contains(got[0].Message()+got[0].Advice(), test.text) || len(got[0].Observations) > 4 {
 				t.Errorf("got %+v, want one short %s with %q", got, test.reason, test.text)
+			}
+			listed := Around(e.Subject, e.NADKey, Surroundings{Placement: e.Placement}, nil)
+			if hasReason(listed, reasonNoNodeForNetwork) != isFault(got[0]) {
+				t.Errorf("status has %+v, but trace has %+v", listed, got)
 			}
 		})
 	}

@@ -30,6 +30,8 @@ type Surroundings struct {
 	InvalidPolicies []ObjectProblem
 	// HasNoKubelet says that nobody reports a failed ADD in an Event.
 	HasNoKubelet bool
+	// Placement is nil unless the pod AwaitsPlacement.
+	Placement *Placement
 }
 
 // Around returns the findings that an attachment's surroundings add to those that are Recorded.
@@ -48,6 +50,9 @@ func Around(pod *corev1.Pod, nadKey string, s Surroundings, recorded []finding.F
 	}
 	if d, node := s.Daemons, pod.Spec.NodeName; d != nil && node != "" {
 		d.eachProblem(node, add)
+	}
+	if s.Placement != nil {
+		findings = append(findings, read().placementFindings(s.Placement)...)
 	}
 	findings = append(findings, s.blockingPolicies(pod)...)
 	isExplained := len(findings) > 0 || slices.ContainsFunc(recorded, isFault)

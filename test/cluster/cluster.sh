@@ -21,6 +21,7 @@
 #
 # With POD_NETWORK=ovn-kubernetes the cluster has no OVN and no pod network until ovn-kubernetes.sh
 # installs them. Its nodes then have one NIC, which is on the physical network.
+# With that setting or with VLANS=yes, the physical network also has the VLANs 100 and 200.
 #
 # All of it is in namespaces of its own, and ends with one process. With LIFELINE=yes that
 # one ends, too, when standard input does.

@@ -181,6 +181,10 @@ if [ "$POD_NETWORK" = ovn-kubernetes ]; then
 	dhcp --interface=vlan100 --dhcp-range="10.1.100.100,10.1.100.200,$LEASE_TIME" \
 		--dhcp-range="set:layer2,10.50.0.100,10.50.0.200,255.255.255.0,$LEASE_TIME" \
 		--dhcp-option=tag:layer2,option:classless-static-route,0.0.0.0/0,10.50.0.1,10.1.192.0/24,10.50.0.1
+elif [ -n "${VLANS-}" ]; then
+	vlan
+	dhcp --interface=vlan100 --dhcp-range="10.1.100.100,10.1.100.200,$LEASE_TIME"
+	ovn
 else
 	dhcp
 	ovn

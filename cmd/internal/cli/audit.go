@@ -86,13 +86,14 @@ func (c *auditCollector) readObjects(ctx context.Context, p *progress) error {
 
 func (c *auditCollector) readPods(ctx context.Context, p *progress) error {
 	read := 0
+	isChosen := networkMatcher(ctx, c.from, c.network)
 	return c.from.EachPod(ctx, c.namespace, "", func(pods []corev1.Pod) error {
 		for _, pod := range pods {
 			if !c.selects(&pod) {
 				continue
 			}
 			for _, r := range assess.AuditedRecords(&pod) {
-				if c.network == "" || isOnNetwork(r.NADKey, c.network) {
+				if isChosen(r.NADKey) {
 					c.facts.Records = append(c.facts.Records, r)
 				}
 			}
@@ -149,7 +150,8 @@ func (c *auditCollector) askNodes(ctx context.Context, records []assess.Record, 
 		}
 	}
 	c.facts.Ports = map[string][]assess.AuditedPort{}
-	p.set("asked 0 of %d nodes", len(podsOn))
+	const asked = "asked %d of %d nodes"
+	p.count(asked, 0, len(podsOn))
 	var mu sync.Mutex
 	var all errgroup.Group
 	all.SetLimit(auditedNodesAtOnce)
@@ -166,7 +168,7 @@ func (c *auditCollector) askNodes(ctx context.Context, records []assess.Record, 
 			default:
 				c.facts.Ports[answer.Name] = answer.Audit
 			}
-			p.set("asked %d of %d nodes", len(c.facts.Ports)+len(c.failures), len(podsOn))
+			p.count(asked, len(c.facts.Ports)+len(c.failures), len(podsOn))
 			return nil
 		})
 	}
@@ -196,9 +198,10 @@ func (c *auditCollector) askNode(ctx context.Context, target string, pods []stri
 
 // askController has the requests reviewed. The controller of any zone knows the addresses and grants of all.
 func (c *auditCollector) askController(ctx context.Context, p *progress) error {
+	const checked = "checked %d of %d addresses with the controller"
 	requests := c.facts.Requests()
 	for part := range slices.Chunk(requests, maxAuditItems) {
-		p.set("checked %d of %d addresses with the controller", len(c.facts.Reviews), len(requests))
+		p.count(checked, len(c.facts.Reviews), len(requests))
 		limited, cancel := context.WithTimeout(ctx, askTimeout)
 		answer, err := answered[assess.Controller](c.daemons.controller(limited, c.workingZone(), assess.AuditQuestion{Requests: part}.Question()))
 		cancel()
@@ -212,6 +215,7 @@ func (c *auditCollector) askController(ctx context.Context, p *progress) error {
 		}
 		c.facts.Reviews = append(c.facts.Reviews, answer.Audit...)
 	}
+	p.count(checked, len(requests), len(requests))
 	return nil
 }
 

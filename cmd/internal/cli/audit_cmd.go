@@ -23,6 +23,8 @@ type auditCommand struct {
 	allNamespaces bool
 	selector      string
 	output        outputFormat
+	// workload is the pod or VM that the arguments name, or "".
+	workload string
 }
 
 func newAudit(program string, source *sourceFlags) *cobra.Command {
@@ -116,6 +118,7 @@ func (c *auditCommand) chooseWorkloads(ctx context.Context, args []string) error
 	if err != nil {
 		return err
 	}
+	c.workload = only.kind + "/" + only.name
 	c.namespace = cmp.Or(only.namespace, c.namespace, "default")
 	c.selects = func(pod *corev1.Pod) bool { return resourceName(only.kind, pod) == only.name }
 	_, err = find(ctx, c.from, only.kind, c.namespace, only.name)
@@ -128,7 +131,7 @@ func (c *auditCommand) print(report assess.AuditReport) error {
 	case c.output == formatJSON:
 		return c.output.print(report)
 	case len(report.Workloads) == 0:
-		printLine(os.Stderr, "No workload in audit mode was found in %s.", text.scope(c.namespace))
+		printLine(os.Stderr, "No workload in audit mode was found in %s%s.", text.scope(c.namespace), c.filterClause())
 		return nil
 	case c.output == formatYAML:
 		fmt.Fprint(os.Stderr, text.besideGrants())
@@ -136,4 +139,12 @@ func (c *auditCommand) print(report assess.AuditReport) error {
 	}
 	_, err := fmt.Fprint(os.Stdout, text.whole())
 	return err
+}
+
+// filterClause returns the words with which a message repeats what has narrowed the list.
+func (c *auditCommand) filterClause() string {
+	if filter := cmp.Or(c.workload, c.selector); filter != "" {
+		return networkClause(c.network) + " that matches " + filter
+	}
+	return networkClause(c.network)
 }

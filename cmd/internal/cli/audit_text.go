@@ -37,7 +37,8 @@ func (t auditText) whole() string {
 		t.findings(),
 		t.section("These need an annotation in their pod template, and a restart:", t.annotationLines),
 		t.section("These must stay in audit mode, unless you change them:", t.reasonsFor(assess.NeedsAuditMode)),
-		t.section("These need your review, and get no grant for it:", t.reasonsFor(assess.NeedsReview)),
+		t.section("These need your review, so no grant is proposed:", t.reasonsFor(assess.NeedsReview)),
+		t.section("What these need is not known:", t.reasonsFor(assess.NeedsUnknown)),
 		t.section("Frames may have gone unnoticed:", t.gapLines),
 		t.section("Notes:", func(w assess.AuditedWorkload) []string { return t.wrapped(w.Notes) }),
 		t.summary(),
@@ -243,7 +244,7 @@ func (t auditText) besideGrants() (text string) {
 	}
 	left := 0
 	for _, w := range t.Workloads {
-		if w.Needs != "" && w.Needs != assess.NeedsGrant {
+		if w.Needs != "" && w.Needs != assess.NeedsGrant && w.Needs != assess.NeedsUnknown {
 			left++
 		}
 	}
@@ -265,6 +266,9 @@ func printProposedGrants(w io.Writer, grants []assess.AuditGrant) error {
 			return err
 		}
 		b.WriteString("---\n# Check that each address is the workload's own, and outside of the DHCP pool.\n")
+		if grant.LacksGateway {
+			printLine(&b, `# If the subnet has a gateway, add it to each IPv4 range as "gateway", so that the nodes probe it.`)
+		}
 		for _, user := range grant.For {
 			printLine(&b, "# %s", user)
 		}

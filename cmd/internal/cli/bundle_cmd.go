@@ -108,7 +108,7 @@ func (c *bundleCommand) write(ctx context.Context, w io.Writer) error {
 		return err
 	}
 	progress := startProgress(os.Stderr)
-	c.Progress = func(done, total int) { progress.set("read %d of %d files", done, total) }
+	c.Progress = func(done, total int) { progress.count("read %d of %d files", done, total) }
 	c.Version = Version()
 	c.Findings = c.findings(api)
 	missing, err := bundle.Write(ctx, w, api, c.Options)
@@ -133,6 +133,9 @@ func (c *bundleCommand) chooseNamespaces(ctx context.Context, api *kube.User) (e
 	}
 	c.DaemonNamespace, err = daemonNamespace(ctx, api, c.DaemonNamespace)
 	if apierrors.IsForbidden(err) { // The bundle will note that the daemons' pods can't be read.
+		if c.Namespace == "" {
+			printLine(os.Stderr, "Warning: you may not read all namespaces; to collect the objects of yours, add -n NAMESPACE")
+		}
 		c.DaemonNamespace = defaultNamespace
 		return nil
 	}

@@ -4,6 +4,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/capture"
@@ -29,6 +31,8 @@ type captureCommand struct {
 	daemons       daemons
 	request       capture.Request
 	network, file string
+	// placeWidth is the width of the longest name of a port.
+	placeWidth int
 }
 
 func newCapture(program string, source *sourceFlags) *cobra.Command {
@@ -98,15 +102,47 @@ func (c *captureCommand) run(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
+	if err := c.locateDaemons(ctx, pod); err != nil {
+		return err
+	}
 	if err := c.completeRequest(ctx, newNADCache(from), workload, pod); err != nil {
 		return err
 	}
-	nodes, err := c.chooseNodes(ctx, from, workload, pod)
-	if err != nil {
-		return err
+	out := &captureOutput{workload: workload.String(), path: c.file, stdout: os.Stdout, stderr: os.Stderr, placeWidth: c.placeWidth}
+	return runCapture(ctx, c.request, c.chooseNodes(from, workload, pod), out)
+}
+
+// locateDaemons finds the daemons' namespace. It comes first, because no other hint helps a user who may not reach them.
+func (c *captureCommand) locateDaemons(ctx context.Context, pod *corev1.Pod) (err error) {
+	d := &c.daemons
+	if d.api == nil || d.nodeSocket != "" {
+		return nil
 	}
-	out := &captureOutput{workload: workload.String(), path: c.file, stdout: os.Stdout, stderr: os.Stderr}
-	return runCapture(ctx, c.request, nodes, out)
+	d.namespace, err = daemonNamespace(ctx, d.api, d.namespace)
+	if err == nil {
+		_, err = d.api.PodsNamed(ctx, d.namespace, Program+"-node", pod.Spec.NodeName)
+	}
+	if apierrors.IsForbidden(err) {
+		return fmt.Errorf("capture needs the rights to list pods and to use pods/exec in the daemons' namespace; ask a cluster administrator, "+
+			"or set --daemon-namespace if you have these rights and the daemons are not in %s", cmp.Or(d.namespace, defaultNamespace))
+	}
+	return err
+}
+
+// checkNetwork returns an error if the capture would wait for a port that never comes.
+func (c *captureCommand) checkNetwork(ctx context.Context, from cluster, workload resourceArg, pod *corev1.Pod) error {
+	keys, err := attachmentKeys(ctx, from, pod)
+	switch {
+	case err != nil:
+		return err
+	case len(keys) == 0 && pod.Status.Phase == corev1.PodRunning:
+		return fmt.Errorf("%s is on no network with ipam.type dhcp", workload)
+	case len(keys) == 0: // Without Multus, a pod need not select the network of its coming ADD.
+		return nil
+	case !slices.ContainsFunc(keys, networkMatcher(ctx, from, c.network)):
+		return fmt.Errorf("flag --network: %q: %s is on no such DHCP network; it has %s", c.network, workload, strings.Join(keys, ", "))
+	}
+	return nil
 }
 
 // completeRequest names the workload and its networks in the request, and finds out their plugin type.
@@ -119,9 +155,15 @@ func (c *captureCommand) completeRequest(ctx context.Context, from cluster, work
 	if workload.kind == "vm" {
 		c.request.VM = workload.name
 	}
+	if err := c.checkNetwork(ctx, from, workload, pod); err != nil {
+		return err
+	}
 	keys, err := attachments(ctx, from, pod, c.network)
 	if err != nil {
 		return err
+	}
+	for _, key := range keys {
+		c.placeWidth = max(c.placeWidth, len(capture.Place{Port: key}.String()))
 	}
 	namespace, name, _ := strings.Cut(podnet.NADName(keys[0]), "/")
 	config, err := from.NADConfig(ctx, namespace, name)
@@ -141,7 +183,7 @@ func (c *captureCommand) completeRequest(ctx context.Context, from cluster, work
 }
 
 // chooseNodes decides how to reach the node daemons.
-func (c *captureCommand) chooseNodes(ctx context.Context, from cluster, workload resourceArg, pod *corev1.Pod) (captureNodes, error) {
+func (c *captureCommand) chooseNodes(from cluster, workload resourceArg, pod *corev1.Pod) captureNodes {
 	d := c.daemons
 	if d.nodeSocket == "" && d.api == nil {
 		d.nodeSocket = wire.SocketPath(d.pluginType)
@@ -150,12 +192,7 @@ func (c *captureCommand) chooseNodes(ctx context.Context, from cluster, workload
 		return captureNodes{
 			first: strings.Split(d.nodeSocket, ","),
 			open:  func(socket string) captureStream { return captureAtSocket(socket, c.request) },
-		}, nil
-	}
-	var err error
-	d.namespace, err = daemonNamespace(ctx, d.api, d.namespace)
-	if err != nil {
-		return captureNodes{}, err
+		}
 	}
 	nodes := captureNodes{
 		open:   func(node string) captureStream { return d.captureInPod(node, c.request) },
@@ -164,5 +201,5 @@ func (c *captureCommand) chooseNodes(ctx context.Context, from cluster, workload
 	if pod.Spec.NodeName != "" {
 		nodes.first = []string{pod.Spec.NodeName}
 	}
-	return nodes, nil
+	return nodes
 }

@@ -170,3 +170,18 @@ func TestCaptureRejectsLimits(t *testing.T) {
 		}
 	}
 }
+
+func TestCaptureLeavesRoomForPorts(t *testing.T) {
+	from, err := openDirectory(writeObjects(t, map[string]string{"web.yaml": podOnLAN}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	pod, err := from.GetPod(t.Context(), "default", "web")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var c captureCommand
+	if err := c.completeRequest(t.Context(), from, resourceOfPod(pod), pod); err != nil || c.placeWidth != len("port default/lan") {
+		t.Errorf("got the width %d and %v", c.placeWidth, err)
+	}
+}

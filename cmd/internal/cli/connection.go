@@ -85,7 +85,7 @@ func (c *traceCommand) collectPaths(ctx context.Context, source hostArg, destina
 
 	q := conncheck.Question{Service: destination.service, PluginType: c.daemons.pluginType}
 	if c.network != "" {
-		q.UsesNetwork = func(nadKey string) bool { return isOnNetwork(nadKey, c.network) }
+		q.UsesNetwork = networkMatcher(ctx, from, c.network)
 	}
 	namespace := cmp.Or(c.source.namespace(api), "default")
 	if q.From, err = source.target(ctx, from, namespace); err != nil {

@@ -84,6 +84,9 @@ func (c *healthCollector) miss(what string, err error) {
 	if err == nil {
 		return
 	}
+	if apierrors.IsForbidden(err) { // The API server says so only after more text than a line may have room for.
+		err = fmt.Errorf("no permission (%w)", err)
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.facts.Unread = append(c.facts.Unread, fmt.Sprintf("%s: %v", what, err))

@@ -33,7 +33,9 @@ type healthScreen struct {
 
 func (s healthScreen) text() string {
 	head := append(s.summary(), s.resources()...)
-	tail := slices.Concat(s.problems(), s.listed("pending", s.Pending), s.listed("not read", s.Unread))
+	lists := slices.Concat(s.listed("pending", s.Pending), s.listed("not read", s.Unread))
+	const frame = 4 // These are two empty lines, the table's header, and the line with further reasons.
+	tail := s.cutEnds(append(s.problems(healthLines-frame-len(head)-len(s.Networks)-len(lists)), lists...))
 	if len(tail) > 0 {
 		tail = slices.Insert(tail, 0, "")
 	}
@@ -56,6 +58,18 @@ func (s healthScreen) fit(text string, width int) string {
 	return plaintext.Shorten(text, width)
 }
 
+// cutEnds makes lines printable, and cuts off what exceeds the width. That keeps columns, and leaves no hole in a message.
+func (s healthScreen) cutEnds(lines []string) (cut []string) {
+	for _, line := range lines {
+		runes := []rune(plaintext.Line(line))
+		if !s.full && len(runes) > s.width {
+			runes = append(runes[:s.width-1], '…')
+		}
+		cut = append(cut, string(runes))
+	}
+	return cut
+}
+
 func (s healthScreen) summary() []string {
 	var daemons, versions, objects []string
 	pods := map[string]int{} // by version
@@ -74,8 +88,10 @@ func (s healthScreen) summary() []string {
 		}
 	}
 	none := "none"
+	noObjects := "no policies or grants"
 	if len(s.Unread) > 0 {
 		none = "none seen"
+		noObjects += " seen"
 	}
 	workloads := none
 	if s.Workloads.Total > 0 {
@@ -86,7 +102,7 @@ func (s healthScreen) summary() []string {
 		"Daemons:    " + cmp.Or(strings.Join(daemons, ", "), none),
 		"Versions:   " + strings.Join(append(versions, sourceVersion+" (this command)"), ", "),
 		"Workloads:  " + workloads,
-		"Objects:    " + cmp.Or(strings.Join(objects, ", "), none),
+		"Objects:    " + cmp.Or(strings.Join(objects, ", "), noObjects),
 	}
 }
 
@@ -125,12 +141,7 @@ func (s healthScreen) networks(room int) []string {
 		fmt.Fprint(table, "\n", strings.Join(s.networkRow(n), "\t"))
 	}
 	_ = table.Flush() // A strings.Builder doesn't fail.
-	lines := strings.Split(b.String(), "\n")
-	for i, line := range lines {
-		if runes := []rune(line); !s.full && len(runes) > s.width { // Cutting the end keeps the columns.
-			lines[i] = string(runes[:s.width-1]) + "…"
-		}
-	}
+	lines := s.cutEnds(strings.Split(b.String(), "\n"))
 	rest := s.Networks[len(shown):]
 	if len(rest) == 0 {
 		return lines
@@ -163,8 +174,10 @@ func (s healthScreen) networkRow(n assess.NetworkHealth) []string {
 }
 
 // problems returns a few lines for each of the worst reasons: whom it concerns, and what was observed of the first of them.
-func (s healthScreen) problems() (lines []string) {
-	const most, room = 3, 6 // reasons, and their lines together
+// spare is the number of lines that the rest of the screen leaves.
+func (s healthScreen) problems(spare int) (lines []string) {
+	const most, leastRoom = 3, 6 // reasons, and their lines together
+	room := max(spare, leastRoom)
 	if s.full {
 		return nil
 	}
@@ -184,7 +197,7 @@ func (s healthScreen) problems() (lines []string) {
 	return lines
 }
 
-// wrapped returns an indented text in at most so many lines. The last one has all the rest, which fit shortens.
+// wrapped returns an indented text in at most so many lines. The last one has all the rest, which cutEnds shortens.
 func (s healthScreen) wrapped(text string, most int) []string {
 	const indent = "  "
 	lines := strings.SplitN(strings.TrimSuffix(plaintext.Wrap(indent, text, s.width), "\n"), "\n", most)
@@ -216,7 +229,7 @@ func reasonsOfGroups(groups [][]finding.Finding) (reasons []string) {
 // listed returns one line with the first of some items, or with --full a line for each.
 func (s healthScreen) listed(label string, items []string) (lines []string) {
 	if len(items) > 1 && !s.full {
-		return []string{fmt.Sprintf("%s (1 of %d, see --full): %s", label, len(items), items[0])}
+		return []string{fmt.Sprintf("%s (%d in all, see --full): %s", label, len(items), items[0])}
 	}
 	for _, item := range items {
 		lines = append(lines, label+": "+item)

@@ -87,3 +87,14 @@ func TestImageVersion(t *testing.T) {
 		}
 	}
 }
+
+func TestHealthLeavesNoHoleInMessage(t *testing.T) {
+	message := strings.Repeat("context ", 70) + "vlanID " + strings.Repeat("cause ", 200)
+	h := assess.Health{Findings: []finding.Finding{{Impact: finding.Outage, Observations: []finding.Observation{{Text: message}}}}}
+	text := healthScreen{Health: h, width: 80}.text()
+	for _, want := range []string{"vlanID", "…\n", "no policies or grants\n"} {
+		if !strings.Contains(text, want) || strings.Count(text, "\n") > healthLines {
+			t.Errorf("want %q on one screen:\n%s", want, text)
+		}
+	}
+}

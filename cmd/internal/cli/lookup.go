@@ -52,6 +52,8 @@ type addressSearch struct {
 	namespace string
 	// network and daemonNamespace are the values of these flags.
 	network, daemonNamespace string
+	// siteRole is the first result of assess.SiteRole that run has found.
+	siteRole string
 }
 
 // run returns the attachments that have the address, or were seen with it.
@@ -59,10 +61,14 @@ func (s *addressSearch) run(ctx context.Context) (holders []addressHolder, err e
 	p := startProgress(os.Stderr)
 	defer p.stop()
 	read := 0
+	isChosen := networkMatcher(ctx, s.from, s.network)
 	see := func(pods []corev1.Pod) error {
 		for i := range pods {
+			if s.siteRole == "" {
+				s.siteRole = assess.SiteRole(&pods[i], s.address)
+			}
 			for _, holding := range assess.Holdings(&pods[i], s.address) {
-				if s.network == "" || isOnNetwork(holding.NADKey, s.network) {
+				if isChosen(holding.NADKey) {
 					holders = append(holders, addressHolder{pods[i].DeepCopy(), holding})
 				}
 			}
@@ -108,6 +114,9 @@ func (s *addressSearch) notFound(ctx context.Context) error {
 		where = "namespace " + s.namespace
 	}
 	err := fmt.Errorf("%w in %s is known to use %s%s", errNoLivePod, where, s.address, cmp.Or(networkClause(s.network), " on a DHCP network"))
+	if s.siteRole != "" {
+		err = fmt.Errorf("%w; it is %s", err, s.siteRole)
+	}
 	for _, r := range s.adoptionRecords(ctx) {
 		if (r.Addr == s.address.IP || r.MAC == s.address.String()) && !r.Expired(time.Now()) {
 			err = fmt.Errorf("%w; vm %s/%s has adopted %s on network %s", err, r.Namespace, r.VM, r.Addr, r.Network)

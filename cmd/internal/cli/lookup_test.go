@@ -16,7 +16,7 @@ import (
 func TestLookupByAddress(t *testing.T) {
 	files := map[string]string{}
 	add := func(namespace, name, labels, addr, more string) {
-		entry := fmt.Sprintf(`{"%s/lan": {"ip_addresses": ["%s/24"], "mac_address": "02:00:00:00:00:0%d", "ipam_mode": "dhcp", "dhcp": {"state": "bound"}%s}}`, namespace, addr, len(files), more)
+		entry := fmt.Sprintf(`{"%s/lan": {"ip_addresses": ["%s/24"], "mac_address": "02:00:00:00:00:0%d", "ipam_mode": "dhcp", "gateway_ips": ["10.0.0.254"], "dhcp": {"state": "bound", "server": "10.0.0.254"}%s}}`, namespace, addr, len(files), more)
 		files[name+".yaml"] = fmt.Sprintf("{apiVersion: v1, kind: Pod, metadata: {namespace: %s, name: %q, uid: %[2]q, labels: {%s}, annotations: {%s: '%s'}}, spec: {nodeName: node1}}",
 			namespace, name, labels, podnet.Annotation, entry)
 	}
@@ -36,6 +36,10 @@ func TestLookupByAddress(t *testing.T) {
 		{line: "status 10.0.0.2/24", pods: "forger source target"},
 		{line: "status cafe-cafe-cafe", pods: "cafe-cafe-cafe"},
 		{line: "status 10.0.0.9", failure: "no live pod in any namespace is known to use 10.0.0.9"},
+		{line: "status 10.0.0.254 -n shop", failure: "it is the gateway and DHCP server of network shop/lan"},
+		{line: "status --network shop", pods: "source target twin"},
+		{line: "trace 10.0.0.1 --network shop", pods: "shop/twin"},
+		{line: "trace pod/web --to pod/shop/nope", failure: "namespace shop"},
 		{line: "status 10.0.0.300", failure: `"10.0.0.300" is not a valid IP or MAC address`},
 		{line: "trace 10.0.0.1", failure: "several workloads use 10.0.0.1"},
 		{line: "trace 10.0.0.1 --network shop/lan", pods: "shop/twin"},

@@ -21,7 +21,9 @@ type progress struct {
 	mu               sync.Mutex
 	timer            *time.Timer
 	current, printed string
-	isStopped        bool
+	// currentFormat and printedFormat tell the lines of one activity from those of another.
+	currentFormat, printedFormat string
+	isStopped                    bool
 }
 
 // startProgress begins to report to w, which is usually the standard error. Call stop before you print the result.
@@ -33,7 +35,7 @@ func startProgress(w io.Writer) *progress {
 	return p
 }
 
-// set replaces the line that is printed next, such as "asked 40 of 100 nodes".
+// set replaces the line that is printed next, such as "read 500 pods".
 func (p *progress) set(format string, args ...any) {
 	if p == nil {
 		return
@@ -41,6 +43,31 @@ func (p *progress) set(format string, args ...any) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.current = fmt.Sprintf(format, args...)
+	p.currentFormat = format
+}
+
+// count is like set, for a format with two numbers. Once a part of a count is printed, so is its end. Otherwise the
+// work would seem to have stopped there.
+func (p *progress) count(format string, done, total int) {
+	if p == nil {
+		return
+	}
+	p.set(format, done, total)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if done == total && p.printedFormat == format && !p.isStopped {
+		p.printNews()
+	}
+}
+
+// printNews prints the current line if it has changed. The caller holds the lock.
+func (p *progress) printNews() {
+	if p.current == p.printed {
+		return
+	}
+	printLine(p.w, "%s", p.current)
+	p.printed = p.current
+	p.printedFormat = p.currentFormat
 }
 
 func (p *progress) report() {
@@ -49,10 +76,7 @@ func (p *progress) report() {
 	if p.isStopped {
 		return
 	}
-	if p.current != p.printed {
-		printLine(p.w, "%s", p.current)
-		p.printed = p.current
-	}
+	p.printNews()
 	p.timer.Reset(progressInterval)
 }
 

@@ -40,8 +40,9 @@ type statusOptions struct {
 func listAttachments(ctx context.Context, from cluster, o statusOptions, printer status.Printer) error {
 	l := newLister(ctx, from, o)
 	hasMatched := false
+	isChosen := networkMatcher(ctx, from, o.network)
 	wanted := func(a status.Attachment) bool {
-		matches := o.network == "" || isOnNetwork(a.Network, o.network)
+		matches := isChosen(a.Network)
 		hasMatched = hasMatched || matches
 		return matches && (!o.troubled || !a.Works())
 	}
@@ -82,6 +83,9 @@ type lister struct {
 	address  *assess.Address // as in statusOptions
 	// ignoresDeletedNADs keeps a NAD that a running pod selects, and that no longer exists, from counting as unread.
 	ignoresDeletedNADs bool
+	// placement has the nodes as they were at nodesReadAt.
+	placement   *assess.Placement
+	nodesReadAt time.Time
 }
 
 func newLister(ctx context.Context, from cluster, o statusOptions) *lister {
@@ -205,6 +209,7 @@ func (l *lister) attachments(pod *corev1.Pod, wanted func(status.Attachment) boo
 		}
 		_, isDirectory := l.from.(directorySource)
 		around := assess.Surroundings{LacksNAD: config.blocks(pod), NADRefusal: config.Refusal(), Daemons: l.daemons(), HasNoKubelet: isDirectory}
+		around.Placement = l.placementOf(pod)
 		around.Policies, around.InvalidPolicies = l.policiesOf(pod, a)
 		found[i].AddFindings(assess.Around(pod, a.Network, around, a.Findings))
 	}

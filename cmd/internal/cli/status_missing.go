@@ -121,7 +121,7 @@ func missingAmong(nads []definition, network, where string) string {
 	var names []string
 	for _, d := range ours {
 		if d.read("").Declared.Network == network {
-			return fmt.Sprintf("%s; that is the name in the configuration of %q", missing, d.key())
+			return ""
 		}
 		names = append(names, d.name, d.key())
 	}

@@ -78,7 +78,7 @@ func TestStatusFilters(t *testing.T) {
 		"--network an":              nil,
 		"--problems":                {other, second},
 		"--problems --node node2":   nil,
-		"-n shop --network default": nil,
+		"-n shop --network default": {"web default/lan"}, // That is the name in its configuration.
 		"-n shop --node node1 --network default/lan": {web},
 	} {
 		out, err := printed(t, func() error {

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
@@ -148,7 +149,11 @@ var errNoLivePod = errors.New("no live pod")
 // not completed.
 func find(ctx context.Context, from cluster, kind, namespace, name string) (found *corev1.Pod, err error) {
 	if kind == "pod" {
-		return from.GetPod(ctx, namespace, name)
+		found, err = from.GetPod(ctx, namespace, name)
+		if apierrors.IsNotFound(err) {
+			return nil, fmt.Errorf("%w in namespace %s", err, namespace)
+		}
+		return found, err
 	}
 	var all []*corev1.Pod
 	err = from.EachPod(ctx, namespace, "", func(pods []corev1.Pod) error {
@@ -175,8 +180,8 @@ func find(ctx context.Context, from cluster, kind, namespace, name string) (foun
 	return found, nil
 }
 
-// attachments returns the NAD keys of a pod's attachments: those that the pod selects, and those that it has.
-func attachments(ctx context.Context, from cluster, pod *corev1.Pod, only string) (keys []string, err error) {
+// attachmentKeys returns the NAD keys of a pod's attachments: those that the pod selects, and those that it has.
+func attachmentKeys(ctx context.Context, from cluster, pod *corev1.Pod) (keys []string, err error) {
 	if _, err := podnet.ParseSelections(pod.Annotations[podnet.SelectionAnnotation], pod.Namespace); err != nil {
 		return nil, err
 	}
@@ -192,8 +197,17 @@ func attachments(ctx context.Context, from cluster, pod *corev1.Pod, only string
 			keys = append(keys, key)
 		}
 	}
+	return keys, nil
+}
+
+// attachments returns the NAD keys that a command is about. only is the value of --network.
+func attachments(ctx context.Context, from cluster, pod *corev1.Pod, only string) ([]string, error) {
+	keys, err := attachmentKeys(ctx, from, pod)
+	if err != nil {
+		return nil, err
+	}
 	if only != "" {
-		return chooseNetwork(keys, only, pod.Namespace), nil
+		return chooseNetwork(ctx, from, keys, only, pod.Namespace), nil
 	}
 	if len(keys) == 0 {
 		return nil, fmt.Errorf("pod %s/%s selects no network with ipam.type dhcp in annotation %s (use --network to name one anyway)", pod.Namespace, pod.Name, podnet.SelectionAnnotation)
@@ -203,8 +217,9 @@ func attachments(ctx context.Context, from cluster, pod *corev1.Pod, only string
 
 // chooseNetwork returns the keys that --network names. If there is none, it returns the key of that NAD, by default in
 // the pod's namespace.
-func chooseNetwork(keys []string, network, namespace string) []string {
-	keys = slices.DeleteFunc(keys, func(key string) bool { return !isOnNetwork(key, network) })
+func chooseNetwork(ctx context.Context, from cluster, keys []string, network, namespace string) []string {
+	isChosen := networkMatcher(ctx, from, network)
+	keys = slices.DeleteFunc(keys, func(key string) bool { return !isChosen(key) })
 	switch {
 	case len(keys) > 0:
 		return keys

@@ -51,7 +51,7 @@ func (t tracedAttachment) unaskedLines(width int) (text string) {
 		text = plaintext.Wrap("last recorded: ", recorded, width)
 	}
 	if len(t.UnreadPolicies) > 0 {
-		text += plaintext.Wrap("not read: ", "these policies have an InvalidPolicy Event, and may select the pod: "+plaintext.FirstFew(t.UnreadPolicies, 3), width)
+		text += plaintext.Wrap("not read: ", "these policies were reported as invalid; unless corrected or deleted since, they may select the pod: "+plaintext.FirstFew(t.UnreadPolicies, 3), width)
 	}
 	all := slices.Concat(t.Findings, t.Packets)
 	return text + fmt.Sprintf("not checked: %s, for lack of rights such as pods/exec on the daemons\n", plaintext.Count(len(all)-len(t.shown(all)), "step"))

@@ -4,6 +4,8 @@
 package derive
 
 import (
+	"net/netip"
+
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 )
@@ -14,8 +16,13 @@ func (st *State) ReviewRequests(requests []assess.GrantRequest) []assess.GrantRe
 	for i, r := range requests {
 		k := rowgroup.Port(r.NADKey, r.Namespace, r.Pod)
 		if refusal := st.ReviewRequest(k, &r.Static); refusal != nil {
-			reviews[i] = assess.GrantReview{Refusal: refusal, LacksGrant: st.ProposeGrant(k, &r.Static) != nil, Subnets: st.ranges.Subnets(st.NetworkOf(k))}
+			reviews[i] = assess.GrantReview{Refusal: refusal, LacksGrant: st.ProposeGrant(k, &r.Static) != nil, Subnets: st.GrantedSubnets(k)}
 		}
 	}
 	return reviews
+}
+
+// GrantedSubnets returns the subnets that the grants of a port's network name.
+func (st *State) GrantedSubnets(k rowgroup.Key) []netip.Prefix {
+	return st.ranges.Subnets(st.NetworkOf(k))
 }

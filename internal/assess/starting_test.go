@@ -1,0 +1,54 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package assess
+
+import (
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/tracerow"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+func TestStartingPodIsNoOutage(t *testing.T) {
+	for name, test := range map[string]struct {
+		change func(*Evidence)
+		want   finding.Impact
+	}{
+		"first ADD": {func(*Evidence) {}, finding.Advice},
+		"second ADD": {func(e *Evidence) {
+			e.Events = []string{podevent.NewProblem(podevent.FailedCreatePodSandBox, "no lease", nil).String()}
+		}, finding.Outage},
+		"old pod":     {func(e *Evidence) { e.Subject.CreationTimestamp.Time = now.Add(-time.Hour) }, finding.Outage},
+		"running pod": {func(e *Evidence) { e.Subject.Status.Phase = corev1.PodRunning }, finding.Outage},
+	} {
+		for _, isTenant := range []bool{false, true} {
+			e := healthy()
+			port := e.Controller.Port
+			failing(e, StepAcquireLease, "")
+			e.Controller.Port = port
+			e.Node.Add.Ended = time.Time{}
+			e.Subject.Annotations = map[string]string{podnet.Annotation: macOnly}
+			e.Subject.Status.Phase = corev1.PodPending
+			e.Subject.CreationTimestamp.Time = now.Add(-time.Minute)
+			if isTenant {
+				e.Node = nil
+				e.Controller = nil
+				e.NodeError = apierrors.NewForbidden(schema.GroupResource{}, "", nil)
+				e.ControllerError = e.NodeError
+			}
+			test.change(e)
+			got := Trace(now, *e)
+			if tracerow.Stop(got.Rows()) == nil || got.Findings()[0].Impact != test.want {
+				t.Errorf("%s, tenant %t: got %+v, want a failed check and %s", name, isTenant, got.Findings(), test.want)
+			}
+		}
+	}
+}
