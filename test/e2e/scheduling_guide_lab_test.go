@@ -48,6 +48,8 @@ func TestSchedulingGuide(t *testing.T) {
 	patchNode("node1", `{"spec": {"unschedulable": true}}`)
 	w.apply(w.guideObject(guide, "Pod"))
 	w.waitForManual(manual.Output{Page: page, Command: "kubectl ovn-dhcp trace pod/printer", Only: []string{"NoNodeForNetwork"}, Await: []string{"NoNodeForNetwork"}}, w.socketArgs(0)...)
+	w.waitForAdminReport([]string{"status", "--problems"}, "printer", "NoNodeForNetwork")
+	w.waitForFailure("health", "1 in outage", "NoNodeForNetwork (pod default/printer)")
 }
 
 // TestClusterNetworkNamesResource annotates a ClusterUserDefinedNetwork whose NADs exist already.

@@ -188,7 +188,11 @@ func (s healthScreen) problems(spare int) (lines []string) {
 			subjects = append(subjects, f.Subject.String())
 		}
 		first := group[0]
-		lines = append(lines, fmt.Sprintf("%s: %s (%s)", first.Impact.Heading(), first.Reason, plaintext.FirstFew(slices.Compact(subjects), 1)))
+		whom := subjects[0]
+		if n := len(slices.Compact(subjects)); n > 1 {
+			whom = fmt.Sprintf("%d cases, such as %s", n, whom)
+		}
+		lines = append(lines, fmt.Sprintf("%s: %s (%s)", first.Impact.Heading(), first.Reason, whom))
 		lines = append(lines, s.wrapped(first.Message(), room/min(len(groups), most)-1)...)
 	}
 	if len(groups) > most {

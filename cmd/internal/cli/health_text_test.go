@@ -98,3 +98,13 @@ func TestHealthLeavesNoHoleInMessage(t *testing.T) {
 		}
 	}
 }
+
+func TestHealthCountsCasesAndNotNodes(t *testing.T) {
+	var h assess.Health
+	for _, network := range []string{"lan", "dmz"} {
+		h.Findings = append(h.Findings, finding.Finding{Subject: finding.Subject{Kind: finding.Segment, Network: network, Node: "n1"}})
+	}
+	if text := (healthScreen{Health: h, width: 80}).text(); !strings.Contains(text, "(2 cases, such as network lan, on node n1)") {
+		t.Errorf("got:\n%s", text)
+	}
+}
