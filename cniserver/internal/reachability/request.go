@@ -37,6 +37,7 @@ func (m *Monitor) Examine(ctx context.Context, r Request) (o assess.SiteObservat
 	var senders []workload
 	m.locked(func() {
 		s = m.subnetToExamine(r, own)
+		own = s.lendNextHop(own)
 		senders = s.sendersFor(r, own)
 	})
 	if !r.On.IsRouted() {
@@ -56,6 +57,7 @@ func (m *Monitor) Examine(ctx context.Context, r Request) (o assess.SiteObservat
 	if !e.FromNode || e.Peer == s.scope.nextHop {
 		s.learnFrom(e)
 	}
+	e.IsPeerUnused = e.IsPeerUnused || own.borrowedRole != ""
 	if sender := s.members[e.sender]; sender != nil && assess.JudgeSite(e.SiteObservation).Verdict != sender.published.Verdict {
 		sender.isolation.raise(time.Now())
 		s.examineSoon(time.Now())

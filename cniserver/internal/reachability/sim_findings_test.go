@@ -292,3 +292,19 @@ func TestBlockedWorkloadBesideOneWithoutGateway(t *testing.T) {
 		s.checkVerdicts(sitereport.Reachable, local)
 	})
 }
+
+// TestTraceAsksTheNeighborsGateway checks that trace knows as much about a workload without a gateway as its entry does.
+func TestTraceAsksTheNeighborsGateway(t *testing.T) {
+	onSimSite(t, func(s *simSite) {
+		s.attach(asUsual)
+		local := s.attach(withoutGateway)
+		s.restart()
+		time.Sleep(time.Minute)
+		s.Gateway.SetPaused(true)
+		o, _, err := s.monitor.Examine(s.ctx, Request{On: local.record.Segment(), Key: local.record.Key()})
+		s.must(err)
+		if j := assess.JudgeSite(o); o.Peer != s.Gateway.Addr() || j.Reason != podevent.HostSilent {
+			t.Errorf("the node has asked %v, and found %+v", o.Peer, j)
+		}
+	})
+}

@@ -51,7 +51,8 @@ func workloadOf(p state.Port) workload {
 		w.setAddress(own[0])
 	}
 	if adopted, ok := state.AdoptedIPv4(p.Adoption); ok && (len(own) == 0 || own[0].Source == portaddr.Adopted) {
-		w.nextHop = adopted.Gateway
+		current, _ := p.Adoption.RangeOf(adopted.Addr.Addr()) // The range may have been edited since the adoption.
+		w.nextHop = cmp.Or(current.Gateway, adopted.Gateway)
 		w.prefix = adopted.Addr.Masked()
 	}
 	if len(own) == 0 {
