@@ -156,7 +156,7 @@ services:
   # The pods' affinity. If you don't set it, control plane nodes are preferred.
   # affinity:
 
-# These values place the pod that installs the CRD of NetworkGrant with `interconnect`. It has the controller's resources.
+# These values place the pod that installs the CRD of NetworkGrant with `interconnect`. It gets the same CPU and memory settings as the controller.
 crdInstaller:
   # Node labels that are required in addition to `kubernetes.io/os: linux`. Control plane nodes are preferred.
   nodeSelector: {}
