@@ -47,7 +47,8 @@ func TestImportGuide(t *testing.T) {
 	w.waitForAdminReport([]string{"status", "--problems"}, "No attachments")
 	w.waitForAdminReport(append([]string{"trace", "vm/db"}, w.socketArgs(0)...), "with Enforce: port security drops the frames from 10.1.192.20", "allow adoption")
 
-	w.applyGrant(w.runAudit("-o", "yaml"))
+	proposed := w.runAudit("-o", "yaml")
+	w.applyGrant(proposed)
 	for _, pod := range pods {
 		w.waitForAuditState(pod, status.AuditReady)
 	}
@@ -60,6 +61,8 @@ func TestImportGuide(t *testing.T) {
 	}
 	w.waitForManual(manual.Output{Page: page, Command: "kubectl ovn-dhcp status --network servers", Await: []string{"10.1.192.20/24 adopted never address -"}})
 	pings.assertNoLoss("with Enforce")
+	w.applyGrant(strings.Replace(proposed, "    subnet:", "    gateway: 10.1.192.1\n    subnet:", 1))
+	w.waitForAdminReport(append([]string{"trace", "vm/db"}, w.socketArgs(0)...), "gateway answers the node")
 	w.applyGrant(manifests[2])
 	pings.assertNoLoss("with the whole range")
 }
