@@ -29,6 +29,9 @@ func TestNodeOffersResources(t *testing.T) {
 		}},
 		NodeArgs: []string{"--max-ports", "40"},
 	})
+	// An unsolicited advertisement would hide it if the node's solicitations got no reply.
+	w.must(runCommand(w.Lab.InPhys(t.Context(), "nft", "add table ip6 test; add chain ip6 test out { type filter hook output priority 0; }; "+
+		"add rule ip6 test out ip6 daddr ff02::1 icmpv6 type nd-router-advert drop")))
 	w.changePhysAddr("add", netip.MustParsePrefix(router6+"/64"))
 	w.addSiteVLAN(100)
 	tagged := w.nameResource("physnet", 100)
