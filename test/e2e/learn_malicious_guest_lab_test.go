@@ -515,7 +515,7 @@ func TestLearningSurvivesARPFlood(t *testing.T) {
 	c.testForeignBindings(alice)
 }
 
-// testForeignBindings adds MAC bindings of another router. They must cost the controller little time and cause no
+// testForeignBindings adds MAC bindings of another router. They must cost the controller little work and cause no
 // writes.
 func (c *learningWorld) testForeignBindings(m *clientlessVM) {
 	c.t.Helper()
@@ -536,11 +536,11 @@ func (c *learningWorld) testForeignBindings(m *clientlessVM) {
 	}
 	learner := podnet.LearnerPortName("lan")
 	nobody := func(n int) string { return fmt.Sprintf("0a:00:00:01:%02x:%02x", n>>8, n&0xff) }
-	// cost returns the CPU time that the controller spends on some work, in seconds. The work ends with a binding
+	// cost returns the controller's allocations for some work, which is too short for CPU time. The work ends with a binding
 	// for a pinned port: the controller removes that one last.
 	cost := func(work func()) float64 {
 		c.t.Helper()
-		before := c.controllerMetric("process_cpu_seconds_total")
+		before := c.controllerMetric("go_memstats_mallocs_total")
 		work()
 		teach(learner, "198.51", func(int) string { return m.mac.String() }, 1)
 		c.eventually(func() string {
@@ -549,19 +549,19 @@ func (c *learningWorld) testForeignBindings(m *clientlessVM) {
 			}
 			return ""
 		})
-		return c.controllerMetric("process_cpu_seconds_total") - before
+		return c.controllerMetric("go_memstats_mallocs_total") - before
 	}
 	written := c.northboundLogSize()
 	const rows = 1000
 	idle := cost(func() {})
 	foreign := cost(func() { teach("other-port", "198.18", nobody, rows) })
 	own := cost(func() { teach(learner, "198.19", nobody, rows) })
-	c.t.Logf("CPU seconds of the controller: %.2f for nothing, %.2f for %d rows of another router, %.2f for those of its own", idle, foreign, rows, own)
+	c.t.Logf("allocations of the controller: %.0f for nothing, %.0f for %d rows of another router, %.0f for those of its own", idle, foreign, rows, own)
 	if c.northboundLogSize() != written {
 		c.t.Error("the controller has written to the northbound database")
 	}
 	if foreign-idle > (own-idle)/2 {
-		c.t.Errorf("%d rows of another router have cost the controller %.2f s", rows, foreign-idle)
+		c.t.Errorf("%d rows of another router have cost the controller %.0f allocations", rows, foreign-idle)
 	}
 }
 
