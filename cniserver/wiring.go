@@ -197,6 +197,8 @@ func (s *Server) openLeaseKeepers(releaser *leases.Releaser) (err error) {
 		Speak:            releaser.WithBridgeLink,
 		Metrics:          prometheus.WrapRegistererWith(prometheus.Labels{"family": "IPv4"}, s.cfg.Metrics),
 		Log:              s.cfg.Log,
+
+		LongestRenewalWait: leasewatch.LongestRenewalWait,
 	}
 	s.keeper, err = dhcp.NewKeeper(cfg)
 	if err != nil {

@@ -42,6 +42,9 @@ func (e *keyState) resetFailures() {
 
 // recordFailure records that the exchange that began at started has failed.
 func (e *keyState) recordFailure(started time.Time) {
+	if e.retry.failures == 0 {
+		e.retry.firstFailure = started
+	}
 	e.retry.lastExchange, e.retry.jitter = started, rand.Float64()
 	e.retry.failures++
 	e.retry.linkCheck = e.retry.linkCheck.afterTimeout(started)

@@ -23,16 +23,12 @@ func (k *Keeper) outlastsExpiry(r leaseRecord) bool {
 	return k.cfg.CheckOverdue != nil && r.State == bound && r.Client.Guest
 }
 
-// nextJob is the function nextJob, with checks in place of the expiry of a lease that outlasts it.
-func (k *Keeper) nextJob(now time.Time, r leaseRecord, p retryState) (jobKind, time.Time) {
-	what, at := nextJob(now, r, p)
-	switch {
-	case what != expire || !k.outlastsExpiry(r):
-		return what, at
-	case p.lastExchange.Before(r.Lease.Expires):
-		return checkOverdue, at
+// overdueCheckTime returns when to check an expired lease that outlasts its expiry.
+func (l Lease) overdueCheckTime(p retryState) time.Time {
+	if p.lastExchange.Before(l.Expires) {
+		return l.Expires
 	}
-	return checkOverdue, retryTime(p.lastExchange, p.failures, shortestGuestRetry, longestOverdueRetry, p.jitter)
+	return retryTime(p.lastExchange, p.failures, shortestGuestRetry, longestOverdueRetry, p.jitter)
 }
 
 // renewInUse renews a guest's lease, or gets it back from a server that has forgotten it. Another server's refusal counts as

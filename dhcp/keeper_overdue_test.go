@@ -15,20 +15,14 @@ import (
 // acquireOutlasting gets a guest's lease from a Keeper that ends an expired one only if the server refuses it.
 func (s *stage) acquireOutlasting() Lease {
 	s.settle()
-	s.k.withGuestConn = func(_ context.Context, _ string, do func(conn) error) error { return do(newWire(s.t, s.exchange)) }
 	s.k.cfg.CheckOverdue = func(ctx context.Context, _ string, _ Lease, renew func(context.Context) error) string {
 		if err := renew(ctx); errors.Is(err, ErrRefused) {
 			return err.Error()
 		}
 		return ""
 	}
-	c := client()
-	c.Guest = true
 	s.serve(func(f sent) [][]byte { return honest(f, leaseTime(10*time.Minute)) })
-	lease, err := s.k.Acquire(s.t.Context(), "a", c)
-	if err != nil {
-		s.t.Fatal(err)
-	}
+	lease := s.acquireAs(true)
 	s.took()
 	return lease
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/duetime"
 )
 
 // jobKind is what the Keeper does next for a lease.
@@ -30,6 +31,8 @@ type retryState struct {
 	// lastExchange is when the last exchange began. failures is how many exchanges in a row have failed.
 	lastExchange time.Time
 	failures     int
+	// firstFailure is when the first of these exchanges began.
+	firstFailure time.Time
 	// rejected is true if the last of these exchanges failed because a server rejected the request.
 	rejected bool
 	// renewSoon is true if the last of them was a renewal that could not be sent, although the interface exists. It ends
@@ -68,6 +71,28 @@ const (
 	// A renewal that wasn't sent has burdened no server, and is reported as a problem until the next attempt.
 	firstUnsentRetry, longestUnsentRetry = time.Second, time.Minute
 )
+
+// nextJob is the function nextJob, with the changes that the Keeper's configuration asks for.
+func (k *Keeper) nextJob(now time.Time, r leaseRecord, p retryState) (jobKind, time.Time) {
+	what, at := nextJob(now, r, p)
+	switch {
+	case what == expire && k.outlastsExpiry(r):
+		return checkOverdue, r.Lease.overdueCheckTime(p)
+	case what == renew || what == rebind:
+		return what, duetime.Earliest(at, p.earlyRetryTime(k.cfg.LongestRenewalWait))
+	}
+	return what, at
+}
+
+// earlyRetryTime returns when to repeat a failed renewal under KeeperConfig.LongestRenewalWait, or the zero Time. The wait is half
+// of the time for which renewals have failed, so the end of a short outage is noticed soon, and a long one costs few frames.
+func (p retryState) earlyRetryTime(longestWait time.Duration) time.Time {
+	if longestWait <= 0 || p.failures == 0 {
+		return time.Time{}
+	}
+	wait := max(p.lastExchange.Sub(p.firstFailure)/2, minRetransmitWait)
+	return p.lastExchange.Add(jittered(min(wait, longestWait), p.jitter))
+}
 
 // nextJob returns what the Keeper does next for a lease, such as a renewal, and when. A time in the past means now, and
 // idle has no time. The result depends only on the arguments.

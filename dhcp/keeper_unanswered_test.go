@@ -4,6 +4,8 @@
 package dhcp
 
 import (
+	"context"
+	"fmt"
 	"testing"
 	"time"
 )
@@ -28,4 +30,56 @@ func TestKeeperCountsUnansweredRenewals(t *testing.T) {
 			t.Errorf("after the expiry: %+v", r)
 		}
 	})
+}
+
+// TestRenewalsRecoverSoonAfterAnOutage ends outages of a twelve-hour lease's server in RENEWING and in REBINDING.
+func TestRenewalsRecoverSoonAfterAnOutage(t *testing.T) {
+	const longestWait = 10 * time.Minute
+	for _, isGuest := range []bool{false, true} {
+		for _, test := range []struct {
+			outage, recovery time.Duration
+			mostFailures     int
+		}{
+			{outage: 95 * time.Second, recovery: 80 * time.Second, mostFailures: 2},
+			{outage: 10 * time.Minute, recovery: 6 * time.Minute, mostFailures: 8},
+			{outage: 3 * time.Hour, recovery: 12 * time.Minute, mostFailures: 30},
+			{outage: 320 * time.Minute, recovery: 12 * time.Minute, mostFailures: 50},
+		} {
+			t.Run(fmt.Sprintf("guest %t, %v", isGuest, test.outage), func(t *testing.T) {
+				onStage(t, func(s *stage) {
+					s.cfg.LongestRenewalWait = longestWait
+					s.restart()
+					grant := func(f sent) [][]byte { return honest(f, leaseTime(12*time.Hour)) }
+					s.serve(grant)
+					lease := s.acquireAs(isGuest)
+					s.serve(silent)
+					for s.until(lease.Renew); s.k.Renewals("a").Unanswered == 0; {
+						s.until(time.Now().Add(time.Second))
+					}
+					s.until(s.k.Renewals("a").Since.Add(test.outage))
+					if r := s.k.Renewals("a"); r.Unanswered > test.mostFailures {
+						s.t.Errorf("%d attempts during the outage, want at most %d", r.Unanswered, test.mostFailures)
+					}
+					s.serve(grant)
+					s.until(time.Now().Add(test.recovery))
+					if r := s.k.Renewals("a"); r.Unanswered > 0 || !r.Lease.Expires.After(lease.Expires) {
+						s.t.Errorf("%v after the outage, %d attempts are unanswered, and the lease ends at %v", test.recovery, r.Unanswered, r.Lease.Expires)
+					}
+				})
+			})
+		}
+	}
+}
+
+// acquireAs gets a lease for the key "a", as a pod or for a guest.
+func (s *stage) acquireAs(isGuest bool) Lease {
+	s.t.Helper()
+	s.k.withGuestConn = func(_ context.Context, _ string, do func(conn) error) error { return do(newWire(s.t, s.exchange)) }
+	c := client()
+	c.Guest = isGuest
+	lease, err := s.k.Acquire(s.t.Context(), "a", c)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	return lease
 }

@@ -13,6 +13,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
@@ -42,8 +44,35 @@ func TestServerOutageShowsBeforeAndAfterExpiry(t *testing.T) {
 	t.Log(w.waitForReport(0, w.traceArgs(v.pod, 0), "FAILED", "the lease is lost"))
 
 	w.must(kea.Start(t.Context()))
+	w.waitForBoundLeases(2)
+}
+
+// TestRiskEndsSoonAfterServerReturns stops the server of twelve-hour leases, for which RFC 2131 would wait hours between attempts.
+// The node holds both leases: a pod's, and that of a guest which OVN answers.
+func TestRiskEndsSoonAfterServerReturns(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
+	t.Parallel()
+	w := newWorld(t, site.Options{Lab: lab.Options{LeaseTime: 12 * time.Hour, DNSMasqArgs: quickRenewalArgs}})
+	w.lan = w.lanWith(map[string]any{"ipam": map[string]any{"type": "dhcp", "answer": podnet.AnswerOVN}})
+	w.must(w.PutNetwork(w.lan))
+	pod := w.attachMember("default", "web", 0, nil).pod
+	v := w.newVM("vm1", 0)
+	w.must(w.Lab.DHCP.Stop())
+	rebinding := time.Now().Add(30 * time.Second)
+	for _, p := range []*corev1.Pod{pod, v.pod} {
+		w.waitForReport(0, []string{"status", p.Name, w.sourceFlag}, "risk:"+podevent.DHCPRenewalUnanswered)
+	}
+	time.Sleep(time.Until(rebinding) + 30*time.Second) // The attempts at T2 have to fail too.
+
+	w.must(w.Lab.DHCP.Start(t.Context()))
+	w.waitForBoundLeases(2)
+}
+
+// waitForBoundLeases waits until status shows so many leases, and no problem with any.
+func (w *world) waitForBoundLeases(count int) {
+	w.t.Helper()
 	w.eventually(func() string {
-		if out := w.runReport(0, "status", w.sourceFlag); strings.Count(out, " bound ") != 2 || strings.Contains(out, "DHCP") {
+		if out := w.runReport(0, "status", w.sourceFlag); strings.Count(out, " bound ") != count || strings.Contains(out, "DHCP") {
 			return "the outage is over, but status says:\n" + out
 		}
 		return ""

@@ -20,6 +20,10 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 )
 
+// LongestRenewalWait is the setting for the Keepers of an Inspector. A problem about unanswered renewals lasts until the next one
+// succeeds, so this bounds how long its alert outlives the repair. It is DHCPv6's REN_MAX_RT (RFC 8415, 7.6).
+const LongestRenewalWait = 10 * time.Minute
+
 // Config is what an Inspector needs.
 type Config struct {
 	// Keeper holds the DHCPv4 leases, and Keeper6, unless it is nil, those of DHCPv6.
