@@ -365,7 +365,7 @@ tests:
     exp_alerts:
     - exp_labels: {severity: critical, ovn_node: n1, segment: physnet VLAN 10}
       exp_annotations:
-        summary: "Node n1, physnet VLAN 10: no DHCP server answers the renewals of 40 attachments."
+        summary: "Node n1, physnet VLAN 10: the DHCP server does not answer the renewals of 40 attachments."
         runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpserversilent
   - eval_time: 12m
     alertname: OVNDHCPLeasesLost

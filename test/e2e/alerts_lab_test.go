@@ -36,7 +36,7 @@ func TestAlertsOfSilentServer(t *testing.T) {
 	w.assertNever(`ovn_dhcp_ipam_findings{impact!="advice"}`)
 
 	w.must(kea.Stop())
-	w.waitForAlerts("critical OVNDHCPServerSilent: Node node1, physnet untagged: no DHCP server answers the renewals of 1 attachments.")
+	w.waitForAlerts("critical OVNDHCPServerSilent: Node node1, physnet untagged: the DHCP server does not answer the renewals of 1 attachments.")
 	w.waitForSeries(`last_over_time(ovn_dhcp_ipam_findings{reason="DHCPRenewalUnanswered", impact="at-risk", network="default/lan"}[1h])`)
 	const lost = "critical OVNDHCPLeasesLost: Node node1, physnet untagged: 1 attachments have lost their lease."
 	w.waitForAlerts(lost)

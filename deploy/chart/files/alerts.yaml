@@ -154,7 +154,7 @@ groups:
     for: 1m
     labels: {severity: critical}
     annotations:
-      summary: 'Node {{ $labels.ovn_node }}, {{ $labels.segment }}: no DHCP server answers the renewals of {{ $value }} attachments.'
+      summary: 'Node {{ $labels.ovn_node }}, {{ $labels.segment }}: the DHCP server does not answer the renewals of {{ $value }} attachments.'
       runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpserversilent
   - alert: OVNDHCPLeasesLost
     expr: |
