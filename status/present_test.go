@@ -11,6 +11,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
@@ -85,6 +86,34 @@ func TestWorks(t *testing.T) {
 		}
 		if name != "Event of older controller" && !all[1].Works() {
 			t.Errorf("%s: the pod's other attachment has %v", name, all[1].Problems)
+		}
+	}
+}
+
+// TestFailedAddAfterReboot has the status that a kubelet gives a pod whose sandbox is gone.
+func TestFailedAddAfterReboot(t *testing.T) {
+	for name, test := range map[string]struct {
+		hasSandbox corev1.ConditionStatus
+		isDeleted  bool
+		isListed   bool
+	}{
+		"no sandbox":             {hasSandbox: corev1.ConditionFalse, isListed: true},
+		"the Event is old":       {hasSandbox: corev1.ConditionTrue},
+		"the pod is terminating": {hasSandbox: corev1.ConditionFalse, isDeleted: true},
+	} {
+		p := pod("web", "default/lan", "")
+		p.Status.Phase = corev1.PodRunning
+		p.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReadyToStartContainers, Status: test.hasSandbox}}
+		if test.isDeleted {
+			p.DeletionTimestamp = &metav1.Time{Time: now}
+		}
+		var reported Problems
+		reported.Add(warning("web", podevent.FailedCreatePodSandBox, "no DHCP server has answered", now))
+		isListed := slices.ContainsFunc(Of(p, served, reported), func(a Attachment) bool {
+			return len(a.Problems) > 0 && a.Problems[0].Reason == podevent.FailedCreatePodSandBox && !a.Problems[0].Advisory
+		})
+		if isListed != test.isListed {
+			t.Errorf("%s: status lists the failed ADD: %t, want %t", name, isListed, test.isListed)
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/audit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podend"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -108,7 +109,7 @@ func (a *attachment) impactOf(reason string) finding.Impact {
 
 // isStarting reports whether the pod is waiting for the attachment's ADD.
 func (a *attachment) isStarting() bool {
-	if a.Subject == nil || a.Subject.Status.Phase == corev1.PodRunning {
+	if a.Subject == nil || a.Subject.Status.Phase == corev1.PodRunning && !podend.AwaitsNewSandbox(a.Subject) {
 		return false
 	}
 	if a.Node != nil {

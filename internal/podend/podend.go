@@ -28,6 +28,17 @@ func Begun(pod *corev1.Pod) bool {
 	})
 }
 
+// AwaitsNewSandbox reports whether a pod that has run needs another sandbox, as after its node's reboot. The kubelet leaves its phase
+// at Running meanwhile, however often the ADD fails.
+func AwaitsNewSandbox(pod *corev1.Pod) bool {
+	if pod.Status.Phase != corev1.PodRunning || Begun(pod) {
+		return false
+	}
+	return slices.ContainsFunc(pod.Status.Conditions, func(c corev1.PodCondition) bool {
+		return c.Type == corev1.PodReadyToStartContainers && c.Status == corev1.ConditionFalse
+	})
+}
+
 func hasExitedForGood(c corev1.ContainerStatus, policy corev1.RestartPolicy) bool {
 	exit := c.State.Terminated
 	if exit == nil {

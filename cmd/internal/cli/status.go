@@ -18,6 +18,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podend"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/source/kube"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/status"
@@ -173,9 +174,10 @@ func (l *lister) nad(nad string) listedNAD {
 	return l.nads[nad]
 }
 
-// blocks reports whether the NAD doesn't exist, and a pod that selects it has not got a sandbox.
+// blocks reports whether the NAD doesn't exist, and a pod that selects it is waiting for a sandbox.
 func (n listedNAD) blocks(pod *corev1.Pod) bool {
-	return apierrors.IsNotFound(n.err) && pod.Status.Phase == corev1.PodPending && pod.Status.PodIP == ""
+	awaitsFirstSandbox := pod.Status.Phase == corev1.PodPending && pod.Status.PodIP == ""
+	return apierrors.IsNotFound(n.err) && (awaitsFirstSandbox || podend.AwaitsNewSandbox(pod))
 }
 
 // attachmentsOf returns a pod's attachments to NADs that have ipam.type dhcp. A missing NAD that blocks the pod counts

@@ -113,6 +113,7 @@ func TestStatusListsPodsThatWaitForMissingNAD(t *testing.T) {
 		"a.yaml": pod("running", "phase: Running, podIP: 10.244.0.2"),
 		"b.yaml": pod("stuck", "phase: Pending"),
 		"c.yaml": pod("initializing", "phase: Pending, podIP: 10.244.0.3"),
+		"d.yaml": pod("rebooted", "phase: Running, conditions: [{type: PodReadyToStartContainers, status: 'False'}]"),
 	})
 	out, err := printed(t, func() error { return runStatus(t.Context(), []string{"--problems", "-o", "json", "--objects", dir}) })
 	if err != nil {
@@ -122,8 +123,14 @@ func TestStatusListsPodsThatWaitForMissingNAD(t *testing.T) {
 	if err := json.Unmarshal([]byte(out), &list); err != nil {
 		t.Fatalf("%v:\n%s", err, out)
 	}
-	if len(list.Items) != 1 || list.Items[0].Pod != "stuck" || len(list.Items[0].Problems) != 1 || list.Items[0].Problems[0].Reason != "NetworkNotFound" {
-		t.Errorf("want only the pod stuck, with the problem NetworkNotFound:\n%s", out)
+	var got []string
+	for _, a := range list.Items {
+		for _, p := range a.Problems {
+			got = append(got, a.Pod+" "+p.Reason)
+		}
+	}
+	if want := "rebooted NetworkNotFound, stuck NetworkNotFound"; len(list.Items) != 2 || strings.Join(got, ", ") != want {
+		t.Errorf("want only %s:\n%s", want, out)
 	}
 }
 
