@@ -135,3 +135,8 @@ func (l *frameInterpreter) interpretARP(frame []byte) Sighting {
 
 // ipv4Source returns the source address of a frame that has a whole IPv4 header.
 func ipv4Source(frame []byte) netip.Addr { return addrFromBytes(frame[ether.HeaderLen:][12:16]) }
+
+// isUnicast reports whether a frame that has a whole IPv4 header is addressed to one host.
+func isUnicast(frame []byte) bool {
+	return frame[0]&1 == 0 && dhcp.IsHost(addrFromBytes(frame[ether.HeaderLen:][16:20]))
+}

@@ -56,6 +56,10 @@ type (
 		Source netip.Addr
 	}
 
+	// Unicast says that the Request which was reported last went to one server, as a renewal does before T2. Only a Port with
+	// ReportsUnicast reports it.
+	Unicast struct{}
+
 	// Ack is a server's ACK to a REQUEST, or to a DISCOVER with Rapid Commit, or its BOOTP reply. The request that it
 	// answers was seen on this port. The lease has the address, server, client identifier, hardware addresses and
 	// times, and a gateway if the server named one. Expires counts from the REQUEST. The address can be any that a host
@@ -163,6 +167,7 @@ type (
 
 func (Discover) sighting()      {}
 func (Request) sighting()       {}
+func (Unicast) sighting()       {}
 func (Ack) sighting()           {}
 func (UnprovenAck) sighting()   {}
 func (Nak) sighting()           {}

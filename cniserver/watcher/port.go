@@ -42,6 +42,8 @@ type Port struct {
 	// IgnoresOtherClients says that the guest may serve or relay DHCP. Its messages about other clients are ignored, so that
 	// they don't use up the quota of its own.
 	IgnoresOtherClients bool
+	// ReportsUnicast says that a Request which was not broadcast is followed by Unicast.
+	ReportsUnicast bool
 
 	// stations are the MAC addresses of the last Watcher.SetStations. portSocket.mu guards them.
 	stations []net.HardwareAddr
@@ -139,6 +141,9 @@ func (t *watchedPort) takeFrame(now time.Time, c frameClass, frame []byte, toGue
 		return nil // the probe may be older than the answer that was missed
 	}
 	t.report(seen)
+	if _, ok := seen.(Request); ok && t.ReportsUnicast && isUnicast(frame) {
+		t.report(Unicast{})
+	}
 	return nil
 }
 

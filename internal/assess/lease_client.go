@@ -25,7 +25,8 @@ type DHCPClient struct {
 	// Renewals are the client's own unanswered requests to extend the lease. Rebindings are those, also the node's, that any server
 	// could have answered. Requests are those for a new lease.
 	Renewals, Rebindings, Requests Series
-	// WasRenewed says that the last renewal has worked by unicast, and WasRebound that only rebinding has.
+	// WasRenewed says that the last renewal has worked by unicast, and WasRebound that only rebinding has. For a guest, a grant that
+	// shows neither changes neither.
 	WasRenewed, WasRebound bool
 	// IsRelayed says that the server is outside the client's subnet.
 	IsRelayed bool

@@ -27,6 +27,8 @@ type activity struct {
 	wasRenewed, wasRebound                 bool
 	claimed                                netip.Addr
 	lastUse                                time.Time
+	// isUnicast says that the client's latest request was not broadcast.
+	isUnicast bool
 }
 
 // activityOf returns the activity of one of the port's clients, whose state is s.
@@ -40,18 +42,34 @@ func (p *guestPort) activityOf(now time.Time, client string, s *watcher.State) *
 	}
 	c := p.activities[client]
 	if s.Confirmed && s.Lease.Addr.IsValid() && (s.Lease.Addr != c.lease.Addr || !s.Lease.Acquired.Equal(c.lease.Acquired)) {
-		*c = c.afterGrant(s.Lease)
+		*c = c.afterGrant(s.Lease, s.Renewal.ByNode)
 	}
 	return c
 }
 
-// afterGrant returns the activity with which a new lease begins. Some clients rebind by timers of their own, so a success after
-// many requests and before T2 says nothing about unicast.
-func (c *activity) afterGrant(lease dhcp.Lease) activity {
+// afterGrant returns the activity with which a new lease begins. Only the answer to a unicast shows that those work. The answer to
+// a broadcast, such as the node's or that of a guest which reboots, leaves the earlier evidence as it is, unless it is the first
+// broadcast after renewals in vain.
+func (c *activity) afterGrant(lease dhcp.Lease, isByNode bool) activity {
 	const fuzz = 5 * time.Second
-	hasAsked := c.renewals.Count > 0 && !c.lease.Acquired.IsZero()
-	isLate := lease.Acquired.Add(fuzz).After(rebindingTime(watcher.State{Lease: c.lease}))
-	return activity{lease: lease, wasRenewed: hasAsked && !isLate && c.renewals.Count == 1, wasRebound: hasAsked && isLate && c.renewals.Count > 1}
+	next := activity{lease: lease}
+	if c.isUnicast && !isByNode {
+		next.wasRenewed = true
+		return next
+	}
+	if lease.Server == c.lease.Server && lease.Addr == c.lease.Addr {
+		next.wasRenewed = c.wasRenewed
+		next.wasRebound = c.wasRebound
+	}
+	wasServerAway := c.rebindings.Count > 0
+	if c.renewals.Count < 2 || wasServerAway {
+		return next
+	}
+	// A guest's broadcast before T2 may come from a reboot, at any time after the server has returned.
+	isLate := !c.lease.Acquired.IsZero() && lease.Acquired.Add(fuzz).After(rebindingTime(watcher.State{Lease: c.lease}))
+	next.wasRenewed = false
+	next.wasRebound = next.wasRebound || isLate || isByNode
+	return next
 }
 
 // forgetOldStations forgets removed stations. One that gets no lease is removed between its requests, so it is kept for that long,
@@ -73,8 +91,10 @@ func (p *guestPort) noteActivity(now time.Time, client string, seen watcher.Sigh
 	c := p.activityOf(now, client, s)
 	switch seen := seen.(type) {
 	case watcher.Discover:
+		c.isUnicast = false
 		c.requests = c.requests.With(now)
 	case watcher.Request:
+		c.isUnicast = false
 		if s.Phase == podnet.StateBound && seen.Addr == s.Lease.Addr.Addr() {
 			c.renewals = c.renewals.With(now)
 		} else {
@@ -84,6 +104,14 @@ func (p *guestPort) noteActivity(now time.Time, client string, seen watcher.Sigh
 		c.requests = assess.Series{}
 	case watcher.ARP:
 		c.noteSender(now, seen.Sender, s)
+	}
+}
+
+// noteUnicast records that the request which noteActivity has just recorded went to one server. Behind a virtual function, the
+// answered request may be a later one.
+func (p *guestPort) noteUnicast(client string) {
+	if c := p.activities[client]; c != nil && !p.state.Unseen {
+		c.isUnicast = true
 	}
 }
 

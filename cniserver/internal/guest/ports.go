@@ -140,6 +140,9 @@ func (g *guestPorts) handleObservation(o watcher.Observation) {
 	switch o.Seen.(type) {
 	case watcher.ForeignMAC, watcher.VirtualARP, watcher.ServerTraffic:
 		return // package drops reports these
+	case watcher.Unicast:
+		g.update(key, func(p *guestPort, _ time.Time) { p.noteUnicast(station) })
+		return
 	}
 	g.update(key, func(p *guestPort, _ time.Time) {
 		if mayShowUse(o.Seen, p.provisional) {

@@ -81,7 +81,7 @@ func (g *guestPorts) watchStations(p *guestPort, macs []string) {
 	for _, mac := range macs {
 		hw, err := net.ParseMAC(mac)
 		if err == nil && !slices.Contains(p.watchedStations, mac) {
-			err = g.watcher.Watch(watcher.Port{Key: stationKey(p.key, mac), Interface: p.record.HostIfName, MAC: hw, IsStation: true})
+			err = g.watcher.Watch(watcher.Port{Key: stationKey(p.key, mac), Interface: p.record.HostIfName, MAC: hw, IsStation: true, ReportsUnicast: true})
 		}
 		if err != nil {
 			g.log.Warn("can't watch a station behind a guest's NIC; its lease won't be noticed", "key", p.key, "mac", mac, "err", err)

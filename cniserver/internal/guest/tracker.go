@@ -210,7 +210,7 @@ func (g *Tracker) addUnfollowed(a state.Attachment, w state.GuestPort) error {
 func wireOf(a state.Attachment) *watcher.Port {
 	return &watcher.Port{
 		Key: a.Key(), Interface: a.HostIfName, MAC: a.HardwareAddr(), FurtherMACs: a.VirtualMACs(),
-		IPv6: a.IPv6 != nil, HearsClients: a.MaxStations() > 0,
+		IPv6: a.IPv6 != nil, HearsClients: a.MaxStations() > 0, ReportsUnicast: true,
 		IgnoresOtherClients: a.HasRole(podnet.RoleDHCPServer) || a.HasRole(podnet.RoleDHCPRelay),
 	}
 }

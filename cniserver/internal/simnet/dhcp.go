@@ -5,6 +5,7 @@ package simnet
 
 import (
 	"bytes"
+	"cmp"
 	"net"
 	"net/netip"
 	"slices"
@@ -29,6 +30,8 @@ type DHCPServer struct {
 	expires   map[string]time.Time
 	ignored   string
 	scopes    []scope
+	// remoteAddr is the server identifier of a server that pretends to be behind a relay, or the zero Addr.
+	remoteAddr netip.Addr
 }
 
 func newDHCPServer(h *Host, gateway netip.Addr) *DHCPServer {
@@ -72,6 +75,13 @@ func (s *DHCPServer) Ignore(client net.HardwareAddr) {
 	s.segment.locked(func() { s.ignored = client.String() })
 }
 
+// PretendRelay makes the server identify itself by an address outside the subnet, as one behind a relay does.
+func (s *DHCPServer) PretendRelay(addr netip.Addr) { s.segment.locked(func() { s.remoteAddr = addr }) }
+
+func (s *DHCPServer) identifierFor(client net.HardwareAddr) netip.Addr {
+	return cmp.Or(s.remoteAddr, s.scopeOf(client).own.Addr())
+}
+
 func (s *DHCPServer) answer(request *dhcpv4.DHCPv4) {
 	client := request.ClientHWAddr.String()
 	if client == s.ignored {
@@ -108,7 +118,7 @@ func (s *DHCPServer) answer(request *dhcpv4.DHCPv4) {
 }
 
 func (s *DHCPServer) reply(request *dhcpv4.DHCPv4, kind dhcpv4.MessageType, fields []dhcpv4.Modifier) {
-	fields = append(fields, dhcpv4.WithMessageType(kind), dhcpv4.WithOption(dhcpv4.OptServerIdentifier(s.scopeOf(request.ClientHWAddr).own.Addr().AsSlice())))
+	fields = append(fields, dhcpv4.WithMessageType(kind), dhcpv4.WithOption(dhcpv4.OptServerIdentifier(s.identifierFor(request.ClientHWAddr).AsSlice())))
 	s.broadcastDHCP(dhcpv4.NewReplyFromRequest(request, fields...))
 }
 
@@ -133,6 +143,19 @@ func (h *Host) StartDHCP() {
 func (h *Host) SendDHCP(kind dhcpv4.MessageType, addr netip.Addr) {
 	h.segment.locked(func() {
 		h.broadcastDHCP(dhcpv4.New(dhcpv4.WithHwAddr(h.MAC), dhcpv4.WithMessageType(kind), dhcpv4.WithClientIP(addr.AsSlice())))
+	})
+}
+
+// SendRenewal sends one REQUEST for the host's first address by unicast, as a client does between T1 and T2.
+func (h *Host) SendRenewal(server *DHCPServer) {
+	h.segment.locked(func() {
+		m, err := dhcpv4.New(dhcpv4.WithHwAddr(h.MAC), dhcpv4.WithMessageType(dhcpv4.MessageTypeRequest), dhcpv4.WithClientIP(h.addrs[0].AsSlice()))
+		if err != nil {
+			panic(err)
+		}
+		from := netip.AddrPortFrom(h.addrs[0], dhcpv4.ClientPort)
+		to := netip.AddrPortFrom(server.identifierFor(h.MAC), dhcpv4.ServerPort)
+		h.send(ether.UDPFrame(h.MAC, server.MAC, from, to, m.ToBytes()))
 	})
 }
 

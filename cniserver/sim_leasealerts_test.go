@@ -1,0 +1,108 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cniserver
+
+import (
+	"bytes"
+	"net/netip"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/insomniacslk/dhcp/dhcpv4"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/simnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+)
+
+// These tests check that the problems in "Leases" of docs/reference/diagnostics.md neither begin without a fault nor outlive it.
+
+// longLeaseTime is long enough to tell the node's intervals from the timers of the lease.
+const longLeaseTime = 2 * time.Hour
+
+// useRelayedServer gives the client a long lease from a server behind a relay, which ignores the node's test.
+func (u leaseUser) useRelayedServer() {
+	u.DHCP.PretendRelay(netip.MustParseAddr("198.51.100.67"))
+	u.DHCP.SetLeaseTime(longLeaseTime)
+	u.setFirewall(true)
+	u.untilGranted(u.broadcastRequest)
+}
+
+// setFirewall drops the node's tests of the server, and perhaps all requests that are not broadcast.
+func (u leaseUser) setFirewall(passesUnicast bool) {
+	u.node.Drop(func(f simnet.Frame) bool {
+		d, ok := ether.ParseDatagram(f.Bytes)
+		if !ok || d.To != dhcpv4.ServerPort {
+			return false
+		}
+		m, err := dhcpv4.FromBytes(d.Payload)
+		isTest := err != nil || !bytes.Equal(m.ClientHWAddr, u.host.MAC) && !bytes.Equal(m.ClientHWAddr, u.vm.MAC)
+		return isTest || !passesUnicast && !bytes.Equal(f.Bytes[:6], ether.Broadcast())
+	})
+}
+
+func (u leaseUser) broadcastRequest() { u.host.SendDHCP(dhcpv4.MessageTypeRequest, u.host.Addr()) }
+func (u leaseUser) unicastRequest()   { u.host.SendRenewal(u.DHCP) }
+
+// untilGranted repeats a request until the entry shows its answer, since frames get lost.
+func (u leaseUser) untilGranted(request func()) {
+	u.t.Helper()
+	for range 5 {
+		before := u.leaseEnd()
+		request()
+		time.Sleep(30 * time.Second)
+		if u.leaseEnd().After(before) {
+			return
+		}
+	}
+	u.t.Fatal("the server doesn't answer the client")
+}
+
+func (u leaseUser) leaseEnd() time.Time {
+	e := u.entryOf(u.vm)
+	if len(e.Stations) > 0 {
+		return e.Stations[0].Expires
+	}
+	return e.DHCP.Expires
+}
+
+// renewTwice is what a client does at T1 if it gets no answer.
+func (u leaseUser) renewTwice() {
+	u.unicastRequest()
+	time.Sleep(time.Minute)
+	u.unicastRequest()
+}
+
+func (u leaseUser) checkNoRiskSince(version int) {
+	u.t.Helper()
+	for _, pod := range u.api.Versions(u.vm.record.Pod)[version:] {
+		if got := leaseProblemsIn(pod); got != "" && !strings.HasPrefix(got, "note:") {
+			u.t.Fatalf("the entry has had the problems %q", got)
+		}
+	}
+}
+
+func TestAnsweredBroadcastSaysNothingAboutUnicast(t *testing.T) {
+	simulateGuestAndStation(t, "rebinds after the node", func(u leaseUser) {
+		u.useRelayedServer()
+		u.setFirewall(false)
+		for range 2 {
+			t2 := u.leaseEnd().Add(-longLeaseTime / 8)
+			time.Sleep(longLeaseTime / 2)
+			u.renewTwice()
+			time.Sleep(time.Until(t2) + time.Minute)
+			u.untilGranted(u.broadcastRequest)
+		}
+		u.checkLeaseProblemsWere(u.vm, "", "note:"+podevent.DHCPRenewalUnanswered, "")
+	})
+	simulateGuestAndStation(t, "reboots", func(u leaseUser) {
+		u.useRelayedServer()
+		u.setFirewall(false)
+		u.untilGranted(u.broadcastRequest)
+		u.renewTwice()
+		time.Sleep(10 * time.Minute)
+		u.checkNoRiskSince(0)
+	})
+}
