@@ -27,6 +27,12 @@ func (u leaseUser) useRelayedServer() {
 	u.DHCP.PretendRelay(netip.MustParseAddr("198.51.100.67"))
 	u.DHCP.SetLeaseTime(longLeaseTime)
 	u.setFirewall(true)
+	if u.host != u.vm.Host {
+		u.within(time.Minute, "a long lease for the station's guest", func() bool {
+			u.vm.SendDHCP(dhcpv4.MessageTypeRequest, u.vm.Addr())
+			return time.Until(u.entryOf(u.vm).DHCP.Expires) > simLeaseTime
+		})
+	}
 	u.untilGranted(u.broadcastRequest)
 }
 
@@ -104,5 +110,58 @@ func TestAnsweredBroadcastSaysNothingAboutUnicast(t *testing.T) {
 		u.renewTwice()
 		time.Sleep(10 * time.Minute)
 		u.checkNoRiskSince(0)
+	})
+}
+
+func TestRiskEndsSoonAfterServerReturns(t *testing.T) {
+	for name, meanwhile := range map[string]func(leaseUser){"one daemon": func(leaseUser) {}, "restart": leaseUser.restartDaemon} {
+		simulateGuestAndStation(t, name, func(u leaseUser) {
+			u.useRelayedServer()
+			u.untilGranted(u.unicastRequest)
+			u.DHCP.SetPaused(true)
+			u.renewTwice()
+			u.awaitLeaseProblems(u.vm, time.Minute, podevent.DHCPRenewalUnanswered)
+			meanwhile(u)
+			time.Sleep(20 * time.Minute)
+			u.DHCP.SetPaused(false)
+			u.awaitLeaseProblems(u.vm, 2*time.Minute, "")
+			acks := len(u.DHCP.Acks(u.host.MAC))
+			time.Sleep(10 * time.Minute)
+			if further := u.DHCP.Acks(u.host.MAC)[acks:]; len(further) > 0 {
+				u.t.Errorf("the node has gone on renewing, at %v", further)
+			}
+			u.checkLeaseProblemsWere(u.vm, "", podevent.DHCPRenewalUnanswered, "")
+			u.checkNeverCutOff()
+		})
+	}
+}
+
+// TestServerThatStopsAgainIsARisk has the second outage begin before the guest has renewed its own lease.
+func TestServerThatStopsAgainIsARisk(t *testing.T) {
+	simulateLeaseUser(t, false, func(u leaseUser) {
+		u.useRelayedServer()
+		u.untilGranted(u.unicastRequest)
+		for range 2 {
+			u.DHCP.SetPaused(true)
+			u.renewTwice()
+			u.awaitLeaseProblems(u.vm, time.Minute, podevent.DHCPRenewalUnanswered)
+			time.Sleep(5 * time.Minute)
+			u.DHCP.SetPaused(false)
+			u.awaitLeaseProblems(u.vm, 2*time.Minute, "")
+		}
+	})
+}
+
+func TestNewFirewallIsNoLastingRisk(t *testing.T) {
+	simulateLeaseUser(t, false, func(u leaseUser) {
+		u.useRelayedServer()
+		u.untilGranted(u.unicastRequest)
+		u.setFirewall(false)
+		u.renewTwice()
+		time.Sleep(2 * time.Minute)
+		latest := len(u.api.Versions(u.vm.record.Pod)) - 1
+		u.renewTwice()
+		time.Sleep(10 * time.Minute)
+		u.checkNoRiskSince(latest)
 	})
 }

@@ -6,6 +6,7 @@ package assess
 import (
 	"cmp"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
@@ -125,6 +126,13 @@ func (c *DHCPClient) resume(started time.Time, p entryproblem.Problem) {
 }
 
 func (c DHCPClient) hasAddress() bool { return c.Standing == Leased || c.Standing == Overdue }
+
+// HasRenewalRisk reports whether recorded problems take the unanswered renewals of the client's present lease for a risk.
+func (c DHCPClient) HasRenewalRisk(recorded []entryproblem.Problem) bool {
+	return slices.ContainsFunc(recorded, func(p entryproblem.Problem) bool {
+		return p.Reason == podevent.DHCPRenewalUnanswered && !p.Advisory && c.isSubjectOf(p)
+	})
+}
 
 // isSubjectOf reports whether a problem is about this client, which has not been granted a lease since.
 func (c DHCPClient) isSubjectOf(p entryproblem.Problem) bool {

@@ -15,6 +15,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/duetime"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
@@ -46,6 +47,8 @@ type renewalProgress struct {
 	isUsed bool
 	// settled is when the client has finished probing for the address. Until then it would take the node's probe for a conflict.
 	settled time.Time
+	// atRisk is since when the entry has reported the unanswered renewals of this term as a risk, or the zero Time.
+	atRisk time.Time
 }
 
 // clients returns the states of the guest's own lease and of its stations' leases.
@@ -85,6 +88,9 @@ func (r *renewalProgress) follow(plan renewalPlan) {
 	if isNew && r.cancel != nil {
 		r.cancel()
 	}
+	if isNew {
+		r.atRisk = time.Time{}
+	}
 	if isNew || plan.isVoid != r.isVoid {
 		r.attempts = 0
 		r.retry = r.began.Add(renewalInterval)
@@ -105,13 +111,32 @@ func (p *guestPort) noteARP(client string, o watcher.Observation) {
 	}
 }
 
+// onRecordedProblems makes a client's check due while the entry reports its unanswered renewals as a risk. Only a grant ends that
+// risk, and the client's own next request can be hours away. The problems' times are by the Keeper's clock.
+func (p *guestPort) onRecordedProblems(now time.Time, problems []entryproblem.Problem) {
+	for client, s := range p.clients() {
+		r := p.renewals[client]
+		switch {
+		case r == nil:
+		case len(problems) > 0 && p.describeClient(now, client, s).HasRenewalRisk(problems):
+			r.atRisk = cmp.Or(r.atRisk, now)
+		default:
+			r.atRisk = time.Time{}
+		}
+	}
+}
+
 // nextCheckTime returns when the next check is to begin, or the zero Time. A client can't put it off for long.
 func (r *renewalProgress) nextCheckTime() time.Time {
 	awaitsUse := r.hasLapsed && !r.wasRefused && !r.isUsed && r.attempts > 0
 	if !r.lease.Addr.IsValid() || r.cancel != nil || awaitsUse {
 		return time.Time{}
 	}
-	at := latest(r.due, r.retry)
+	due := r.due
+	if r.isRoutine {
+		due = duetime.Earliest(due, r.atRisk)
+	}
+	at := latest(due, r.retry)
 	if r.wasRefused {
 		at = latest(at, r.began.Add(refusedInterval))
 	}

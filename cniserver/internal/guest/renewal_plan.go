@@ -29,6 +29,8 @@ type renewalPlan struct {
 	// wasRefused says that it was lost by a refusal. The checks then come every refusedInterval, also for a quiet guest.
 	wasRefused bool
 	isVoid     bool
+	// isRoutine says that the check only waits for T2, so that it can as well come earlier.
+	isRoutine bool
 }
 
 // planRenewal returns when to apply decideLease to the lease of a guest or station.
@@ -52,7 +54,8 @@ func planRenewal(s watcher.State) renewalPlan {
 	case s.Renewal.Released:
 		due = duetime.Earliest(due, cmp.Or(s.Lease.Acquired, s.Opened).Add(shutdownTime))
 	}
-	return renewalPlan{due: duetime.Earliest(due, s.Lease.Expires), lease: s.Lease, isVoid: s.Void}
+	isRoutine := !s.Void && !s.Renewal.Ended && !s.Renewal.Released
+	return renewalPlan{due: duetime.Earliest(due, s.Lease.Expires), lease: s.Lease, isVoid: s.Void, isRoutine: isRoutine}
 }
 
 // rebindingTime returns T2 (RFC 2131, 4.4.5). It is never within the first two thirds of the lease, because clients such

@@ -7,6 +7,7 @@ import (
 	"context"
 	"log/slog"
 	"net/netip"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -22,6 +23,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/audit"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -242,6 +244,7 @@ func (g *Tracker) OnPodUpdate(pod *corev1.Pod) {
 	annotation := g.pods.Annotation().Value(pod)
 	otherUses := assess.OtherUses(annotation)
 	audits := audit.Read(annotation)
+	recorded := entryproblem.Node.Read(annotation)
 	for _, a := range g.attachments.OfPod(pod) {
 		e, _, _ := networks.Entry(a.NADKey) // an unreadable entry has no address
 		g.ports.update(a.Key(), func(p *guestPort, now time.Time) {
@@ -254,9 +257,19 @@ func (g *Tracker) OnPodUpdate(pod *corev1.Pod) {
 				p.onGuestPresent(now)
 			}
 			p.onEntry(now, e)
+			p.onRecordedProblems(now, g.byKeepersClock(recorded[a.NADKey].Problems))
 		})
 		g.forgetAdoptedIPv6(a, e.Adoption)
 	}
+}
+
+// byKeepersClock returns a copy of an entry's problems, in which the times of the grants can be compared with those of leases.
+func (g *Tracker) byKeepersClock(problems []entryproblem.Problem) []entryproblem.Problem {
+	problems = slices.Clone(problems)
+	for i := range problems {
+		problems[i].DHCP.Granted = g.keeper.FromWallClock(problems[i].DHCP.Granted)
+	}
+	return problems
 }
 
 // RereadPod makes up for the updates that an attachment has missed. It reads the pod until its annotation is unchanged, so
