@@ -6,6 +6,7 @@ package cniserver
 import (
 	"bytes"
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -163,5 +164,24 @@ func TestNewFirewallIsNoLastingRisk(t *testing.T) {
 		u.renewTwice()
 		time.Sleep(10 * time.Minute)
 		u.checkNoRiskSince(latest)
+	})
+}
+
+func TestCorrectedReservationEndsRiskBeforeExpiry(t *testing.T) {
+	simulateGuestAndStation(t, "refusal", func(u leaseUser) {
+		u.useRelayedServer()
+		u.DHCP.Renumber(u.host.MAC)
+		time.Sleep(time.Until(u.leaseEnd().Add(-longLeaseTime / 8)))
+		u.awaitLeaseProblems(u.vm, time.Minute, podevent.DHCPRenewalEnded)
+		time.Sleep(4 * time.Minute)
+		u.restartDaemon()
+		time.Sleep(time.Minute)
+		u.DHCP.Reserve(u.host.MAC, u.host.Addr())
+		u.awaitLeaseProblems(u.vm, 7*time.Minute, "")
+		u.checkNeverCutOff()
+		refusals := slices.DeleteFunc(u.api.Events(), func(e string) bool { return !strings.Contains(e, "refuses the address") })
+		if len(refusals) != 1 {
+			u.t.Errorf("got the Events %q, want one", refusals)
+		}
 	})
 }

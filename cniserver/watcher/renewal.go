@@ -55,7 +55,7 @@ type Ending string
 const (
 	// EndedByGuest means that the guest has stopped using the address.
 	EndedByGuest Ending = "guest"
-	// EndedByRefusal means that the server refuses the address. Once the port has lost it, the caller asks only rarely.
+	// EndedByRefusal means that the server refuses the address. The caller then asks only rarely.
 	EndedByRefusal Ending = "refusal"
 	// EndedBySilence means that the server answers others, but not the requests for this guest.
 	EndedBySilence Ending = "silence"
@@ -133,7 +133,7 @@ func (n *stateTransition) onRenewalEnded(e RenewalEnded) {
 		n.Confirmed = n.Confirmed || e.Why != EndedByGuest // The other causes are found only for an address in use.
 		n.Renewal.Ended = false
 		n.endLease("has ended, and " + e.Cause)
-	default:
+	case isNews, !n.Renewal.Ended:
 		n.Renewal.Ended = true
 		n.reportEnding(e, "the port keeps %s only until its lease ends", addr)
 	}

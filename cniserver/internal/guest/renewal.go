@@ -137,8 +137,11 @@ func (r *renewalProgress) nextCheckTime() time.Time {
 		due = duetime.Earliest(due, r.atRisk)
 	}
 	at := latest(due, r.retry)
-	if r.wasRefused {
-		at = latest(at, r.began.Add(refusedInterval))
+	switch again := r.began.Add(refusedInterval); {
+	case r.wasRefused && r.hasLapsed:
+		at = latest(at, again)
+	case r.wasRefused:
+		at = latest(at, duetime.Earliest(again, r.lease.Expires))
 	}
 	return duetime.Earliest(latest(at, r.settled), at.Add(ownClientTime))
 }

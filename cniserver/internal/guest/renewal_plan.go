@@ -26,7 +26,7 @@ type renewalPlan struct {
 	lease dhcp.Lease
 	// hasLapsed says that the port has lost the address. The check then waits until the guest uses it.
 	hasLapsed bool
-	// wasRefused says that it was lost by a refusal. The checks then come every refusedInterval, also for a quiet guest.
+	// wasRefused says that the server has refused the address. The checks then come every refusedInterval, also for a quiet guest.
 	wasRefused bool
 	isVoid     bool
 	// isRoutine says that the check only waits for T2, so that it can as well come earlier.
@@ -46,16 +46,19 @@ func planRenewal(s watcher.State) renewalPlan {
 		return renewalPlan{} // The guest's DHCP bypasses the node, and a request under another identity could delete its name.
 	}
 	due := rebindingTime(s)
+	wasRefused := !s.Void && s.Renewal.Ended && s.Renewal.Why == watcher.EndedByRefusal
 	switch {
 	case s.Void:
 		due = s.StartedOver.Add(ownClientTime)
+	case wasRefused:
+		due = cmp.Or(s.Lease.Acquired, s.Opened)
 	case s.Renewal.Ended:
 		due = s.Lease.Expires
 	case s.Renewal.Released:
 		due = duetime.Earliest(due, cmp.Or(s.Lease.Acquired, s.Opened).Add(shutdownTime))
 	}
 	isRoutine := !s.Void && !s.Renewal.Ended && !s.Renewal.Released
-	return renewalPlan{due: duetime.Earliest(due, s.Lease.Expires), lease: s.Lease, isVoid: s.Void, isRoutine: isRoutine}
+	return renewalPlan{due: duetime.Earliest(due, s.Lease.Expires), lease: s.Lease, wasRefused: wasRefused, isVoid: s.Void, isRoutine: isRoutine}
 }
 
 // rebindingTime returns T2 (RFC 2131, 4.4.5). It is never within the first two thirds of the lease, because clients such

@@ -72,13 +72,17 @@ func TestWhenTheNodeRenews(t *testing.T) {
 	}
 	renews := func(f *followed) { f.handleSighting(watcher.Ack{Lease: guestLease("192.0.2.10")}) }
 	hourly := []time.Duration{time.Hour, 2 * time.Hour}
+	var untilExpiry []time.Duration
+	for _, minute := range []time.Duration{60, 63, 66, 69, 72, 75, 78, 80} {
+		untilExpiry = append(untilExpiry, minute*time.Minute)
+	}
 	for name, test := range map[string]struct {
 		after40Minutes func(*followed)
 		want           []time.Duration
 	}{
 		"silent guest":       {sees(watcher.Tick{}), hourly},
 		"guest renews once":  {renews, []time.Duration{100 * time.Minute}},
-		"server refuses":     {func(f *followed) { f.failRenewals(dhcp.ErrRefused) }, []time.Duration{time.Hour, 80 * time.Minute}},
+		"server refuses":     {func(f *followed) { f.failRenewals(dhcp.ErrRefused) }, untilExpiry},
 		"NAK to the guest":   {sees(watcher.Nak{Addr: own}), nil},
 		"release":            {sees(watcher.Release{Addr: own}), nil},
 		"decline":            {sees(watcher.Decline{Addr: own}), nil},
@@ -191,7 +195,7 @@ func TestRefusedAddressIsRequestedRarelyUntilDecline(t *testing.T) {
 		for _, at := range f.renewals {
 			minutes = append(minutes, int(at.Minutes()))
 		}
-		if diff := cmp.Diff([]int{60, 80, 83, 86}, minutes); diff != "" {
+		if diff := cmp.Diff([]int{60, 63, 66, 69, 72, 75, 78, 80, 83, 86}, minutes); diff != "" {
 			t.Errorf("minutes of the requests (-want +got):\n%s", diff)
 		}
 	})

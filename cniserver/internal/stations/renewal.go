@@ -42,6 +42,7 @@ func (n *NIC) FinishRenewal(now time.Time, mac string, result watcher.Sighting) 
 	if !ok || ended.Why == before || !addr.IsValid() {
 		return
 	}
+	n.changed = true // Otherwise a restart would forget the cause, and report it again.
 	message := fmt.Sprintf("station %s: the node keeps no lease of %s, because %s", mac, addr.Addr(), ended.Cause)
 	if ended.Why == watcher.EndedByGuest {
 		n.events = append(n.events, Event{watcher.Event{Reason: podevent.DHCPLeaseGivenUp, Message: message}, mac})
