@@ -185,3 +185,27 @@ func TestCorrectedReservationEndsRiskBeforeExpiry(t *testing.T) {
 		}
 	})
 }
+
+func TestLostLeaseIsANoteOnceGuestHasMovedToStation(t *testing.T) {
+	simulateLeaseUser(t, true, func(u leaseUser) {
+		own := leaseUser{simulation: u.simulation, host: u.vm.Host, vm: u.vm}
+		u.DHCP.Renumber(own.host.MAC)
+		u.within(2*simLeaseTime, "the loss", func() bool { return !u.entryOf(u.vm).Leased().IsValid() })
+		u.awaitLeaseProblems(u.vm, 10*time.Second, podevent.DHCPLeaseLost)
+		lost := len(u.api.Versions(u.vm.record.Pod)) - 1
+		time.Sleep(20 * time.Minute)
+		for _, pod := range u.api.Versions(u.vm.record.Pod)[lost:] {
+			if got := leaseProblemsIn(pod); got != podevent.DHCPLeaseLost {
+				u.t.Fatalf("while the guest uses the address, the entry has had the problems %q", got)
+			}
+		}
+		own.host.SetPaused(true)
+		u.awaitLeaseProblems(u.vm, 10*time.Minute, "note:"+podevent.DHCPLeaseLost)
+		moved := len(u.api.Versions(u.vm.record.Pod)) - 1
+		u.restartDaemon()
+		time.Sleep(20 * time.Minute)
+		u.checkNoRiskSince(moved)
+		own.host.SetPaused(false)
+		u.awaitLeaseProblems(u.vm, 7*time.Minute, podevent.DHCPLeaseLost)
+	})
+}

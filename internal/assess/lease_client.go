@@ -38,6 +38,8 @@ type DHCPClient struct {
 
 	// LastUse is when a guest last sent ARP from the lease's address.
 	LastUse time.Time
+	// LastHeld is about when a guest has lost the address, if this daemon has seen that. It is set only with the standing Lost.
+	LastHeld time.Time
 	// Claims is its ARP from Claimed, an address that port security doesn't allow.
 	Claimed netip.Addr
 	Claims  Series
@@ -89,6 +91,14 @@ func (s Series) unanswered(now time.Time) int {
 func (c DHCPClient) wantsLease() bool {
 	usesLostAddress := c.Standing == Lost && c.LastUse.After(c.History.Expires)
 	return c.Requests.Count+c.Renewals.Count > 0 || usesLostAddress
+}
+
+// hasMovedOn reports whether a guest works in another way, and has long neither asked for a lease nor used its address. It
+// configures IPv6 unasked, so that is no such way. After a loss, a quiet guest first gets the time to show that it misses the address.
+func (c DHCPClient) hasMovedOn(now time.Time) bool {
+	signs := []time.Time{c.Requests.Last, c.Renewals.Last, c.LastUse, c.LastHeld}
+	isRecent := func(t time.Time) bool { return now.Sub(t) <= LongestRequestPause }
+	return c.OtherUse != "" && c.OtherUse != UseOfIPv6 && !slices.ContainsFunc(signs, isRecent)
 }
 
 // Resumed adds what a daemon that has started at some time can know only from the problems that its predecessor has recorded.

@@ -45,7 +45,7 @@ func LeaseProblems(now time.Time, nadKey string, clients []DHCPClient) (problems
 
 // NeedsServerTest reports whether the client's problem or its cause depends on History.ServerTest.
 func (c DHCPClient) NeedsServerTest(now time.Time) bool {
-	isMissed := c.asksInVain(now) && (c.Standing == Lost || !c.doesWithoutLease(now))
+	isMissed := c.asksInVain(now) && !c.hasMovedOn(now) && (c.Standing == Lost || !c.doesWithoutLease(now))
 	return c.History.Server.Is4() && !c.IsRefused && (c.renewsInVain(now) || isMissed)
 }
 
@@ -84,7 +84,7 @@ func (c DHCPClient) asksInVain(now time.Time) bool {
 // doesWithoutLease reports whether nothing shows that a guest misses the lease for which it has asked. Firmware and default
 // configurations ask on every NIC.
 func (c DHCPClient) doesWithoutLease(now time.Time) bool {
-	if c.IsAudited && c.Claims.Last.After(c.Requests.Since) {
+	if c.IsAudited && c.Claims.Last.After(c.Requests.Since) || c.hasMovedOn(now) {
 		return true
 	}
 	return !c.HasUsedLease && (c.OtherUse != "" || now.Sub(c.Requests.Last) > LongestRequestPause)
@@ -100,7 +100,7 @@ func (c DHCPClient) lossProblem(now time.Time) []entryproblem.Problem {
 	switch {
 	case c.IsAudited && (c.LastUse.After(since) || c.Claims.Last.After(since)):
 		excuse = auditedUse
-	case h.Address.Is6():
+	case h.Address.Is6(), c.hasMovedOn(now):
 		excuse = c.OtherUse
 	case c.wantsLease():
 	case c.IsAbandoned:

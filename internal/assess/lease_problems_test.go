@@ -18,6 +18,7 @@ import (
 
 func TestLeaseProblems(t *testing.T) {
 	const unanswered, noLease, leaseLost = podevent.DHCPRenewalUnanswered, podevent.DHCPNoLease, podevent.DHCPLeaseLost
+	const tagged = "the guest uses the NIC's tagged VLANs"
 	often := Series{Count: 4, Since: now.Add(-time.Minute), Last: now.Add(-10 * time.Second)}
 	longAgo := Series{Count: 4, Since: now.Add(-time.Hour), Last: now.Add(-time.Hour)}
 	silent := entryproblem.DHCPHistory{Address: netip.MustParseAddr("10.1.192.9"), ServerTest: entryproblem.ServerSilent}
@@ -40,6 +41,12 @@ func TestLeaseProblems(t *testing.T) {
 		"has become static":                  {DHCPClient{Standing: Lost, History: silent, IsAbandoned: true, Claims: often}, "note:" + leaseLost + " " + podevent.PortSecurityDropped},
 		"dhclient rests":                     {DHCPClient{Requests: Series{4, longAgo.Since, now.Add(-450 * time.Second)}}, noLease},
 		"had a lease before its restart":     {DHCPClient{Requests: longAgo, HasUsedLease: true, OtherUse: UseOfIPv6}, noLease},
+		"has moved to a VLAN":                {DHCPClient{Standing: Lost, History: silent, Renewals: longAgo, OtherUse: tagged}, "note:" + leaseLost},
+		"has a VLAN, and still asks":         {DHCPClient{Standing: Lost, History: silent, Requests: often, OtherUse: tagged}, leaseLost},
+		"has a VLAN, and uses the address":   {DHCPClient{Standing: Lost, History: silent, LastUse: often.Last, OtherUse: tagged}, leaseLost},
+		"has a VLAN, and a new loss":         {DHCPClient{Standing: Lost, History: silent, LastHeld: often.Last, OtherUse: tagged}, leaseLost},
+		"has moved after its restart":        {DHCPClient{Requests: longAgo, HasUsedLease: true, OtherUse: tagged}, "note:" + noLease},
+		"asks after its restart":             {DHCPClient{Requests: often, HasUsedLease: true, OtherUse: tagged}, noLease},
 		"one stray ARP":                      {DHCPClient{Claims: Series{}.With(often.Since)}, "note:" + podevent.PortSecurityDropped},
 		"static, and asks too":               {DHCPClient{Claims: often, Requests: often.With(now)}, noLease + " " + podevent.PortSecurityDropped},
 		"static in audit mode":               {DHCPClient{Claims: often, IsAudited: true}, ""},

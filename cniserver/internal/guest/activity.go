@@ -26,7 +26,7 @@ type activity struct {
 	renewals, rebindings, requests, claims assess.Series
 	wasRenewed, wasRebound                 bool
 	claimed                                netip.Addr
-	lastUse                                time.Time
+	lastUse, lastHeld                      time.Time
 	// isUnicast says that the client's latest request was not broadcast.
 	isUnicast bool
 }
@@ -43,6 +43,9 @@ func (p *guestPort) activityOf(now time.Time, client string, s *watcher.State) *
 	c := p.activities[client]
 	if s.Confirmed && s.Lease.Addr.IsValid() && (s.Lease.Addr != c.lease.Addr || !s.Lease.Acquired.Equal(c.lease.Acquired)) {
 		*c = c.afterGrant(s.Lease, s.Renewal.ByNode)
+	}
+	if s.Lease.Addr.IsValid() {
+		c.lastHeld = now
 	}
 	return c
 }
@@ -155,6 +158,9 @@ func (p *guestPort) describeClient(now time.Time, client string, s *watcher.Stat
 	}
 	if client != ownClient {
 		return facts
+	}
+	if facts.Standing == assess.Lost {
+		facts.LastHeld = c.lastHeld
 	}
 	facts.OtherUse = p.otherUse
 	facts.HasUsedLease = (facts.HasUsedLease || p.hadLease) && !s.HasAdopted
