@@ -15,6 +15,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/facts"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/netsettings"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -34,8 +35,8 @@ type Existing struct {
 
 	// These indexes are built from the backup copies of ports' rows in the pods' annotations. These copies are also
 	// counted in ByNetwork, NetworksByNAD, NADsByNetwork, NADsByPrefix and NetworksByPolicy.
-	RecordedNetworks derivation.Index[string]          // all under the key ""
-	recordedSettings derivation.Index[NetworkSettings] // by network
+	RecordedNetworks derivation.Index[string]               // all under the key ""
+	recordedSettings derivation.Index[netsettings.Settings] // by network
 
 	Topologies *derivation.Map[string, string] // by network, if it has a switch
 
@@ -58,7 +59,7 @@ func NewExisting(d *derivation.Graph) *Existing {
 		NodePortsByNetwork: facts.NewIndex[string](d),
 		NodePortsByMAC:     facts.NewIndex[string](d),
 		RecordedNetworks:   facts.NewIndex[string](d),
-		recordedSettings:   facts.NewIndex[NetworkSettings](d),
+		recordedSettings:   facts.NewIndex[netsettings.Settings](d),
 		Topologies:         facts.NewMap[string, string](d, func(a, b string) bool { return a == b }),
 		PortGauge:          newPortGauge(),
 	}
@@ -131,7 +132,7 @@ func (rows *Existing) HasOtherTopology(conf *podnet.NetConf) bool {
 // router. A subnet may grow.
 func (rows *Existing) DisruptiveChange(conf *podnet.NetConf) string {
 	known := rows.LastKnownSettings(conf.Name)
-	if rows.HasOtherTopology(conf) || known != (NetworkSettings{}) && known.Topology != SettingsOf(conf).Topology {
+	if rows.HasOtherTopology(conf) || known != (netsettings.Settings{}) && known.Topology != netsettings.Of(conf).Topology {
 		return fmt.Sprintf("its topology to %q", conf.Topology)
 	}
 	router, routed := topology.RouterOf(conf)
@@ -170,13 +171,13 @@ func (rows *Existing) IndexRecordedNetwork(nad string, r *PortRecord, n int) {
 
 // LastKnownSettings returns the settings on a network's switch or, if there is no switch, those in the backup copies of
 // its ports' rows in the pods' annotations.
-func (rows *Existing) LastKnownSettings(network string) NetworkSettings {
+func (rows *Existing) LastKnownSettings(network string) netsettings.Settings {
 	if h := rows.Get(rowgroup.Network(network)); h.Present {
 		return h.Settings()
 	}
-	var first NetworkSettings
+	var first netsettings.Settings
 	for s := range rows.recordedSettings.Get(network) { // they differ only while a change is being recorded
-		if first == (NetworkSettings{}) || s.String() < first.String() {
+		if first == (netsettings.Settings{}) || s.String() < first.String() {
 			first = s
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"maps"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entry"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/netsettings"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -26,8 +27,8 @@ type PortRecord struct {
 	Zone   string `json:"zone,omitempty"`
 	PodUID string `json:"pod_uid"`
 
-	Network  string          `json:"network"`
-	Settings NetworkSettings `json:"settings"`
+	Network  string               `json:"network"`
+	Settings netsettings.Settings `json:"settings"`
 	// These fields are copied from the port's Summary.
 	MAC        string `json:"mac"`
 	ClientID   string `json:"client_id,omitempty"`

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/netsettings"
 )
 
 // FuzzOwner parses external_ids that others may have changed. What is accepted must be written the same way.
@@ -18,7 +19,7 @@ func FuzzOwner(f *testing.F) {
 		if k, ok := rowgroup.Parse(owner); ok && k.String() != owner {
 			t.Errorf("%q is read as %q", owner, k)
 		}
-		if s := parseSettings(text); parseSettings(s.String()) != s {
+		if s := netsettings.Parse(text); netsettings.Parse(s.String()) != s {
 			t.Errorf("%q is read as %+v", text, s)
 		}
 	})

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/policy"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/netsettings"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 )
 
@@ -45,7 +46,7 @@ type Summary struct {
 	Plugin string
 	// networkSettings is read through the method Settings. It is a handle, because the summary of every port would
 	// otherwise carry a large unused struct.
-	networkSettings unique.Handle[NetworkSettings]
+	networkSettings unique.Handle[netsettings.Settings]
 	// LeaseJSON is a stored lease, as JSON.
 	LeaseJSON string
 	// ReplySlots is the size of a network's pool for policy.ReplyGuard.
@@ -114,7 +115,7 @@ func Summarize(k rowgroup.Key, owned nbdb.Rows) Summary {
 	h := Summary{Present: !owned.Empty(), ReplySlots: policy.CountReplySlots(owned)}
 	for _, s := range owned.Switches {
 		if text := s.ExternalIDs[SettingsKey]; text != "" { // the uplink switch of a layer2 network has no settings
-			h.networkSettings = unique.Make(parseSettings(text))
+			h.networkSettings = unique.Make(netsettings.Parse(text))
 		}
 		h.Plugin = s.ExternalIDs[PluginKey]
 	}
@@ -163,9 +164,9 @@ func Summarize(k rowgroup.Key, owned nbdb.Rows) Summary {
 }
 
 // Settings returns the network settings in the summary of a network's rows, or the zero settings.
-func (h Summary) Settings() NetworkSettings {
-	if h.networkSettings == (unique.Handle[NetworkSettings]{}) {
-		return NetworkSettings{}
+func (h Summary) Settings() netsettings.Settings {
+	if h.networkSettings == (unique.Handle[netsettings.Settings]{}) {
+		return netsettings.Settings{}
 	}
 	return h.networkSettings.Value()
 }

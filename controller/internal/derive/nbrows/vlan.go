@@ -4,6 +4,7 @@
 package nbrows
 
 import (
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/netsettings"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/segment"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -16,6 +17,9 @@ type VLAN struct {
 
 // VLANOf returns the VLAN that a NAD's configuration names.
 func VLANOf(conf *podnet.NetConf) VLAN { return VLAN{conf.PhysicalNetworkName, conf.VLANID} }
+
+// VLANOfSettings returns the VLAN of a network, or of its uplink.
+func VLANOfSettings(s netsettings.Settings) VLAN { return VLAN{s.PhysicalNetworkName, s.VLANID} }
 
 func (v VLAN) String() string {
 	return segment.Segment{PhysicalNetwork: v.PhysicalNetwork, VLAN: v.ID}.String()

@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/input"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/netsettings"
 )
 
 // networkRename holds the two names of a network whose plugin list is named differently from its first plugin. legacy is
@@ -40,12 +40,12 @@ func (nets *Networks) effectiveNADs() []*input.NAD {
 // settingsDespiteBadKey returns the settings to use for a NAD with a misspelled, misplaced or unsupported key: the last
 // known settings of its network. A new network gets the settings with the key corrected, so that a misspelled vlanID
 // never puts a pod on the untagged network after the database was lost, or in a new zone.
-func (nets *Networks) settingsDespiteBadKey(n *input.NAD) nbrows.NetworkSettings {
+func (nets *Networks) settingsDespiteBadKey(n *input.NAD) netsettings.Settings {
 	known := nets.rows.LastKnownSettings(n.Conf.Name)
-	if known != (nbrows.NetworkSettings{}) || nets.rows.Get(rowgroup.Network(n.Conf.Name)).Present || n.Intended == nil {
+	if known != (netsettings.Settings{}) || nets.rows.Get(rowgroup.Network(n.Conf.Name)).Present || n.Intended == nil {
 		return known
 	}
-	return nbrows.SettingsOf(n.Intended)
+	return netsettings.Of(n.Intended)
 }
 
 func (nets *Networks) renamesBlockedByPorts() map[networkRename]bool {

@@ -12,9 +12,9 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derivation"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/input"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/netsettings"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -47,7 +47,7 @@ type nadDecisions struct {
 // nadCandidate is a valid NAD that may be served, together with the current state of its network.
 type nadCandidate struct {
 	*input.NAD
-	networkSettings nbrows.NetworkSettings
+	networkSettings netsettings.Settings
 	inUse           bool
 	// switchHolder is the network, and portNamesHolder the NAD, whose rows have names that this NAD needs; "" for none.
 	switchHolder, portNamesHolder string
@@ -87,12 +87,12 @@ func (d *nadDecisions) add(n nadCandidate) (out NADStatus, winner string) {
 	case n.inUse && n.disruptive != "":
 		out.Reason = podevent.ConflictingNetworkConfig
 		out.Message = fmt.Sprintf("network %q is in use, and can't change %s until no pod is left", name, n.disruptive)
-	case n.inUse && n.Settings() != n.networkSettings && n.networkSettings != nbrows.NetworkSettings{}:
+	case n.inUse && n.Settings() != n.networkSettings && n.networkSettings != netsettings.Settings{}:
 		out.Reason = podevent.ConflictingNetworkConfig
-		out.Message = fmt.Sprintf("network %q is in use with other settings: %s; it keeps them until the NetworkAttachmentDefinitions of its pods agree on others, or no pod is left", name, nbrows.FirstDifference(n.Settings(), n.networkSettings))
+		out.Message = fmt.Sprintf("network %q is in use with other settings: %s; it keeps them until the NetworkAttachmentDefinitions of its pods agree on others, or no pod is left", name, netsettings.FirstDifference(n.Settings(), n.networkSettings))
 	case first != nil && n.Settings() != first.Settings():
 		out.Reason = podevent.ConflictingNetworkConfig
-		out.Message = fmt.Sprintf("network %q has other settings in NetworkAttachmentDefinition %s: %s", name, first.Name, nbrows.FirstDifference(n.Settings(), first.Settings()))
+		out.Message = fmt.Sprintf("network %q has other settings in NetworkAttachmentDefinition %s: %s", name, first.Name, netsettings.FirstDifference(n.Settings(), first.Settings()))
 	case uplinkConflict != "":
 		out.Reason = podevent.ConflictingNetworkConfig
 		out.Message = uplinkConflict
@@ -231,7 +231,7 @@ func (nets *Networks) addPlaceholderNAD(to map[string]ServedNADs, network string
 
 // rankNAD returns the precedence of a NAD in a conflict; the higher rank wins. wanted holds the settings that its
 // network should have. namesCollide means that another NAD's ports would have the same names.
-func (nets *Networks) rankNAD(n *input.NAD, wanted nbrows.NetworkSettings, namesCollide bool) (rank int) {
+func (nets *Networks) rankNAD(n *input.NAD, wanted netsettings.Settings, namesCollide bool) (rank int) {
 	const attached, hasPorts, agrees = 1, 2, 4
 	if n.HasInvalidJSONKey() && !nets.nadHasPorts(n) {
 		return -1 // it always loses against a correct NAD
@@ -242,7 +242,7 @@ func (nets *Networks) rankNAD(n *input.NAD, wanted nbrows.NetworkSettings, names
 	if namesCollide && nets.nadHasPorts(n) {
 		rank += hasPorts
 	}
-	if (namesCollide || wanted == nbrows.NetworkSettings{}) && nets.nadHasPods(n) {
+	if (namesCollide || wanted == netsettings.Settings{}) && nets.nadHasPods(n) {
 		rank += attached
 	}
 	return rank
@@ -255,7 +255,7 @@ func (nets *Networks) rankNAD(n *input.NAD, wanted nbrows.NetworkSettings, names
 // of another, even while that other NAD is missing or names another network. A rejected or newly arrived NAD has no
 // ports here, and so no influence. Because rows can be lost, attached pods count as ports, unless their NAD differs from the
 // network's known settings.
-func (nets *Networks) agreedSettings(network string, nads []*input.NAD) (s nbrows.NetworkSettings, inUse bool) {
+func (nets *Networks) agreedSettings(network string, nads []*input.NAD) (s netsettings.Settings, inUse bool) {
 	s = nets.rows.LastKnownSettings(network)
 	if !slices.ContainsFunc(nads, func(n *input.NAD) bool { return n.Settings() != s }) {
 		return s, false // no NAD wants other settings
@@ -266,9 +266,9 @@ func (nets *Networks) agreedSettings(network string, nads []*input.NAD) (s nbrow
 			return s, inUse
 		}
 	}
-	var agreed nbrows.NetworkSettings
+	var agreed netsettings.Settings
 	for _, n := range nads {
-		mayHavePorts := s == nbrows.NetworkSettings{} || s == n.Settings()
+		mayHavePorts := s == netsettings.Settings{} || s == n.Settings()
 		if !nets.nadHasPortsOn(n, network) && !(mayHavePorts && nets.nadHasPods(n)) {
 			continue
 		}

@@ -7,8 +7,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/netsettings"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/segment"
 )
 
@@ -37,12 +37,12 @@ func (nets *Networks) segmentOf(network string) (on segment.Segment, ok bool) {
 	if nads := nets.Served.Get(network); len(nads) > 0 {
 		s = nads[0].Settings()
 	}
-	return s.Segment(network), s != nbrows.NetworkSettings{}
+	return s.Segment(network), s != netsettings.Settings{}
 }
 
 // HasOutsideHosts reports whether a network's segment has them. That is known even without the network's other settings.
 func (nets *Networks) HasOutsideHosts(network string) bool {
-	return nbrows.NetworkSettings{Topology: nets.Topology(network).Name}.Segment(network).HasOutsideHosts()
+	return netsettings.Settings{Topology: nets.Topology(network).Name}.Segment(network).HasOutsideHosts()
 }
 
 // neighborsAmong maps each served network to the other ones on its segment, if there are any.

@@ -7,7 +7,7 @@ import (
 	"fmt"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/input"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/netsettings"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -16,7 +16,7 @@ import (
 // differently, and so join two networks.
 
 // tunnelKeyOf returns the key of a network's transit switch, or 0 if it has none.
-func (nets *Networks) tunnelKeyOf(network string, s nbrows.NetworkSettings) int {
+func (nets *Networks) tunnelKeyOf(network string, s netsettings.Settings) int {
 	if !nets.objects.HasZones() || !s.Segment(network).IsRouted() {
 		return 0
 	}
@@ -24,7 +24,7 @@ func (nets *Networks) tunnelKeyOf(network string, s nbrows.NetworkSettings) int 
 }
 
 // reserveTunnelKey records that a network has its tunnel key, unless another has it already.
-func (u uplinkReservations) reserveTunnelKey(network string, s nbrows.NetworkSettings) {
+func (u uplinkReservations) reserveTunnelKey(network string, s netsettings.Settings) {
 	if key := u.nets.tunnelKeyOf(network, s); key != 0 && u.tunnelKeys[key] == "" {
 		u.tunnelKeys[key] = network
 	}

@@ -15,41 +15,16 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/nodeaddr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/netsettings"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
 )
-
-// uplinkAddresses holds the addresses that a layer2 network's router needs on a VLAN, and that no other router there may
-// use.
-type uplinkAddresses struct {
-	network string
-	// address is the router's own address on the VLAN, from which its MAC address is derived. The site routes subnet to
-	// it.
-	address netip.Addr
-	subnet  netip.Prefix
-}
-
-// overlap returns the NAD field and the value in which the addresses of this router conflict with those of another
-// network's router, or "" if they don't conflict.
-func (c uplinkAddresses) overlap(other uplinkAddresses, nextHop string) string {
-	switch {
-	case c.network == other.network:
-		return ""
-	case c.address == other.address, other.subnet.Contains(c.address):
-		return fmt.Sprintf("ipam.relay.address: %s", c.address)
-	case c.subnet == other.subnet:
-		return fmt.Sprintf("subnets: %s behind %s", c.subnet, nextHop)
-	case c.subnet.Overlaps(other.subnet), c.subnet.Contains(other.address):
-		return fmt.Sprintf("subnets: all or part of %s", c.subnet)
-	}
-	return ""
-}
 
 // uplinkReservations tracks which network's router uses which addresses on each VLAN, while the NADs are evaluated.
 type uplinkReservations struct {
 	nets *Networks
 	// existing holds the addresses of the routers that exist, and reserved those of the NADs that have been accepted so
 	// far.
-	existing, reserved map[nbrows.VLAN][]uplinkAddresses
+	existing, reserved map[nbrows.VLAN][]netsettings.RouterAddresses
 	disputes           networkConflicts
 	// tunnelKeys maps the keys of transit switches to their networks.
 	tunnelKeys map[int]string
@@ -61,51 +36,53 @@ type uplinkReservations struct {
 // or "" if there is none. It also records the conflict in u.disputes.
 func (u uplinkReservations) findConflict(n *input.NAD) string {
 	s := n.Settings()
-	c, ok := uplinkAddressesOf(s, n.Conf.Name)
+	c, ok := netsettings.RouterAddressesOf(s, n.Conf.Name)
 	if !ok {
 		return ""
 	}
 	if conflict := u.findTunnelKeyConflict(n); conflict != "" {
 		return conflict
 	}
-	on := s.VLAN()
+	on := nbrows.VLANOfSettings(s)
 	inUse := fmt.Sprintf(" is in use on %s, by ", on)
-	if err := u.nets.checkNodeIP(on, c.address); err != nil {
-		return fmt.Sprintf("ipam.relay.address: %s is in use on %s: %v, and the router needs an address of its own", c.address, on, err)
+	if err := u.nets.checkNodeIP(on, c.Address); err != nil {
+		return fmt.Sprintf("ipam.relay.address: %s is in use on %s: %v, and the router needs an address of its own", c.Address, on, err)
 	}
 	competitors := u.reserved[on]
 	if !slices.Contains(u.existing[on], c) { // of two existing routers that overlap, one must be served
 		competitors = slices.Concat(u.existing[on], competitors)
 	}
 	for _, other := range competitors {
-		what := c.overlap(other, s.NextHop)
+		what := c.Overlap(other, s.NextHop)
 		if what == "" {
 			continue
 		}
-		if c.address != other.address && u.isInDatabase(on, c) && u.isInDatabase(on, other) {
+		if c.Address != other.Address && u.isInDatabase(on, c) && u.isInDatabase(on, other) {
 			continue // v0.3.0 allowed subnets to overlap, and an upgrade must not end either network
 		}
-		u.disputes.addRejectedNAD(other.network, u.nets.nadHasPods(n))
-		return what + inUse + fmt.Sprintf("network %q: each network needs its own", other.network)
+		u.disputes.addRejectedNAD(other.Network, u.nets.nadHasPods(n))
+		return what + inUse + fmt.Sprintf("network %q: each network needs its own", other.Network)
 	}
-	port, found := u.portWithAddress(on, c.address)
+	port, found := u.portWithAddress(on, c.Address)
 	if !found {
 		return ""
 	}
-	hasAddress := func(other uplinkAddresses) bool { return other.network == c.network && other.address == c.address }
+	hasAddress := func(other netsettings.RouterAddresses) bool {
+		return other.Network == c.Network && other.Address == c.Address
+	}
 	if slices.ContainsFunc(u.existing[on], hasAddress) {
-		u.disputes.addRejectedNAD(c.network, true)
+		u.disputes.addRejectedNAD(c.Network, true)
 		return "" // a pod that comes later can't take the address from a running network
 	}
 	u.disputes.addPort(u.nets.LastKnownPort(port).Network, port)
-	return fmt.Sprintf("ipam.relay.address: %s%spod %s: choose an address outside the VLAN's DHCP pool and static ranges", c.address, inUse, port.PodName())
+	return fmt.Sprintf("ipam.relay.address: %s%spod %s: choose an address outside the VLAN's DHCP pool and static ranges", c.Address, inUse, port.PodName())
 }
 
 // isInDatabase reports whether the northbound database has a router with these addresses on a VLAN.
-func (u uplinkReservations) isInDatabase(on nbrows.VLAN, c uplinkAddresses) bool {
-	s := u.nets.rows.Get(rowgroup.Network(c.network)).Settings()
-	stored, ok := uplinkAddressesOf(s, c.network)
-	return ok && stored == c && s.VLAN() == on
+func (u uplinkReservations) isInDatabase(on nbrows.VLAN, c netsettings.RouterAddresses) bool {
+	s := u.nets.rows.Get(rowgroup.Network(c.Network)).Settings()
+	stored, ok := netsettings.RouterAddressesOf(s, c.Network)
+	return ok && stored == c && nbrows.VLANOfSettings(s) == on
 }
 
 // portWithAddress returns the port of a localnet network that has an address on a VLAN.
@@ -113,7 +90,7 @@ func (u uplinkReservations) portWithAddress(on nbrows.VLAN, a netip.Addr) (rowgr
 	for _, port := range slices.SortedFunc(u.nets.ports.ByIP.Get(a.String()), rowgroup.Key.Compare) {
 		h := u.nets.LastKnownPort(port)
 		s := u.nets.rows.LastKnownSettings(h.Network)
-		if s.Segment(h.Network).HasOutsideHosts() && s.VLAN() == on && h.HasAddr(a) {
+		if s.Segment(h.Network).HasOutsideHosts() && nbrows.VLANOfSettings(s) == on && h.HasAddr(a) {
 			return port, true
 		}
 	}
@@ -125,8 +102,8 @@ func (u uplinkReservations) reserve(n *input.NAD) {
 	s := n.Settings()
 	u.reserveTunnelKey(n.Conf.Name, s)
 	u.reserveMACs(n.Conf.Name, s)
-	if c, ok := uplinkAddressesOf(s, n.Conf.Name); ok && !slices.Contains(u.reserved[s.VLAN()], c) {
-		u.reserved[s.VLAN()] = append(u.reserved[s.VLAN()], c)
+	if c, ok := netsettings.RouterAddressesOf(s, n.Conf.Name); ok && !slices.Contains(u.reserved[nbrows.VLANOfSettings(s)], c) {
+		u.reserved[nbrows.VLANOfSettings(s)] = append(u.reserved[nbrows.VLANOfSettings(s)], c)
 	}
 }
 
@@ -142,7 +119,7 @@ func macGroupOf(on nbrows.VLAN, mac string) macGroup {
 }
 
 // reserveMACs records the MAC addresses that a network's router may have on its uplink.
-func (u uplinkReservations) reserveMACs(network string, s nbrows.NetworkSettings) {
+func (u uplinkReservations) reserveMACs(network string, s netsettings.Settings) {
 	address, err := netip.ParsePrefix(s.Address)
 	if err != nil {
 		return // the network has no router
@@ -153,7 +130,7 @@ func (u uplinkReservations) reserveMACs(network string, s nbrows.NetworkSettings
 		macs = append(macs, router.UplinkMACOn(node).String())
 	}
 	for _, mac := range macs {
-		collections.Put(u.routerMACs, macGroupOf(s.VLAN(), mac), mac, network)
+		collections.Put(u.routerMACs, macGroupOf(nbrows.VLANOfSettings(s), mac), mac, network)
 	}
 }
 
@@ -162,8 +139,8 @@ func (u uplinkReservations) reserveMACs(network string, s nbrows.NetworkSettings
 func (nets *Networks) uplinksInUse(disputes networkConflicts) uplinkReservations {
 	u := uplinkReservations{
 		nets:       nets,
-		existing:   map[nbrows.VLAN][]uplinkAddresses{},
-		reserved:   map[nbrows.VLAN][]uplinkAddresses{},
+		existing:   map[nbrows.VLAN][]netsettings.RouterAddresses{},
+		reserved:   map[nbrows.VLAN][]netsettings.RouterAddresses{},
 		disputes:   disputes,
 		tunnelKeys: map[int]string{},
 		routerMACs: map[macGroup]map[string]string{},
@@ -177,8 +154,8 @@ func (nets *Networks) uplinksInUse(disputes networkConflicts) uplinkReservations
 		s := nets.rows.LastKnownSettings(network)
 		u.reserveTunnelKey(network, s)
 		u.reserveMACs(network, s)
-		if c, ok := uplinkAddressesOf(s, network); ok {
-			u.existing[s.VLAN()] = append(u.existing[s.VLAN()], c)
+		if c, ok := netsettings.RouterAddressesOf(s, network); ok {
+			u.existing[nbrows.VLANOfSettings(s)] = append(u.existing[nbrows.VLANOfSettings(s)], c)
 		}
 	}
 	return u
@@ -217,13 +194,5 @@ func (nets *Networks) CheckPortLacksReservedMAC(k rowgroup.Key) error {
 	if !h.Present || !s.Segment(h.Network).HasOutsideHosts() {
 		return nil
 	}
-	return nets.checkReservedMAC(s.VLAN(), h.MAC)
-}
-
-// uplinkAddressesOf returns the addresses that the router of a network with these settings needs on its VLAN. ok is false if
-// the network has no router.
-func uplinkAddressesOf(s nbrows.NetworkSettings, network string) (c uplinkAddresses, ok bool) {
-	uplink, _ := netip.ParsePrefix(s.Address)
-	subnet, _ := netip.ParsePrefix(s.Subnet)
-	return uplinkAddresses{network, uplink.Addr(), subnet}, uplink.Addr().Is4() && subnet.IsValid()
+	return nets.checkReservedMAC(nbrows.VLANOfSettings(s), h.MAC)
 }

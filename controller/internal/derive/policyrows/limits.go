@@ -10,14 +10,12 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/input"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/policyquery"
 )
-
-// maxElementsOnAllNetworks limits the elements of a policy or QoS times its networks, each of which has a copy of the rows.
-const maxElementsOnAllNetworks = 50000
 
 // limitNetworks sets how many networks a valid policy or QoS may have.
 func (obj *policyObject) limitNetworks() {
-	obj.maxNetworks = maxElementsOnAllNetworks / max(1, obj.elements())
+	obj.maxNetworks = policyquery.MaxNetworks(obj.elements())
 	obj.overLimit = sync.OnceValue(func() *policyObject {
 		return standInPolicy(obj.source, obj.policy, obj.overLimitError())
 	})

@@ -1,7 +1,9 @@
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package nbrows
+// Package netsettings has the settings of a network that its NADs must agree on, and the addresses that no two networks may
+// share. The controller rejects NADs by them, and the kubectl plugin finds the same conflicts.
+package netsettings
 
 import (
 	"cmp"
@@ -15,9 +17,9 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// NetworkSettings are what all NADs of a network must agree on. The network's switch has them in its
+// Settings are what all NADs of a network must agree on. The network's switch has them in its
 // external_ids, so that they outlast the NADs.
-type NetworkSettings struct {
+type Settings struct {
 	PhysicalNetworkName string `json:"physicalNetworkName"`
 	VLANID              int    `json:"vlanID,omitempty"`
 	MTU                 int    `json:"mtu"`
@@ -32,7 +34,7 @@ type NetworkSettings struct {
 }
 
 // Segment returns the segment of a network with these settings.
-func (s NetworkSettings) Segment(network string) segment.Segment {
+func (s Settings) Segment(network string) segment.Segment {
 	return segment.Of(s.Topology, network, s.PhysicalNetworkName, s.VLANID)
 }
 
@@ -54,9 +56,9 @@ func (s relaySettings) relay() *podnet.Relay {
 	return &podnet.Relay{Server: podnet.RelayServer(s.Server), Address: s.Address, NextHop: s.NextHop, Nodes: strings.Split(s.Nodes, ","), TunnelKey: s.TunnelKey}
 }
 
-// SettingsOf returns the settings in a NAD's configuration.
-func SettingsOf(c *podnet.NetConf) NetworkSettings {
-	s := NetworkSettings{
+// Of returns the settings in a NAD's configuration.
+func Of(c *podnet.NetConf) Settings {
+	s := Settings{
 		PhysicalNetworkName: c.PhysicalNetworkName, VLANID: c.VLANID, MTU: c.MTU, Learn: c.Learn,
 		AllowDHCPServer: c.AllowDHCPServer, Answer: c.DHCP.Answer, StartWithoutLease: c.DHCP.StartWithoutLease,
 	}
@@ -73,19 +75,19 @@ func SettingsOf(c *podnet.NetConf) NetworkSettings {
 	return s
 }
 
-// parseSettings parses the settings that are stored on a switch. If text is invalid, it returns the zero settings, which
+// Parse parses the settings that are stored on a switch. If text is invalid, it returns the zero settings, which
 // no network has.
-func parseSettings(text string) NetworkSettings {
-	var s NetworkSettings
+func Parse(text string) Settings {
+	var s Settings
 	if json.Unmarshal([]byte(text), &s) != nil {
-		return NetworkSettings{}
+		return Settings{}
 	}
 	return s
 }
 
 // FirstDifference names the first difference between a NAD's settings (here) and those of its network
 // or another NAD (there); "" if there is none.
-func FirstDifference(here, there NetworkSettings) string {
+func FirstDifference(here, there Settings) string {
 	for _, s := range []struct {
 		name        string
 		here, there any
@@ -115,8 +117,8 @@ func FirstDifference(here, there NetworkSettings) string {
 }
 
 // ApplyTo returns a configuration with these settings. The zero settings change nothing.
-func (s NetworkSettings) ApplyTo(c podnet.NetConf) *podnet.NetConf {
-	if s == (NetworkSettings{}) {
+func (s Settings) ApplyTo(c podnet.NetConf) *podnet.NetConf {
+	if s == (Settings{}) {
 		return &c
 	}
 	c.PhysicalNetworkName = s.PhysicalNetworkName
@@ -135,28 +137,25 @@ func (s NetworkSettings) ApplyTo(c podnet.NetConf) *podnet.NetConf {
 }
 
 // NetConf returns the configuration of a NAD that gives a network these settings; nil if that would be invalid.
-func (s NetworkSettings) NetConf(network, nad string) *podnet.NetConf {
+func (s Settings) NetConf(network, nad string) *podnet.NetConf {
 	conf := podnet.NetConf{NADName: nad, DHCP: podnet.IPAM{Type: podnet.IPAMTypeDHCP}}
 	conf.Name = network
 	text, _ := json.Marshal(*s.ApplyTo(conf)) // strings, numbers and booleans can't fail to marshal
 	valid, err := podnet.ParseNetConf(text)
-	if err != nil || SettingsOf(valid) != s {
+	if err != nil || Of(valid) != s {
 		return nil
 	}
 	return valid
 }
 
-// String returns the form that parseSettings parses.
-func (s NetworkSettings) String() string {
+// String returns the form that Parse parses.
+func (s Settings) String() string {
 	text, _ := json.Marshal(s) // strings, numbers and booleans can't fail to marshal
 	return string(text)
 }
 
-// VLAN returns the VLAN of the network, or of its uplink.
-func (s NetworkSettings) VLAN() VLAN { return VLAN{s.PhysicalNetworkName, s.VLANID} }
-
 // Uplink returns the settings that a node has to follow for running pods.
-func (s NetworkSettings) Uplink() uplink.Settings {
+func (s Settings) Uplink() uplink.Settings {
 	out := uplink.Settings{PhysicalNetwork: s.PhysicalNetworkName, VLAN: s.VLANID}
 	if s.NextHop != "" {
 		out.NextHop, _ = netip.ParseAddr(s.NextHop)
