@@ -132,8 +132,8 @@ func (p PolicyFacts) note() string {
 		return "has changed since the controller last reported on it, so OVN may still have its earlier rules"
 	case p.Invalid != nil:
 		return fmt.Sprintf("is invalid, so none of its rules allows traffic: %v", p.Invalid)
-	case p.FailureUnread != nil:
-		return fmt.Sprintf("has no condition, and is taken to be enforced as it is written: %v", p.FailureUnread)
+	case p.HasNoCondition && p.Failure == "":
+		return "has no condition that shows whether the controller has applied it, and is taken to be enforced as it is written"
 	}
 	return ""
 }

@@ -58,9 +58,10 @@ type PolicyFacts struct {
 	// Rules says for each rule whether it allows the connection.
 	Rules []policyquery.Match
 	// Failure is the message of a condition that is false, from the controller of the end's zone. For a policy without
-	// conditions it is that of an Event, and FailureUnread says why the Events are not known.
-	Failure       string
-	FailureUnread error
+	// conditions, it says why the policy may exceed one of the controller's limits.
+	Failure string
+	// HasNoCondition means that no controller has reported on the policy. Some clusters' CRD has no status.
+	HasNoCondition bool
 	// IsPending means that this controller's condition is about an earlier spec.
 	IsPending bool
 }

@@ -27,8 +27,10 @@ type Cluster struct {
 	NADs map[string]nadconfig.Config
 	// NADResources has the nadconfig.NamedResource of each NAD.
 	NADResources map[string]corev1.ResourceName
-	Objects      []ReportedObject
-	Attachments  []ListedAttachment
+	// NADsCreated has the times of their creation, as far as they are known.
+	NADsCreated map[string]time.Time
+	Objects     []ReportedObject
+	Attachments []ListedAttachment
 	// Unread says what could not be read, and why.
 	Unread []string
 }
@@ -65,7 +67,7 @@ type Health struct {
 	Networks []NetworkHealth `json:"networks"`
 	// Resources are those that NADs name for scheduling.
 	Resources []ResourceHealth `json:"resources,omitempty"`
-	// Objects counts the policies, NetworkQoS objects and grants by their kind.
+	// Objects counts the NADs, policies, NetworkQoS objects and grants by their kind.
 	Objects map[string]ObjectCounts `json:"objects"`
 	// Findings are the outages and then the risks.
 	Findings []finding.Finding `json:"findings"`
@@ -75,7 +77,7 @@ type Health struct {
 }
 
 // OfCluster sums up an installation.
-func OfCluster(now time.Time, c Cluster) Health {
+func OfCluster(c Cluster) Health {
 	h := Health{
 		Daemons:   append([]Component{}, c.Components...),
 		Workloads: countWorkloads(c.Attachments),
@@ -85,7 +87,8 @@ func OfCluster(now time.Time, c Cluster) Health {
 	}
 	h.addDaemons(c)
 	h.addResources(c)
-	h.addObjects(now, c)
+	h.addNADs(c)
+	h.addObjects(c)
 	for _, a := range c.Attachments {
 		h.Findings = append(h.Findings, a.Findings...)
 	}

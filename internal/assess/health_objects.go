@@ -5,79 +5,101 @@ package assess
 
 import (
 	"fmt"
-	"maps"
 	"path"
 	"slices"
 	"strings"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1alpha1"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/policyquery"
 )
 
-// ReportedObject is a NAD, user-defined network, policy, NetworkQoS or grant, with the controller's reports on it.
+// ReportedObject is a user-defined network, policy, NetworkQoS or grant, with the controller's reports on it.
 type ReportedObject struct {
 	Kind, Namespace, Name string
 	Generation            int64
 	Conditions            []metav1.Condition
-	// Events are the controller's warnings that it has not withdrawn.
-	Events []Event
+	// Invalid is the error of the controller's parser. For a user-defined network, it is about the annotation with ranges.
+	Invalid error
+	// NADs are those that a policy names, and Elements is its size.
+	NADs     []NamedNAD
+	Elements int
+	// HasNetworkSelectors says that a NetworkQoS is not meant for the cluster's default network.
+	HasNetworkSelectors bool
+}
+
+// NamedNAD is a NAD that a policy names. Its Config is zero if it is missing or unread.
+type NamedNAD struct {
+	Name      string
+	Config    nadconfig.Config
+	IsMissing bool
+	Unread    error
 }
 
 // ObjectCounts counts the objects of one kind.
 type ObjectCounts struct {
 	Total  int `json:"total"`
 	Broken int `json:"broken"`
-	// Unconfirmed counts the others that have no current condition of ours. They may be for another plugin's networks.
+	// Unconfirmed counts the others of which nothing shows that the controller has accepted them. They have no current
+	// condition of ours or, for a NAD, no working workload. They may be for another plugin's networks.
 	Unconfirmed int `json:"unconfirmed"`
 }
 
 const nadKind = "NetworkAttachmentDefinition"
 
-func (h *Health) addObjects(now time.Time, c Cluster) {
-	for _, key := range slices.Sorted(maps.Keys(c.NADs)) {
-		if config := c.NADs[key]; c.serves(config) && config.Refusal() != nil {
-			namespace, name, _ := strings.Cut(key, "/")
-			nad := ReportedObject{Kind: nadKind, Namespace: namespace, Name: name}
-			h.Findings = append(h.Findings, nad.findingOf(podevent.InvalidNetworkConfig, config.Refusal().Error()))
-		}
-	}
+func (h *Health) addObjects(c Cluster) {
 	for _, o := range c.Objects {
-		if o.Kind == nadKind || o.Kind == "ClusterUserDefinedNetwork" {
-			h.Findings = append(h.Findings, o.eventFaults(now)...)
-			continue
+		switch {
+		case o.Kind != "ClusterUserDefinedNetwork":
+			h.addObjectWithConditions(c, o)
+		case o.Invalid != nil:
+			h.Findings = append(h.Findings, o.findingOf(podevent.InvalidGrant, o.Invalid.Error()))
 		}
-		h.addObjectWithConditions(now, c, o)
 	}
 }
 
-// addObjectWithConditions goes by the conditions for an object's latest spec. Only without them do Events count, since
-// some clusters' CRDs have no status.
-func (h *Health) addObjectWithConditions(now time.Time, c Cluster, o ReportedObject) {
+// addObjectWithConditions goes by the conditions for an object's latest spec. Some clusters' CRDs have no status, so without
+// any it goes by the object itself.
+func (h *Health) addObjectWithConditions(c Cluster, o ReportedObject) {
 	ours := slices.DeleteFunc(slices.Clone(o.Conditions), func(condition metav1.Condition) bool { return !c.isOurs(o.Kind, condition) })
 	current := slices.DeleteFunc(slices.Clone(ours), func(condition metav1.Condition) bool { return condition.ObservedGeneration != o.Generation })
 	var faults []finding.Finding
 	switch {
 	case len(current) > 0:
-		faults = o.conditionFaults(now, current)
+		faults = c.conditionFaults(o, current)
 	case len(ours) > 0 || o.Kind == v1alpha1.NetworkGrantKind:
 		h.Pending = append(h.Pending, fmt.Sprintf("the controller has not reported on the latest spec of %s %s", o.Kind, path.Join(o.Namespace, o.Name)))
 	default:
-		faults = o.eventFaults(now)
+		faults = c.mistakesIn(o)
+		h.addUnreadNADs(o)
 	}
-	counts := h.Objects[o.Kind]
+	h.count(o.Kind, len(faults) > 0, len(current) > 0)
+	h.Findings = append(h.Findings, faults...)
+}
+
+func (h *Health) addUnreadNADs(o ReportedObject) {
+	for _, nad := range o.NADs {
+		if nad.Unread != nil {
+			h.Unread = append(h.Unread, fmt.Sprintf("%s %s of %s %s: %v", nadKind, nad.Name, o.Kind, path.Join(o.Namespace, o.Name), nad.Unread))
+		}
+	}
+}
+
+func (h *Health) count(kind string, isBroken, isConfirmed bool) {
+	counts := h.Objects[kind]
 	counts.Total++
-	if len(faults) > 0 {
+	if isBroken {
 		counts.Broken++
-	} else if len(current) == 0 {
+	} else if !isConfirmed {
 		counts.Unconfirmed++
 	}
-	h.Objects[o.Kind] = counts
-	h.Findings = append(h.Findings, faults...)
+	h.Objects[kind] = counts
 }
 
 // isOurs reports whether a condition is from one of our controllers. The failure that a deleted node's zone has left is not.
@@ -95,7 +117,7 @@ func (c Cluster) isOurs(kind string, condition metav1.Condition) bool {
 	return slices.ContainsFunc(c.Nodes, func(node *corev1.Node) bool { return node.Name == zone })
 }
 
-func (o ReportedObject) conditionFaults(now time.Time, conditions []metav1.Condition) []finding.Finding {
+func (c Cluster) conditionFaults(o ReportedObject, conditions []metav1.Condition) []finding.Finding {
 	i := slices.IndexFunc(conditions, func(condition metav1.Condition) bool { return condition.Status != metav1.ConditionTrue })
 	if i < 0 {
 		return nil
@@ -103,32 +125,50 @@ func (o ReportedObject) conditionFaults(now time.Time, conditions []metav1.Condi
 	if o.Kind == v1alpha1.NetworkGrantKind {
 		return []finding.Finding{o.findingOf(podevent.InvalidGrant, conditions[i].Message)}
 	}
-	// The condition has the same reason for all problems. An Event has the one that trace and the alerts show.
+	// The condition has the same reason for all problems. A mistake in the object has the one that trace and the alerts show.
 	reason := conditions[i].Reason
-	if faults := o.eventFaults(now); len(faults) == 1 {
-		reason = faults[0].Reason
+	if mistakes := c.mistakesIn(o); len(mistakes) > 0 {
+		reason = mistakes[0].Reason
 	}
 	return []finding.Finding{o.findingOf(reason, strings.TrimPrefix(conditions[i].Message, reason+": "))}
 }
 
-// FailureInEvents returns the message of a fault that the object's Events still report, or "".
-func (o ReportedObject) FailureInEvents(now time.Time) string {
-	faults := o.eventFaults(now)
-	if len(faults) == 0 {
-		return ""
+// mistakesIn returns the faults of a policy or NetworkQoS that follow from the objects alone. Like the controller, it leaves out
+// an object that can only be meant for other plugins' networks.
+func (c Cluster) mistakesIn(o ReportedObject) []finding.Finding {
+	if o.Kind != "NetworkQoS" {
+		return c.mistakesInPolicy(o)
 	}
-	return strings.TrimPrefix(faults[0].Observations[0].Text, o.Kind+" "+path.Join(o.Namespace, o.Name)+": ")
+	if o.Invalid == nil || !o.HasNetworkSelectors || !c.hasNetworks() {
+		return nil
+	}
+	return []finding.Finding{o.findingOf(podevent.InvalidNetworkQoS, o.Invalid.Error())}
 }
 
-func (o ReportedObject) eventFaults(now time.Time) (faults []finding.Finding) {
-	// The controller repeats an Event within 30 minutes, but can't withdraw one from before its restart.
-	const lifetime = 40 * time.Minute
-	for _, e := range o.Events {
-		f := o.findingOf(e.Reason, e.Message)
-		f.Observations[0].Time = e.Time
-		if isFault(f) && now.Sub(e.Time) < lifetime {
-			faults = append(faults, f)
+func (c Cluster) mistakesInPolicy(o ReportedObject) (faults []finding.Finding) {
+	networks := sets.New[string]()
+	var unusable []string
+	for _, nad := range o.NADs {
+		switch {
+		case nad.IsMissing:
+			unusable = append(unusable, fmt.Sprintf("%s %s does not exist", nadKind, nad.Name))
+		case !c.serves(nad.Config):
+		case nad.Config.Conf == nil:
+			unusable = append(unusable, fmt.Sprintf("%s %s is rejected: %v", nadKind, nad.Name, nad.Config.Refusal()))
+		default:
+			networks.Insert(nad.Config.Conf.Name)
 		}
+	}
+	switch limit := policyquery.MaxNetworks(o.Elements); {
+	case len(o.NADs) > 0 && len(networks)+len(unusable) == 0:
+		return nil
+	case o.Invalid != nil:
+		faults = append(faults, o.findingOf(podevent.InvalidPolicy, o.Invalid.Error()))
+	case len(networks) > limit:
+		faults = append(faults, o.findingOf(podevent.InvalidPolicy, fmt.Sprintf("it is so large that it may apply to only %d networks", limit)))
+	}
+	if len(unusable) > 0 {
+		faults = append(faults, o.findingOf(podevent.NetworkUnusable, strings.Join(unusable, "; ")))
 	}
 	return faults
 }

@@ -195,7 +195,7 @@ func TestHealthOfResources(t *testing.T) {
 		{"", noderesource.Full, Healthy},
 		{"ovn-dhcp-ipam.io/lan", "", Unhealthy},
 	} {
-		got := OfCluster(now, Cluster{
+		got := OfCluster(Cluster{
 			Nodes:        []*corev1.Node{nodeWithLAN("n1", test.first), nodeWithLAN("n2", noderesource.CutOff)},
 			NADs:         map[string]nadconfig.Config{"default/lan": nadconfig.Read("default/lan", lan, "")},
 			NADResources: map[string]corev1.ResourceName{"default/lan": test.named},

@@ -28,6 +28,8 @@ type Surroundings struct {
 	// problem, Policies may be empty.
 	Policies        []Policy
 	InvalidPolicies []ObjectProblem
+	// UnreportedPolicies are the problems of further invalid ones, which have no condition. Some clusters' CRD has no status.
+	UnreportedPolicies []ObjectProblem
 	// HasNoKubelet says that nobody reports a failed ADD in an Event.
 	HasNoKubelet bool
 	// Placement is nil unless the pod AwaitsPlacement.
@@ -64,7 +66,11 @@ func Around(pod *corev1.Pod, nadKey string, s Surroundings, recorded []finding.F
 
 // blockingPolicies returns a finding for each invalid policy that leaves a pod without traffic in some direction.
 func (s Surroundings) blockingPolicies(pod *corev1.Pod) (findings []finding.Finding) {
-	for _, p := range s.InvalidPolicies {
+	invalid := s.InvalidPolicies
+	if s.Daemons == nil || s.Daemons.controllerProblem(pod.Spec.NodeName) == "" { // Otherwise OVN may not have them yet.
+		invalid = slices.Concat(invalid, s.UnreportedPolicies)
+	}
+	for _, p := range invalid {
 		closed := directionsClosedBy(p, s.Policies)
 		if len(closed) == 0 {
 			continue

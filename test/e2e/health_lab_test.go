@@ -81,9 +81,10 @@ func (w kubeWorld) testViewOfNamespaceAdmin(db *vm) {
 		w.must(err)
 	}
 	w.waitForManual(manual.Output{Page: kubectlTour, Command: "kubectl ovn-dhcp trace vm/db", Await: []string{"not checked:", ": reachable"}}, "--as", "tenant")
-	for _, command := range []string{"status", "trace"} {
+	// status can read neither the daemons' pods nor the policies, and trace has one line for all that it lacks.
+	for command, unread := range map[string]int{"status": 2, "trace": 1} {
 		out, err := w.runProduct(command, db.addr.Addr().String(), "--as", "tenant")
-		if err != nil || !strings.Contains(out, "searching only namespace default") || !strings.Contains(out, db.pod.Name) || strings.Count(out, "\nnot ") != 1 {
+		if err != nil || !strings.Contains(out, "searching only namespace default") || !strings.Contains(out, db.pod.Name) || strings.Count(out, "\nnot ") != unread {
 			w.t.Errorf("%s by address, as the namespace's administrator: %v\n%s", command, err, out)
 		}
 	}
@@ -105,7 +106,7 @@ func (w kubeWorld) testHealthWithInvalidPolicy(guest *lab.Guest) {
 	w.waitForManual(manual.Output{Page: kubectlTour, Command: "kubectl ovn-dhcp health", Await: []string{"40 (1 in outage)", "1 broken"}, Varies: []string{`v\d+\.\S+`}})
 	w.waitForAdminReport([]string{"status", "--problems"}, "virt-launcher-db", "InvalidPolicy")
 	w.waitForAdminReport([]string{"status", "--as", "tenant"}, "not read: policies")
-	w.waitForAdminReport([]string{"trace", "vm/db", "--as", "tenant"}, "may select the pod: db")
+	w.waitForAdminReport([]string{"trace", "vm/db", "--as", "tenant"}, "including the policies")
 
 	w.apply(fmt.Sprintf(egress, "all", "0.0.0.0/0"))
 	w.waitForGuestOnline(guest)

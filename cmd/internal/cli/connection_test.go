@@ -12,16 +12,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/internal/conncheck"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
 // connectionObjects returns a directory with networks, pods and some further objects.
@@ -227,52 +224,6 @@ func TestTraceToWithFewRights(t *testing.T) {
 		text := connectionText(result, 1000)
 		if got != test.want || strings.Contains(got, "unknown") != strings.Contains(text, "you may not read") {
 			t.Errorf("%+v: got\n%s", test, text)
-		}
-	}
-}
-
-// withWarning is a cluster with one Event of the controller.
-type withWarning struct {
-	cluster
-	event corev1.Event
-	err   error
-}
-
-func (c withWarning) ObjectWarnings(context.Context, string) ([]corev1.Event, error) {
-	return []corev1.Event{c.event}, c.err
-}
-
-func TestTraceToWithoutConditions(t *testing.T) {
-	policy := strings.Replace(connectionPolicy("lan", "ingress: [{}]"), "name: p,", "name: p, uid: p,", 1)
-	all, err := openDirectory(connectionObjects(t, policy))
-	if err != nil {
-		t.Fatal(err)
-	}
-	web, webErr := all.GetPod(t.Context(), "default", "web")
-	db, dbErr := all.GetPod(t.Context(), "default", "db")
-	if err := errors.Join(webErr, dbErr); err != nil {
-		t.Fatal(err)
-	}
-	question := conncheck.Question{From: conncheck.Target{Pod: web}, To: conncheck.Target{Pod: db}}
-	current := corev1.Event{InvolvedObject: corev1.ObjectReference{UID: "p"}, Reason: podevent.InvalidPolicy, Message: "too many", LastTimestamp: metav1.Now()}
-	old := current
-	old.LastTimestamp.Time = time.Now().Add(-time.Hour)
-	other := current
-	other.InvolvedObject.UID = "q"
-	for name, test := range map[string]struct {
-		from    withWarning
-		verdict assess.Access
-		want    string
-	}{
-		"current":      {withWarning{all, current, nil}, assess.AccessUnknown, "too many"},
-		"old":          {withWarning{all, old, nil}, assess.AccessAllowed, "spec.ingress[0]"},
-		"other policy": {withWarning{all, other, nil}, assess.AccessAllowed, "spec.ingress[0]"},
-		"unread":       {withWarning{all, other, errors.New("timeout")}, assess.AccessAllowed, "Events of namespace default: timeout"},
-	} {
-		paths, err := conncheck.Collect(t.Context(), test.from, question)
-		result := assess.JudgeConnection(question.Service, paths)
-		if text := connectionText(result, 1000); err != nil || result.Verdict != test.verdict || !strings.Contains(text, test.want) {
-			t.Errorf("%s: got %v and\n%s", name, err, text)
 		}
 	}
 }

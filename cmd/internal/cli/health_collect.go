@@ -44,6 +44,7 @@ func collectHealth(ctx context.Context, from cluster, o healthOptions) assess.He
 	c := &healthCollector{healthOptions: o, from: from}
 	c.facts.NADs = map[string]nadconfig.Config{}
 	c.facts.NADResources = map[string]corev1.ResourceName{}
+	c.facts.NADsCreated = map[string]time.Time{}
 	c.api, _ = from.(*kube.User)
 	l := newLister(ctx, from, statusOptions{daemonNamespace: o.daemonNamespace})
 	l.ignoresDeletedNADs = true
@@ -56,6 +57,7 @@ func collectHealth(ctx context.Context, from cluster, o healthOptions) assess.He
 		c.readComponents(ctx, l.health.namespace)
 	}
 	reading.Wait()
+	c.readNADsOfPolicies(l)
 	for _, a := range c.facts.Attachments {
 		if _, isListed := c.facts.NADs[a.NAD]; isListed {
 			continue
@@ -67,7 +69,7 @@ func collectHealth(ctx context.Context, from cluster, o healthOptions) assess.He
 		}
 	}
 	c.facts.Unread = slices.Sorted(slices.Values(append(c.facts.Unread, l.unread...)))
-	return assess.OfCluster(time.Now(), c.facts)
+	return assess.OfCluster(c.facts)
 }
 
 // healthCollector reads the facts about a cluster. Its readers run side by side, and share only facts.Unread.
@@ -77,6 +79,8 @@ type healthCollector struct {
 	api   *kube.User // nil for a directory
 	facts assess.Cluster
 	mu    sync.Mutex // for facts.Unread
+	// hasListedNADs says that facts.NADs has all those of the namespace, or of the cluster.
+	hasListedNADs bool
 }
 
 // miss notes what could not be read, unless err is nil.
@@ -112,19 +116,17 @@ func (c *healthCollector) readAttachments(l *lister) {
 
 // readObjects reads everything but pods and their owners.
 func (c *healthCollector) readObjects(ctx context.Context) {
-	events := c.readObjectEvents(ctx)
 	add := func(object *unstructured.Unstructured, conditions []metav1.Condition) {
-		c.facts.Objects = append(c.facts.Objects, assess.ReportedObject{
-			Kind: object.GetKind(), Namespace: object.GetNamespace(), Name: object.GetName(), Generation: object.GetGeneration(),
-			Conditions: conditions, Events: events[corev1.ObjectReference{Namespace: object.GetNamespace(), UID: object.GetUID()}],
-		})
+		c.facts.Objects = append(c.facts.Objects, reportedObject(object, conditions))
 	}
-	c.miss("NetworkAttachmentDefinitions", c.from.EachNAD(ctx, c.namespace, func(nad *unstructured.Unstructured) {
+	err := c.from.EachNAD(ctx, c.namespace, func(nad *unstructured.Unstructured) {
 		d := definitionOf(nad)
 		c.facts.NADs[d.key()] = d.read("")
 		c.facts.NADResources[d.key()] = nadconfig.NamedResource(nad.GetAnnotations())
-		add(nad, nil)
-	}))
+		c.facts.NADsCreated[d.key()] = nad.GetCreationTimestamp().Time
+	})
+	c.miss("NetworkAttachmentDefinitions", err)
+	c.hasListedNADs = err == nil
 	if c.api == nil {
 		c.miss("daemons, policies and grants", errors.New("their state is only in the Kubernetes API"))
 		return
@@ -132,7 +134,7 @@ func (c *healthCollector) readObjects(ctx context.Context) {
 	c.miss("MultiNetworkPolicies", c.api.EachWithConditions(ctx, policyKind, c.namespace, add))
 	c.miss("NetworkQoS objects", c.api.EachWithConditions(ctx, "NetworkQoS", c.namespace, add))
 	var nodes []*corev1.Node
-	err := c.api.EachNode(ctx, "", func(node *corev1.Node) { nodes = append(nodes, node) })
+	err = c.api.EachNode(ctx, "", func(node *corev1.Node) { nodes = append(nodes, node) })
 	c.miss("nodes", err)
 	if err == nil { // A part of the list would make the other nodes look deleted.
 		c.facts.Nodes = nodes
@@ -145,21 +147,6 @@ func (c *healthCollector) readObjects(ctx context.Context) {
 	if !apierrors.IsNotFound(err) {
 		c.miss("ClusterUserDefinedNetworks", err)
 	}
-}
-
-// readObjectEvents returns the controller's warnings by the namespace and UID of their object.
-func (c *healthCollector) readObjectEvents(ctx context.Context) map[corev1.ObjectReference][]assess.Event {
-	if c.api == nil {
-		return nil
-	}
-	warnings, err := c.api.ObjectWarnings(ctx, c.namespace)
-	c.miss("Events of networks and policies", err)
-	events := map[corev1.ObjectReference][]assess.Event{}
-	for _, e := range warnings {
-		object := corev1.ObjectReference{Namespace: e.InvolvedObject.Namespace, UID: e.InvolvedObject.UID}
-		events[object] = append(events[object], assess.EventOf(&e))
-	}
-	return events
 }
 
 func (c *healthCollector) readComponents(ctx context.Context, namespace string) {

@@ -82,7 +82,7 @@ func (s healthScreen) summary() []string {
 	for _, version := range slices.Sorted(maps.Keys(pods)) {
 		versions = append(versions, fmt.Sprintf("%s (%s)", version, plaintext.Count(pods[version], "pod")))
 	}
-	for _, kind := range []struct{ name, label string }{{policyKind, "policies"}, {"NetworkQoS", "QoS"}, {"NetworkGrant", "grants"}} {
+	for _, kind := range []struct{ name, label string }{{"NetworkAttachmentDefinition", "NADs"}, {policyKind, "policies"}, {"NetworkQoS", "QoS"}, {"NetworkGrant", "grants"}} {
 		if n := s.Objects[kind.name]; n.Total > 0 {
 			objects = append(objects, kind.label+" "+totalWith(n.Total, slices.Concat(ifAny(n.Broken, "broken"), ifAny(n.Unconfirmed, "unconfirmed"))))
 		}

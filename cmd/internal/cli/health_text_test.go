@@ -33,7 +33,7 @@ func TestHealthFitsOneScreen(t *testing.T) {
 		c.Daemons.Nodes[a.Node] = []assess.DaemonPod{{Name: a.Node}}
 		c.Attachments = append(c.Attachments, a)
 	}
-	screen := healthScreen{Health: assess.OfCluster(time.Now(), c), width: width}
+	screen := healthScreen{Health: assess.OfCluster(c), width: width}
 	text := screen.text()
 	lines := strings.Split(strings.TrimSuffix(text, "\n"), "\n")
 	isUnfit := func(line string) bool { return len([]rune(line)) > width || strings.Contains(line, "\x1b") }

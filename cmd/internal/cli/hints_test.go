@@ -59,8 +59,8 @@ func TestHintsForMissingRights(t *testing.T) {
 	}
 }
 
-func TestUnreadPolicyMayBeGone(t *testing.T) {
-	if got := (tracedAttachment{NotAsked: true, UnreadPolicies: []string{"db"}}).unaskedLines(200); !strings.Contains(got, "corrected or deleted since") {
+func TestUnreadPoliciesAreNamed(t *testing.T) {
+	if got := (tracedAttachment{NotAsked: true, PoliciesUnread: true}).unaskedLines(200); !strings.Contains(got, "including the policies") {
 		t.Errorf("got %q", got)
 	}
 }

@@ -212,7 +212,7 @@ func (l *lister) attachments(pod *corev1.Pod, wanted func(status.Attachment) boo
 		_, isDirectory := l.from.(directorySource)
 		around := assess.Surroundings{LacksNAD: config.blocks(pod), NADRefusal: config.Refusal(), Daemons: l.daemons(), HasNoKubelet: isDirectory}
 		around.Placement = l.placementOf(pod)
-		around.Policies, around.InvalidPolicies = l.policiesOf(pod, a)
+		l.addPolicies(&around, pod, a)
 		found[i].AddFindings(assess.Around(pod, a.Network, around, a.Findings))
 	}
 	return slices.DeleteFunc(found, func(a status.Attachment) bool { return !l.hasAddress(pod, a) || !wanted(a) })

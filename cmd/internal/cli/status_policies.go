@@ -5,7 +5,6 @@ package cli
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -14,8 +13,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/policy"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
@@ -27,24 +24,28 @@ import (
 
 const policyKind = "MultiNetworkPolicy"
 
-// policyReader finds the policies around an invalid one, which allows nothing to the pods that it selects. With a condition for
-// each zone, policies are large, so it reads only the namespaces in which the controller warns of an invalid one.
+// policyReader finds the policies around an invalid one, which allows nothing to the pods that it selects. It keeps only those
+// of the namespaces that have an invalid one.
 type policyReader struct {
 	api         *kube.User
 	namespace   string // "" stands for all
 	readAt      time.Time
 	byNamespace map[string][]listedPolicy
-	// unread names the invalid policies of which only the Event could be read.
-	unread []string
+	// isUnread says that the last reading has failed.
+	isUnread bool
 }
 
 // listedPolicy is a policy with its effect on the pods that it selects.
 type listedPolicy struct {
 	*policy.Policy
 	effect assess.Policy
-	// err is nil unless both this program and the controller, which may be of another release, find the policy invalid.
-	err error
+	// err is the parser's error, unless the conditions show that the controller has not rejected the latest spec. It may be of
+	// another release, or not have seen that spec yet.
+	err           error
+	hasConditions bool
 }
+
+func (p listedPolicy) isInvalid() bool { return p.err != nil }
 
 func (r *policyReader) refresh(ctx context.Context) error {
 	if time.Since(r.readAt) < healthLasts {
@@ -52,37 +53,29 @@ func (r *policyReader) refresh(ctx context.Context) error {
 	}
 	r.readAt = time.Now()
 	r.byNamespace = map[string][]listedPolicy{}
-	warnings, err := r.api.ObjectWarnings(ctx, r.namespace)
-	if err != nil {
-		return err
-	}
-	names := map[string][]string{} // by namespace
-	reported := sets.New[types.UID]()
-	for _, e := range warnings {
-		if e.Reason == podevent.InvalidPolicy {
-			names[e.Namespace] = append(names[e.Namespace], e.InvolvedObject.Name)
-			reported.Insert(e.InvolvedObject.UID)
-		}
-	}
-	for _, namespace := range slices.Sorted(maps.Keys(names)) {
-		var policies []listedPolicy
-		err := r.api.EachWithConditions(ctx, policyKind, namespace, func(object *unstructured.Unstructured, _ []metav1.Condition) {
-			policies = append(policies, listPolicy(object, reported.Has(object.GetUID())))
-		})
-		if err != nil {
-			r.unread = names[namespace]
-			return fmt.Errorf("namespace %s has an InvalidPolicy Event: %w", namespace, err)
-		}
-		r.byNamespace[namespace] = policies
-	}
-	return nil
+	err := r.api.EachWithConditions(ctx, policyKind, r.namespace, func(object *unstructured.Unstructured, _ []metav1.Condition) {
+		r.byNamespace[object.GetNamespace()] = append(r.byNamespace[object.GetNamespace()], listPolicy(object))
+	})
+	r.isUnread = err != nil
+	// A part of the list may lack the policy that allows a pod's traffic.
+	maps.DeleteFunc(r.byNamespace, func(_ string, policies []listedPolicy) bool {
+		return r.isUnread || !slices.ContainsFunc(policies, listedPolicy.isInvalid)
+	})
+	return err
 }
 
-func listPolicy(object *unstructured.Unstructured, isReported bool) listedPolicy {
+func listPolicy(object *unstructured.Unstructured) listedPolicy {
 	parsed, err := policy.ParsePolicy(object)
 	p := listedPolicy{Policy: parsed, effect: assess.Policy{Name: parsed.Namespace + "/" + parsed.Name}}
-	if isReported {
-		p.err = err
+	if err != nil {
+		conditions := kube.PolicyConditionsFor(object, "")
+		p.hasConditions = len(conditions) > 0
+		isRejected := slices.ContainsFunc(conditions, func(c metav1.Condition) bool {
+			return c.Status == metav1.ConditionFalse && c.ObservedGeneration == object.GetGeneration()
+		})
+		if isRejected || !p.hasConditions {
+			p.err = err
+		}
 	}
 	for _, d := range policy.Directions() {
 		if !parsed.Isolates(d) {
@@ -96,11 +89,11 @@ func listPolicy(object *unstructured.Unstructured, isReported bool) listedPolicy
 	return p
 }
 
-// policiesOf returns the fields of assess.Surroundings that are about policies.
-func (l *lister) policiesOf(pod *corev1.Pod, a status.Attachment) (selecting []assess.Policy, invalid []assess.ObjectProblem) {
+// addPolicies fills in the fields of an attachment's surroundings that are about policies.
+func (l *lister) addPolicies(around *assess.Surroundings, pod *corev1.Pod, a status.Attachment) {
 	hasPort := a.MAC != ""
-	if l.policies == nil || l.problems.Unread || !hasPort {
-		return nil, nil
+	if l.policies == nil || !hasPort {
+		return
 	}
 	if err := l.policies.refresh(l.ctx); err != nil {
 		l.miss("policies, so an invalid one may block pods that show no problem: %v", err)
@@ -110,14 +103,19 @@ func (l *lister) policiesOf(pod *corev1.Pod, a status.Attachment) (selecting []a
 		if !p.Pods.Matches(pod.Namespace, nil, pod.Labels) || !l.applies(p, nad) {
 			continue
 		}
-		selecting = append(selecting, p.effect)
-		if p.err != nil {
-			invalid = append(invalid, assess.ObjectProblem{
-				Kind: policyKind, Namespace: p.Namespace, Name: p.Name, Reason: podevent.InvalidPolicy, Message: p.err.Error(), Network: nad,
-			})
+		around.Policies = append(around.Policies, p.effect)
+		if !p.isInvalid() {
+			continue
+		}
+		problem := assess.ObjectProblem{
+			Kind: policyKind, Namespace: p.Namespace, Name: p.Name, Reason: podevent.InvalidPolicy, Message: p.err.Error(), Network: nad,
+		}
+		if p.hasConditions {
+			around.InvalidPolicies = append(around.InvalidPolicies, problem)
+		} else {
+			around.UnreportedPolicies = append(around.UnreportedPolicies, problem)
 		}
 	}
-	return selecting, invalid
 }
 
 // applies reports whether a policy names a NAD of the same network. If the NADs don't show that, only a valid policy

@@ -110,8 +110,8 @@ type tracedAttachment struct {
 	// NotAsked says that the user may not ask the daemons. Status then has the attachment as status lists it.
 	NotAsked bool               `json:"notAsked,omitempty"`
 	Status   *status.Attachment `json:"status,omitempty"`
-	// UnreadPolicies names the invalid policies of the namespace that such a user could not read.
-	UnreadPolicies []string `json:"unreadPolicies,omitempty"`
+	// PoliciesUnread says that such a user could not read the policies either, so that an invalid one may block the pod.
+	PoliciesUnread bool `json:"policiesUnread,omitempty"`
 }
 
 // failure returns an error if a check has failed, or if some of the attachment's traffic is lost.

@@ -30,7 +30,7 @@ func (t *tracedAttachment) addWhatTheAPIKnows(ctx context.Context, d daemons, e 
 		t.Status = new(a.At(time.Now()))
 		t.Assessment = assess.WithListed(t.Assessment, t.Status.Findings)
 	}
-	t.UnreadPolicies = l.policies.unread
+	t.PoliciesUnread = l.policies.isUnread
 }
 
 // shown returns the checks that get a line. Without the daemons, one line stands for all that have no result.
@@ -50,9 +50,10 @@ func (t tracedAttachment) unaskedLines(width int) (text string) {
 		}
 		text = plaintext.Wrap("last recorded: ", recorded, width)
 	}
-	if len(t.UnreadPolicies) > 0 {
-		text += plaintext.Wrap("not read: ", "these policies were reported as invalid; unless corrected or deleted since, they may select the pod: "+plaintext.FirstFew(t.UnreadPolicies, 3), width)
-	}
 	all := slices.Concat(t.Findings, t.Packets)
-	return text + fmt.Sprintf("not checked: %s, for lack of rights such as pods/exec on the daemons\n", plaintext.Count(len(all)-len(t.shown(all)), "step"))
+	unchecked := plaintext.Count(len(all)-len(t.shown(all)), "step")
+	if t.PoliciesUnread {
+		unchecked += ", including the policies"
+	}
+	return text + fmt.Sprintf("not checked: %s, for lack of rights such as pods/exec on the daemons\n", unchecked)
 }

@@ -7,13 +7,13 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/policy"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/netsettings"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/policyquery"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/source/kube"
 )
@@ -27,7 +27,8 @@ type parsedPolicy struct {
 
 // policyFacts returns how a policy relates to a port of a pod that it selects, except for its rules.
 func (r *reader) policyFacts(p parsedPolicy, own *port) assess.PolicyFacts {
-	facts := assess.PolicyFacts{Name: p.Namespace + "/" + p.Name, NADs: p.NADs, Invalid: p.invalid}
+	conditions := kube.PolicyConditionsFor(p.object, own.pod.Spec.NodeName)
+	facts := assess.PolicyFacts{Name: p.Namespace + "/" + p.Name, NADs: p.NADs, Invalid: p.invalid, HasNoCondition: len(conditions) == 0}
 	facts.OnNetwork = policyquery.If(slices.Contains(p.NADs, own.nad()) || slices.Contains(own.network.retained, p.Name))
 	for _, nad := range p.NADs {
 		if config, _ := r.nad(nad); config.Ours && config.Conf == nil {
@@ -37,12 +38,14 @@ func (r *reader) policyFacts(p parsedPolicy, own *port) assess.PolicyFacts {
 			continue
 		}
 		match, err := r.namesNetworkOf(nad, own)
+		if match == policyquery.Yes && facts.HasNoCondition {
+			match, err = r.agreesWith(nad, own)
+		}
 		facts.OnNetwork = max(facts.OnNetwork, match)
 		facts.NetworkUnread = cmp.Or(facts.NetworkUnread, err)
 	}
-	conditions := kube.PolicyConditionsFor(p.object, own.pod.Spec.NodeName)
-	if len(conditions) == 0 {
-		facts.Failure, facts.FailureUnread = r.failureInEvents(p)
+	if facts.HasNoCondition && facts.OnNetwork != policyquery.No {
+		facts.Failure = r.limitInReach(p)
 	}
 	for _, c := range conditions {
 		switch {
@@ -53,18 +56,6 @@ func (r *reader) policyFacts(p parsedPolicy, own *port) assess.PolicyFacts {
 		}
 	}
 	return facts
-}
-
-// failureInEvents returns what the controller's Events say against a policy. Some clusters' CRD has no status.
-func (r *reader) failureInEvents(p parsedPolicy) (string, error) {
-	warnings, err := r.warnings(p.Namespace)
-	reported := assess.ReportedObject{Kind: p.object.GetKind(), Namespace: p.Namespace, Name: p.Name}
-	for _, e := range warnings {
-		if e.InvolvedObject.UID == p.object.GetUID() {
-			reported.Events = append(reported.Events, assess.EventOf(&e))
-		}
-	}
-	return reported.FailureInEvents(time.Now()), err
 }
 
 // namesNetworkOf says whether another NAD than a port's own stands for its network. The error explains a Maybe.
@@ -82,6 +73,17 @@ func (r *reader) namesNetworkOf(nad string, own *port) (policyquery.Match, error
 	}
 	hasName := config.Conf.Name == own.network.name || config.Legacy != nil && config.Legacy.Name == own.network.name
 	return policyquery.If(hasName && config.PluginType == own.network.plugin), nil
+}
+
+// agreesWith returns Maybe if a NAD and that of a port define their network differently. The controller rejects one of the
+// two, and without a condition only OVN's rows show which.
+func (r *reader) agreesWith(nad string, own *port) (policyquery.Match, error) {
+	named, _ := r.nad(nad)
+	attached, _ := r.nad(own.nad())
+	if named.Conf == nil || attached.Conf == nil || netsettings.Of(named.Conf) == netsettings.Of(attached.Conf) {
+		return policyquery.Yes, nil
+	}
+	return policyquery.Maybe, fmt.Errorf("NetworkAttachmentDefinition %s has other settings than %s, and may be rejected", nad, own.nad())
 }
 
 // keepsPortsBeside says whether a missing or invalid NAD still has ports on a port's network and in its zone. The policies

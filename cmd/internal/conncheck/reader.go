@@ -19,7 +19,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/policy"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podend"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/source/kube"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -29,7 +28,6 @@ type reader struct {
 	policies        func(namespace string) ([]parsedPolicy, error)
 	namespaceLabels func(name string) (map[string]string, error)
 	nad             func(name string) (nadconfig.Config, error)
-	warnings        func(namespace string) ([]corev1.Event, error)
 	// visiblePods returns the pods of all namespaces, or else those of the question's namespaces.
 	visiblePods func() podList
 }
@@ -40,7 +38,6 @@ func newReader(ctx context.Context, objects Objects, q Question) *reader {
 		policies:        cached(func(namespace string) ([]parsedPolicy, error) { return readPolicies(ctx, objects, namespace) }),
 		namespaceLabels: cached(func(name string) (map[string]string, error) { return readNamespaceLabels(ctx, objects, name) }),
 		nad:             cached(func(name string) (nadconfig.Config, error) { return readNAD(ctx, objects, name, q.PluginType) }),
-		warnings:        cached(func(namespace string) ([]corev1.Event, error) { return readWarnings(ctx, objects, namespace) }),
 	}
 	r.visiblePods = sync.OnceValue(func() podList { return r.listVisiblePods(q.From.Namespace, q.To.Namespace) })
 	return r
@@ -113,22 +110,6 @@ func readPolicies(ctx context.Context, objects Objects, namespace string) (polic
 	})
 	slices.SortFunc(policies, func(a, b parsedPolicy) int { return strings.Compare(a.Name, b.Name) })
 	return policies, ReadError("the MultiNetworkPolicies of namespace "+namespace, err)
-}
-
-// warningSource is implemented by those Objects that have the controller's Events. A directory has none.
-type warningSource interface {
-	ObjectWarnings(ctx context.Context, namespace string) ([]corev1.Event, error)
-}
-
-var _ warningSource = (*kube.User)(nil)
-
-func readWarnings(ctx context.Context, objects Objects, namespace string) ([]corev1.Event, error) {
-	source, ok := objects.(warningSource)
-	if !ok {
-		return nil, nil
-	}
-	warnings, err := source.ObjectWarnings(ctx, namespace)
-	return warnings, ReadError("the Events of namespace "+namespace, err)
 }
 
 func readNamespaceLabels(ctx context.Context, objects Objects, name string) (map[string]string, error) {

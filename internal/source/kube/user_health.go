@@ -5,8 +5,6 @@ package kube
 
 import (
 	"context"
-	"maps"
-	"path"
 	"slices"
 	"strings"
 
@@ -14,10 +12,8 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/util/resourceversion"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1alpha1"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
 // EachWithConditions calls see for the objects of the kind MultiNetworkPolicy, NetworkQoS or NetworkGrant. Namespace ""
@@ -34,30 +30,6 @@ func (u *User) EachWithConditions(ctx context.Context, kind, namespace string, s
 		}
 	}
 	return nil
-}
-
-// ObjectWarnings returns the controller's latest warning for each reason and object other than a pod, unless it has
-// reported the problem's end. Namespace "" stands for all.
-func (u *User) ObjectWarnings(ctx context.Context, namespace string) ([]corev1.Event, error) {
-	options := metav1.ListOptions{FieldSelector: "involvedObject.kind!=Pod,involvedObject.kind!=VirtualMachineInstance,source=" + podevent.ControllerComponent}
-	latest := map[string]corev1.Event{}
-	err := eachPage(ctx, options, u.typed.CoreV1().Events(namespace).List, func(events *corev1.EventList) error {
-		for _, e := range events.Items {
-			// The namespace is part of the key, so that a tenant's Event can't withdraw one of another namespace.
-			key := path.Join(e.Namespace, string(e.InvolvedObject.UID), e.Reason)
-			if order, err := resourceversion.CompareResourceVersion(e.ResourceVersion, latest[key].ResourceVersion); err != nil || order > 0 {
-				latest[key] = e
-			}
-		}
-		return nil
-	})
-	var warnings []corev1.Event
-	for _, key := range slices.Sorted(maps.Keys(latest)) {
-		if latest[key].Type == corev1.EventTypeWarning {
-			warnings = append(warnings, latest[key])
-		}
-	}
-	return warnings, err
 }
 
 // componentApps are the values of AppLabel for all programs of an installation.
