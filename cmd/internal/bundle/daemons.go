@@ -24,14 +24,7 @@ func (c *collector) daemonPods(ctx context.Context) ([]*corev1.Pod, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	var found []*corev1.Pod
-	err := c.api.EachPod(ctx, c.DaemonNamespace, "", func(pods []corev1.Pod) error {
-		for i := range pods {
-			if strings.HasPrefix(pods[i].Labels[kube.AppLabel], product) {
-				found = append(found, &pods[i])
-			}
-		}
-		return nil
-	})
+	err := c.api.EachComponentPod(ctx, c.DaemonNamespace, func(pod *corev1.Pod) { found = append(found, pod) })
 	if err == nil && len(found) == 0 {
 		return nil, fmt.Errorf("namespace %s has no pod of %s (you can set the namespace with --daemon-namespace)", c.DaemonNamespace, product)
 	}

@@ -8,8 +8,6 @@ import (
 	"encoding/json"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/version"
 )
 
@@ -22,11 +20,6 @@ func (u *User) ServerVersion(ctx context.Context) (string, error) {
 	var info version.Info
 	err = json.Unmarshal(data, &info)
 	return info.GitVersion, err
-}
-
-// EachOfResource calls see for the objects of any resource in a namespace, or in all namespaces for "".
-func (u *User) EachOfResource(ctx context.Context, resource schema.GroupVersionResource, namespace string, see func(*unstructured.Unstructured)) error {
-	return u.eachObject(ctx, resource, namespace, see)
 }
 
 // Log returns the log of a pod's container.

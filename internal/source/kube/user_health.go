@@ -24,7 +24,7 @@ func (u *User) EachWithConditions(ctx context.Context, kind, namespace string, s
 		resources = append(resources, v1alpha1.NetworkGrantResource())
 	}
 	for _, resource := range resources {
-		err := u.eachObject(ctx, resource, namespace, func(object *unstructured.Unstructured) { see(object, conditionsOf(object)) })
+		err := u.EachOfResource(ctx, resource, namespace, func(object *unstructured.Unstructured) { see(object, conditionsOf(object)) })
 		if !apierrors.IsNotFound(err) {
 			return err
 		}

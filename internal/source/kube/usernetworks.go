@@ -15,15 +15,16 @@ import (
 
 // EachNAD calls see for the NetworkAttachmentDefinitions of a namespace, or of all namespaces for "".
 func (u *User) EachNAD(ctx context.Context, namespace string, see func(*unstructured.Unstructured)) error {
-	return u.eachObject(ctx, nadResource, namespace, see)
+	return u.EachOfResource(ctx, nadResource, namespace, see)
 }
 
 // EachClusterNetwork calls see for the ClusterUserDefinedNetworks.
 func (u *User) EachClusterNetwork(ctx context.Context, see func(*unstructured.Unstructured)) error {
-	return u.eachObject(ctx, schema.GroupVersionResource{Group: "k8s.ovn.org", Version: "v1", Resource: "clusteruserdefinednetworks"}, "", see)
+	return u.EachOfResource(ctx, schema.GroupVersionResource{Group: "k8s.ovn.org", Version: "v1", Resource: "clusteruserdefinednetworks"}, "", see)
 }
 
-func (u *User) eachObject(ctx context.Context, resource schema.GroupVersionResource, namespace string, see func(*unstructured.Unstructured)) error {
+// EachOfResource calls see for the objects of any resource in a namespace, or in all namespaces for "".
+func (u *User) EachOfResource(ctx context.Context, resource schema.GroupVersionResource, namespace string, see func(*unstructured.Unstructured)) error {
 	return eachPage(ctx, metav1.ListOptions{}, u.dynamic.Resource(resource).Namespace(namespace).List, func(part *unstructured.UnstructuredList) error {
 		for i := range part.Items {
 			see(&part.Items[i])
