@@ -10,11 +10,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/unixhttp"
 )
 
 const (
@@ -48,14 +48,7 @@ func Handler(dump func(context.Context, io.Writer) error) http.Handler {
 
 // Copy writes the dump of the daemon that listens on a unix socket to w.
 func Copy(ctx context.Context, w io.Writer, socket string) error {
-	transport := &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return (&net.Dialer{}).DialContext(ctx, "unix", socket)
-	}}
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://daemon"+path, nil)
-	if err != nil {
-		return err
-	}
-	response, err := transport.RoundTrip(request)
+	response, err := unixhttp.Request(ctx, socket, http.MethodGet, path, nil)
 	if err != nil {
 		return err
 	}

@@ -11,10 +11,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/unixhttp"
 )
 
 // Path is where daemons answer questions on their unix sockets: by POST, in JSON.
@@ -45,14 +45,7 @@ func Ask(ctx context.Context, socket string, q assess.Question) (json.RawMessage
 	if err != nil {
 		return nil, err
 	}
-	transport := &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return (&net.Dialer{}).DialContext(ctx, "unix", socket)
-	}}
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://daemon"+Path, bytes.NewReader(body))
-	if err != nil {
-		return nil, err
-	}
-	response, err := transport.RoundTrip(request)
+	response, err := unixhttp.Request(ctx, socket, http.MethodPost, Path, bytes.NewReader(body))
 	if err != nil {
 		return nil, err
 	}
