@@ -37,8 +37,7 @@ type adoptionFlags struct {
 func (f *adoptionFlags) add(cmd *cobra.Command) {
 	f.source.addObjects(cmd)
 	cmd.Flags().StringVar(&f.network, "network", "", "Only addresses on this `network`: its name in the column NETWORK, a ClusterUserDefinedNetwork, or NAMESPACE/NAME of a NetworkAttachmentDefinition")
-	cmd.Flags().String("daemon-namespace", defaultNamespace, "Look for the records in this `namespace` of the daemons")
-	completeFlag(cmd, "daemon-namespace", f.source.completeNamespaces)
+	f.source.addDaemonNamespace(cmd, "the daemons' records")
 	completeFlag(cmd, "network", f.complete(func(r adopted.Record, _ string) string { return r.Network }))
 }
 

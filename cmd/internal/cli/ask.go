@@ -37,7 +37,7 @@ type daemons struct {
 
 // chosenDaemonNamespace returns the value of --daemon-namespace, or "" if the command line doesn't have it.
 func chosenDaemonNamespace(cmd *cobra.Command) string {
-	if flag := cmd.Flag("daemon-namespace"); flag.Changed {
+	if flag := cmd.Flag(daemonNamespaceFlag); flag.Changed {
 		return flag.Value.String()
 	}
 	return ""

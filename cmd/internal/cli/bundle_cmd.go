@@ -63,8 +63,7 @@ $ bundle shop.tar.gz -n shop --node worker-3 --since 1h`),
 	flags.StringSliceVar(&c.Nodes, "node", nil, "Collect logs and rules only from these `nodes`")
 	flags.DurationVar(&c.Since, "since", 0, "Collect only log lines newer than this `duration`, such as 1h (default: all)")
 	flags.DurationVar(&c.Timeout, "timeout", time.Minute, "Wait this `duration` for each file, such as a node's log")
-	flags.String("daemon-namespace", defaultNamespace, "Look for the daemons' pods in this `namespace`")
-	completeFlag(cmd, "daemon-namespace", source.completeNamespaces)
+	source.addDaemonNamespace(cmd, "the daemons' pods")
 	completeFlag(cmd, "node", source.completeNodes)
 	return cmd
 }

@@ -68,9 +68,8 @@ $ capture vm/db --network lan -w - | wireshark -k -i -`),
 	flags.DurationVar(&c.request.Duration, "duration", 10*time.Minute, "End after this time, at most 1h")
 	flags.IntVarP(&c.request.Count, "count", "c", 100_000, "End after this `number` of frames, at most 1000000")
 	flags.StringVar(&c.daemons.pluginType, "plugin-type", "", "CNI plugin `type` that the daemons serve (default: ovn-dhcp if the network has that type, otherwise ovn-k8s-cni-overlay)")
-	flags.String("daemon-namespace", defaultNamespace, "Look for the daemons' pods in this `namespace`")
+	source.addDaemonNamespace(cmd, "the daemons' pods")
 	flags.StringVar(&c.daemons.nodeSocket, "node-socket", "", "Reach the node daemon on this Unix `socket` instead of through the API server; separate several with commas")
-	completeFlag(cmd, "daemon-namespace", source.completeNamespaces)
 	completeFiles(cmd, "write", "node-socket")
 	return cmd
 }

@@ -46,8 +46,7 @@ $ convert-ranges >grants.yaml`),
 	}
 	source.addObjects(cmd)
 	cmd.Flags().StringVar(&c.list, "static-ranges", "", "Convert this `list` instead of that of the running controllers")
-	cmd.Flags().String("daemon-namespace", defaultNamespace, "Look for the controllers in this `namespace`")
-	completeFlag(cmd, "daemon-namespace", source.completeNamespaces)
+	source.addDaemonNamespace(cmd, "the controllers")
 	return cmd
 }
 

@@ -52,8 +52,7 @@ $ health --wait --timeout 10m`),
 	flags.BoolVar(&c.full, "full", false, "Print all networks and findings, even if they don't fit one screen")
 	flags.BoolVar(&c.wait, "wait", false, "Repeat the check until the cluster is healthy")
 	flags.DurationVar(&c.timeout, "timeout", 5*time.Minute, "Give up after this `duration`")
-	flags.String("daemon-namespace", defaultNamespace, "Look for the daemons' pods in this `namespace`")
-	completeFlag(cmd, "daemon-namespace", source.completeNamespaces)
+	source.addDaemonNamespace(cmd, "the daemons' pods")
 	return cmd
 }
 

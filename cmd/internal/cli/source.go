@@ -45,6 +45,15 @@ func (s *sourceFlags) addObjects(cmd *cobra.Command) {
 	completeFlag(cmd, "objects", cobra.FixedCompletions(nil, cobra.ShellCompDirectiveFilterDirs))
 }
 
+// daemonNamespaceFlag names the installation's namespace. chosenDaemonNamespace reads it.
+const daemonNamespaceFlag = "daemon-namespace"
+
+// addDaemonNamespace adds the flag to a command that looks for something in the installation's namespace.
+func (s *sourceFlags) addDaemonNamespace(cmd *cobra.Command, sought string) {
+	cmd.Flags().String(daemonNamespaceFlag, defaultNamespace, "Look for "+sought+" in this `namespace`")
+	completeFlag(cmd, daemonNamespaceFlag, s.completeNamespaces)
+}
+
 // overridden returns the flags on the command line that replace settings of the kubeconfig's cluster or user.
 func (s *sourceFlags) overridden() (set []*pflag.Flag) {
 	others := []string{"kubeconfig", "context", "namespace", "request-timeout", "disable-compression", "help"}

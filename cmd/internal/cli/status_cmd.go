@@ -61,8 +61,7 @@ $ status -l app=web -w`),
 	flags.BoolVar(&c.troubled, "problems", false, "List only attachments that don't work or are at risk")
 	flags.BoolVarP(&c.watch, "watch", "w", false, "After listing, watch for changes; -o json then prints one attachment per line")
 	flags.StringVarP(&c.output, "output", "o", "", "Output `format`: json, yaml or wide")
-	flags.String("daemon-namespace", defaultNamespace, "Look for the daemons' pods in this `namespace`")
-	completeFlag(cmd, "daemon-namespace", source.completeNamespaces)
+	source.addDaemonNamespace(cmd, "the daemons' pods")
 	completeFlag(cmd, "output", oneOf("json", "wide", "yaml"))
 	completeFlag(cmd, "node", source.completeNodes)
 	return cmd

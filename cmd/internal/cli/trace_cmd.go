@@ -74,7 +74,7 @@ $ trace network shop/lan -l node-role.kubernetes.io/worker`),
 	flags.StringVar(&c.network, "network", "", "Check only the NetworkAttachmentDefinition `[NAMESPACE/]NAME`")
 	c.output.add(cmd, "Output `format`: json or yaml, which include all checks (default: text, up to the first failure)")
 	flags.StringVar(&c.daemons.pluginType, "plugin-type", "", "CNI plugin `type` that the daemons serve (default: ovn-dhcp if the network has that type, otherwise ovn-k8s-cni-overlay)")
-	flags.String("daemon-namespace", defaultNamespace, "Look for the daemons' pods in this `namespace`")
+	source.addDaemonNamespace(cmd, "the daemons' pods")
 	flags.StringVar(&c.daemons.nodeSocket, "node-socket", "", "Query the node daemon on this Unix `socket` instead of through the API server; separate several with commas, for a pod its own node's first")
 	flags.StringVar(&c.daemons.controllerSocket, "controller-socket", "", "Query the controller on this Unix `socket` instead of through the API server; separate those of several zones with commas, the pod's first")
 	flags.BoolVar(&c.packet, "packet", false, "Also send an ARP request, an ICMP echo request and, on localnet, a DHCPINFORM from the pod's interface, and follow packets with ovn-trace(8)")
@@ -82,7 +82,6 @@ $ trace network shop/lan -l node-role.kubernetes.io/worker`),
 	flags.StringVar(&c.tools.pod, "ovn-pod", "", "Run ovn-trace in `NAMESPACE/POD/CONTAINER` (default: on this machine, with the southbound database in $OVN_SB_DB)")
 	c.nodes.add(cmd, source)
 	c.addConnectionFlag(cmd, program)
-	completeFlag(cmd, "daemon-namespace", source.completeNamespaces)
 	completeFiles(cmd, "node-socket", "controller-socket")
 	return cmd
 }
