@@ -14,7 +14,6 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/neigh"
 )
 
 // These questions find a host on a segment about which the node knows nothing.
@@ -77,13 +76,7 @@ func (n *NodeSender) FindRouter(ctx context.Context, p Patience) (Neighbor, erro
 	if err := n.selectFamily(routers); err != nil {
 		return Neighbor{}, err
 	}
-	var router Neighbor
-	ok := n.sender.ask(ctx, forRouters, ether.RouterSolicitationFrame(n.sender.mac, n.sender.source), func(frame []byte) (isReply bool) {
-		// A router that replies by unicast first resolves the sender, whose address is on no interface.
-		neigh.AnswerSolicitation(ctx, n.sender.link, n.sender.mac, frame)
-		router.Addr, router.MAC, isReply = ether.ParseRouterAdvertisement(frame)
-		return isReply
-	})
+	router, ok := n.sender.Resolve(ctx, p, routers)
 	if !ok {
 		return Neighbor{}, n.sender.err
 	}

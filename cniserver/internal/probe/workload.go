@@ -113,10 +113,7 @@ func (s *Sender) awaitTurn(ctx context.Context) error {
 // Resolve asks for the MAC address of a host, or for any IPv6 router. Policies never drop that.
 func (s *Sender) Resolve(ctx context.Context, p Patience, addr netip.Addr) (found Neighbor, ok bool) {
 	if addr == netip.IPv6LinkLocalAllRouters() {
-		ok = s.ask(ctx, forRouters, ether.RouterSolicitationFrame(s.mac, ether.LinkLocal(s.mac)), func(frame []byte) (isReply bool) {
-			found.Addr, found.MAC, isReply = ether.ParseRouterAdvertisement(frame)
-			return isReply
-		})
+		found, ok = s.solicitRouter(ctx)
 		if !ok {
 			return Neighbor{}, false
 		}
@@ -125,6 +122,31 @@ func (s *Sender) Resolve(ctx context.Context, p Patience, addr netip.Addr) (foun
 	query := neigh.Query{SenderMAC: s.mac, SenderIP: s.source, Target: addr}
 	ok = s.ask(ctx, p, query.RequestFrame(), query.HandleFrame)
 	return Neighbor{addr, query.TargetMAC}, ok
+}
+
+// solicitRouter returns the first router that advertises. One that replies by unicast may first resolve the solicitation's
+// link-local source, which is on no interface of the node, and which a guest with stable privacy addresses lacks too.
+//
+// A workload that has the address must answer for itself: if it is a router, the node's answer would tell the asker that it is
+// none (RFC 4861, 7.2.5). So in a workload's name, the node answers only a host that has had to ask again.
+func (s *Sender) solicitRouter(ctx context.Context) (router Neighbor, ok bool) {
+	own := ether.LinkLocal(s.mac)
+	isWorkload := s.listenToWorkload != nil
+	var lastAsker netip.Addr
+	ok = s.ask(ctx, forRouters, ether.RouterSolicitationFrame(s.mac, own), func(frame []byte) (isReply bool) {
+		kind, target, asker, _, isNeighbor := ether.ParseNeighbor(frame)
+		isAskedFor := isNeighbor && kind == ether.NeighborSolicitation && target == own
+		switch {
+		case !isAskedFor:
+		case !isWorkload, asker == lastAsker && ether.Destination6(frame).IsMulticast():
+			neigh.AnswerSolicitation(ctx, s.link, s.mac, frame)
+		default:
+			lastAsker = asker
+		}
+		router.Addr, router.MAC, isReply = ether.ParseRouterAdvertisement(frame)
+		return isReply
+	})
+	return router, ok
 }
 
 // Poll reports whether a host answers a unicast request, which the leaves of a fabric leave to the host.
