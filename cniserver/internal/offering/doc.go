@@ -18,7 +18,7 @@
 //
 //  1. It finds a Node that claims to be answered, the witness, and publishes a challenge for it.
 //  2. The witness tests the segment, and replaces its proof if it is answered.
-//  3. The node asks the witness's peer. It is cut off if it still hears nothing.
+//  3. The node asks the witness's peer. It is cut off if it still hears nothing, unless that may be another rack's gateway (neighbor.go).
 //
 // That lasts only while the witness is ready and not cut off itself, so the nodes can't all withhold a resource. Each node
 // watches only itself and its challengers, so its cost doesn't grow with the cluster.

@@ -4,8 +4,11 @@
 package offering
 
 import (
+	"bytes"
+	"context"
 	"fmt"
 	"net/netip"
+	"sync"
 	"testing"
 	"time"
 
@@ -13,6 +16,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/simnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/noderesource"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/outcome"
 )
@@ -161,6 +165,92 @@ func TestPortThatDropsOnlyProbesOffers(t *testing.T) {
 		time.Sleep(time.Hour)
 		c.checkNeverWithheld()
 	})
+}
+
+// moveToOtherRack leaves a node without the gateway and the DHCP server. It returns a host there that keeps asking for an address.
+func (n *simNode) moveToOtherRack(asksFor netip.Addr) *simnet.Host {
+	c := n.cluster
+	n.Drop(c.isFromFirstRack)
+	host := c.AddHost(c.NewMAC(), c.NewAddr())
+	ctx, cancel := context.WithCancel(c.t.Context())
+	var asking sync.WaitGroup
+	asking.Go(func() {
+		for backoff.Sleep(ctx, 20*time.Second) == nil {
+			host.ForgetNeighbors()
+			host.Ping(asksFor)
+		}
+	})
+	c.t.Cleanup(func() {
+		cancel()
+		asking.Wait()
+	})
+	return host
+}
+
+func (c *simCluster) isFromFirstRack(f simnet.Frame) bool {
+	source := f.Bytes[6:12]
+	return bytes.Equal(source, c.Gateway.MAC) || bytes.Equal(source, c.DHCP.MAC)
+}
+
+func TestNodeInOtherRackOffers(t *testing.T) {
+	simulate(t, 5, func(c *simCluster) {
+		c.join("a")
+		b := c.join("b")
+		host := b.moveToOtherRack(c.NewAddr())
+		if got := b.await(offered, time.Minute+2*toOfferAgain); got.Proof != 0 {
+			t.Errorf("an arbitrary host has made the node a witness: %+v", got)
+		}
+		time.Sleep(time.Minute)
+		c.api.takeUsage()
+		time.Sleep(time.Hour)
+		b.restart()
+		time.Sleep(time.Hour)
+		c.checkNoWrites()
+
+		b.cut()
+		b.await(noderesource.CutOff, testInterval+toWithhold)
+		b.Drop(c.isFromFirstRack)
+		b.await(offered, 2*toOfferAgain)
+
+		host.SetPaused(true)
+		b.moveToOtherRack(c.NewAddr())
+		time.Sleep(time.Hour)
+		b.await(offered, 0)
+	})
+}
+
+func TestNeighborsDoNotHideFault(t *testing.T) {
+	for name, prepare := range map[string]func(*simCluster) *simNode{
+		"the port only receives": func(c *simCluster) *simNode {
+			b := c.join("b")
+			b.moveToOtherRack(c.NewAddr())
+			b.Drop(func(f simnet.Frame) bool { return f.IsOutgoing })
+			return b
+		},
+		"a neighbor needs the same gateway": func(c *simCluster) *simNode {
+			b := c.join("b")
+			b.moveToOtherRack(c.NewAddr())
+			b.moveToOtherRack(c.Gateway.Addr())
+			return b
+		},
+		"the gateway has answered before": func(c *simCluster) *simNode {
+			b := c.join("b")
+			b.await(offered, time.Minute)
+			b.moveToOtherRack(c.NewAddr())
+			return b
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, 3, func(c *simCluster) {
+				c.join("a")
+				b := prepare(c)
+				b.await(noderesource.CutOff, toWithhold)
+				c.api.takeUsage()
+				time.Sleep(time.Hour)
+				c.checkNoWrites()
+			})
+		})
+	}
 }
 
 func TestOwnWorkloadsProveNothing(t *testing.T) {

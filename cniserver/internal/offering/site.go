@@ -41,12 +41,17 @@ type site struct {
 	// These limit the questions under way. A search is a test without a known host. Any tenant can cause many searches, so they
 	// don't queue with the other tests.
 	polls, tests, searches *semaphore.Weighted
+	// listeners limits the sockets that get all ARP of an uplink.
+	listeners *semaphore.Weighted
 	// polled is the number of segments with a known host.
 	polled atomic.Int64
 }
 
 func newSite(cfg Config) *site {
-	return &site{cfg: cfg, polls: semaphore.NewWeighted(2), tests: semaphore.NewWeighted(4), searches: semaphore.NewWeighted(2)}
+	return &site{
+		cfg: cfg, polls: semaphore.NewWeighted(2), tests: semaphore.NewWeighted(4), searches: semaphore.NewWeighted(2),
+		listeners: semaphore.NewWeighted(4),
+	}
 }
 
 // adjustPace keeps the polls of many segments from taking the frames that the measurements of running workloads need.
@@ -99,10 +104,12 @@ type answer struct {
 	// isProof says that peer has answered the node's port from outside, so that another node can ask the same.
 	isProof bool
 	peer    noderesource.Peer
+	// neighbor is set if nobody else has answered.
+	neighbor noderesource.Peer
 }
 
-// test asks the hosts, and then looks for others, until one answers.
-func (s *site) test(ctx context.Context, on state.Segment, hosts []probe.Neighbor) answer {
+// test asks the hosts, then looks for others, and at last asks the neighbor, until one answers.
+func (s *site) test(ctx context.Context, on state.Segment, hosts []probe.Neighbor, neighbor noderesource.Peer) answer {
 	turns := s.tests
 	if len(hosts) == 0 {
 		turns = s.searches
@@ -114,7 +121,12 @@ func (s *site) test(ctx context.Context, on state.Segment, hosts []probe.Neighbo
 	q := inquiry{on: on, workloads: s.cfg.Workloads, best: answer{result: outcome.Failed}}
 	own := podnet.DeriveMAC(s.cfg.ClusterID, s.cfg.Node, on.Key(), "resources")
 	client := podnet.DeriveMAC(s.cfg.ClusterID, "", on.Key(), "resources")
-	err := s.cfg.Prober.WithNodeSender(ctx, on, own, func(sender *probe.NodeSender) { q.run(ctx, sender, hosts, client) })
+	err := s.cfg.Prober.WithNodeSender(ctx, on, own, func(sender *probe.NodeSender) {
+		q.run(ctx, sender, hosts, client)
+		if q.err == nil && q.best.result == outcome.Failed {
+			s.askNeighbor(ctx, &q, sender, neighbor)
+		}
+	})
 	if err := cmp.Or(err, q.err); err != nil {
 		if ctx.Err() == nil {
 			s.cfg.Log.Warn("can't test whether the site answers the node; its network resource stays as it is", "on", on.String(), "err", err)

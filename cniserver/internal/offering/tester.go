@@ -45,6 +45,9 @@ type tester struct {
 	since, tested time.Time
 	// peer is who has last answered. The report may have an earlier MAC address.
 	peer noderesource.Peer
+	// neighbor is the host to ask if nobody else answers, and sharedSubnetSeen is when one has last asked for a witness's peer.
+	neighbor         noderesource.Peer
+	sharedSubnetSeen time.Time
 	// ofWorkloads is what the workloads' measurements said in the previous round.
 	ofWorkloads outcome.Result
 	// recovered is when the node last stopped being cut off.
@@ -59,7 +62,7 @@ type tester struct {
 }
 
 func newTester(o *Offerer, on state.Segment, initial noderesource.Report) *tester {
-	return &tester{Offerer: o, on: on, name: noderesource.NameOf(on), wake: make(signal, 1), peer: initial.Peer, report: initial}
+	return &tester{Offerer: o, on: on, name: noderesource.NameOf(on), wake: make(signal, 1), peer: initial.Peer, neighbor: initial.Neighbor, report: initial}
 }
 
 func (t *tester) current() noderesource.Report {
@@ -98,12 +101,25 @@ func (t *tester) run(ctx context.Context) {
 		pause := testInterval
 		// The catcher logs a panic, and a later round tries again.
 		_ = panics.FromContext(ctx).Do("test the segment", string(t.name), func() { pause = t.round(ctx) })
-		select {
-		case <-ctx.Done():
-		case <-t.wake:
-		case <-time.After(pause + rand.N(time.Second)):
-		}
+		t.rest(ctx, pause+rand.N(time.Second))
 	}
+}
+
+// rest waits for the next round, and may look for a neighbor meanwhile.
+func (t *tester) rest(ctx context.Context, pause time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, pause)
+	var listening sync.WaitGroup
+	if t.needsNeighbor() {
+		listening.Go(func() {
+			_ = panics.FromContext(ctx).Do("listen on the segment", string(t.name), func() { t.findNeighbor(ctx) })
+		})
+	}
+	select {
+	case <-ctx.Done():
+	case <-t.wake:
+	}
+	cancel()
+	listening.Wait()
 }
 
 func (t *tester) endTesting() {
@@ -164,6 +180,9 @@ func (t *tester) needsTest(ctx context.Context) bool {
 		return true
 	}
 	hosts := hostsOf(t.peer, r.Missed)
+	if t.needsNeighbor() {
+		hosts = hostsOf(r.Missed, t.neighbor)
+	}
 	polled := t.site.poll(ctx, t.on, hosts)
 	if polled == outcome.Untested {
 		// Tests stand in for polls, unless they would only load a DHCP server.
@@ -185,7 +204,7 @@ func (t *tester) isTestDue() bool {
 func (t *tester) test(ctx context.Context, ofWitness noderesource.Peer) outcome.Result {
 	isChallenged := t.isChallenged() // A proof must not be older than its challenge.
 	_, hop := t.cfg.Workloads.Summary(t.on)
-	a := t.site.test(ctx, t.on, hostsOf(t.peer, ofWitness, peerOf(hop)))
+	a := t.site.test(ctx, t.on, hostsOf(t.peer, ofWitness, peerOf(hop)), t.neighbor)
 	if ofWorkloads, _ := t.cfg.Workloads.Summary(t.on); ofWorkloads == outcome.Passed {
 		a.result = outcome.Passed // The switch may drop only probes.
 	}
@@ -206,6 +225,7 @@ func (t *tester) test(ctx context.Context, ofWitness noderesource.Peer) outcome.
 
 func (t *tester) onAnswer(a answer, isChallenged bool) {
 	t.peer = a.peer
+	t.neighbor = a.neighbor
 	old := t.current()
 	if old.Withheld == noderesource.CutOff {
 		if !t.hasLasted(backoff.Delay(settleTime, longestProbation, t.relapses)) {
@@ -223,7 +243,9 @@ func (t *tester) onAnswer(a answer, isChallenged bool) {
 	if proof == old.Proof && a.peer.Addr == old.Peer.Addr {
 		a.peer = old.Peer // Some gateways answer from several MAC addresses in turn, which must cause no writes.
 	}
-	t.update(func(r *noderesource.Report) { *r = noderesource.Report{Peer: a.peer, Proof: proof} })
+	t.update(func(r *noderesource.Report) {
+		*r = noderesource.Report{Peer: a.peer, Proof: proof, Neighbor: a.neighbor}
+	})
 }
 
 func (t *tester) onCutOff(by witness) {

@@ -5,14 +5,19 @@ package probe
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"sync"
+	"time"
 
 	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/panics"
 )
 
 // arpSnapLen is enough for a tagged ARP packet.
@@ -47,6 +52,35 @@ func (p *Prober) Listen(ctx context.Context, uplink vswitch.UplinkInterface, see
 	}
 	t.listen(ctx, see)
 	return nil
+}
+
+// Overhear calls see with the ARP packets that arrive on a segment, one at a time, until ctx ends. It misses some during a flood.
+func (p *Prober) Overhear(ctx context.Context, on state.Segment, see func(ARP)) error {
+	const pause = 2 * time.Millisecond
+	uplinks, err := p.links.UplinkInterfaces(ctx, on.PhysicalNetwork)
+	if err != nil {
+		return err
+	}
+	var mu sync.Mutex
+	pass := func(packet ARP) {
+		mu.Lock()
+		defer mu.Unlock()
+		if packet.VLAN == on.VLAN && !packet.IsOutgoing {
+			see(packet)
+		}
+	}
+	var listeners panics.Group
+	errs := make([]error, len(uplinks))
+	for i, uplink := range uplinks {
+		listeners.Go(func() {
+			errs[i] = p.Listen(ctx, uplink, func(packet ARP) {
+				pass(packet)
+				time.Sleep(pause)
+			})
+		})
+	}
+	listeners.Wait()
+	return errors.Join(errs...)
 }
 
 // listen calls see with each packet, until ctx ends or the uplink goes down. Then it closes the tap.

@@ -45,6 +45,8 @@ type Report struct {
 	Peer Peer `json:"peer,omitzero"`
 	// Proof is 0 unless Peer still answers. It is a random number, which the node replaces when it has passed a Challenge.
 	Proof uint32 `json:"proof,omitempty"`
+	// Neighbor is a host that the node has overheard, and that has answered when nobody else did.
+	Neighbor Peer `json:"neighbor,omitzero"`
 	// Challenge is this node's open request to another one.
 	Challenge Challenge `json:"challenge,omitzero"`
 }
