@@ -67,6 +67,7 @@ func TestAdoption(t *testing.T) {
 		"further one rejected":   {"bound", strings.Replace(recorded, `"reason"`, `"advisory":true,"reason"`, 1) + `"adoption":{` + granted + `}`, nil, "", "a host has it"},
 	} {
 		e := adoptingGuest(healthy(), test.state, test.fields)
+		e.Node.Site = &Reply{}
 		if test.change != nil {
 			test.change(e)
 		}

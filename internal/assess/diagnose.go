@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/tracerow"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -73,7 +74,7 @@ const (
 	PlaceVSwitch    = "Open vSwitch"
 	PlaceController = "controller"
 	PlaceNorthbound = "northbound database"
-	PlaceGateway    = "gateway"
+	PlaceGateway    = tracerow.PlaceGateway
 	PlaceMTU        = "MTU"
 )
 

@@ -15,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/tracerow"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -223,6 +224,31 @@ func TestSiteIsNotInOrderUnlessChecked(t *testing.T) {
 		}
 		if text := tracerow.Text(Diagnose(now, *e)); !strings.Contains(text, want) || strings.Contains(text, "all in order") {
 			t.Errorf("want %q:\n%s", want, text)
+		}
+	}
+}
+
+// TestUnmeasuredWayIsNotInOrder has workloads that may be cut off, although no check has failed.
+func TestUnmeasuredWayIsNotInOrder(t *testing.T) {
+	measuring := func(o SiteObservation) func(*Node) {
+		return func(n *Node) { n.Reachability = ReachabilityOf(o, true) }
+	}
+	for name, change := range map[string]func(*Node){
+		"no host to ask":               measuring(SiteObservation{}),
+		"only silent neighbors":        measuring(SiteObservation{SiteComparison: SiteComparison{OtherHosts: outcome.Failed}}),
+		"a gateway that never answers": measuring(SiteObservation{Peer: gateway, PeerRole: RoleGateway, Reply: outcome.Failed}),
+		"an unfinished test":           func(n *Node) { n.SiteUntested = "context deadline exceeded" },
+		"an older daemon":              func(n *Node) { n.Gateway = nil },
+	} {
+		e := healthy()
+		change(e.Node)
+		results := Trace(now, *e)
+		text := tracerow.Text(results.Rows())
+		if !strings.HasSuffix(text, "could not confirm that the workload reaches the site\n") || !strings.Contains(text, "trace network default/lan --gateway") {
+			t.Errorf("%s: got:\n%s", name, text)
+		}
+		if findings := results.Findings(); len(findings) > 0 {
+			t.Errorf("%s: a false alarm: %+v", name, findings)
 		}
 	}
 }

@@ -25,11 +25,11 @@ func (a *attachment) gatewayOfOlderNode() Result {
 	case !a.address().IsValid():
 		return pending("there is no address yet")
 	case a.entry.Static.Privileges().HasRole(podnet.RoleGateway):
-		return skipped("the workload may itself be the gateway")
+		return a.unconfirmed("not checked: the workload may itself be the gateway")
 	case podnet.VMName(a.Subject) != "":
-		return skipped("the node doesn't ask for it in a guest's name")
+		return a.unconfirmed("not checked: the node doesn't ask for it in a guest's name")
 	}
-	return skipped("the pod's lease or static range names neither a gateway nor a DHCP server on its subnet")
+	return a.unconfirmed("not checked: the pod's lease or static range names neither a gateway nor a DHCP server on its subnet")
 }
 
 // silentSite is the finding about a site that hasn't answered the node's test.

@@ -41,7 +41,9 @@ type ListedAttachment struct {
 	Workload          string
 	NAD, Node, Server string
 	Works             bool
-	Findings          []finding.Finding
+	// IsUnmeasured says that nothing shows whether the attachment reaches the site.
+	IsUnmeasured bool
+	Findings     []finding.Finding
 }
 
 // HealthState is the conclusion about an installation.
@@ -141,6 +143,8 @@ type WorkloadCounts struct {
 	AtRisk int `json:"atRisk"`
 	// Starting counts those that are not attached yet, without a known fault.
 	Starting int `json:"starting"`
+	// Unmeasured counts the others of which it is unknown whether they reach the site. They don't change the state.
+	Unmeasured int `json:"unmeasured"`
 }
 
 func countWorkloads(attachments []ListedAttachment) WorkloadCounts {
@@ -148,6 +152,7 @@ func countWorkloads(attachments []ListedAttachment) WorkloadCounts {
 	outage := sets.New[string]()
 	faulty := sets.New[string]()
 	notWorking := sets.New[string]()
+	unmeasured := sets.New[string]()
 	for _, a := range attachments {
 		all.Insert(a.Workload)
 		if slices.ContainsFunc(a.Findings, func(f finding.Finding) bool { return f.Impact == finding.Outage }) {
@@ -159,6 +164,12 @@ func countWorkloads(attachments []ListedAttachment) WorkloadCounts {
 		if !a.Works {
 			notWorking.Insert(a.Workload)
 		}
+		if a.IsUnmeasured {
+			unmeasured.Insert(a.Workload)
+		}
 	}
-	return WorkloadCounts{Total: len(all), Outage: len(outage), AtRisk: len(faulty) - len(outage), Starting: len(notWorking.Difference(faulty))}
+	return WorkloadCounts{
+		Total: len(all), Outage: len(outage), AtRisk: len(faulty) - len(outage), Starting: len(notWorking.Difference(faulty)),
+		Unmeasured: len(unmeasured.Difference(faulty).Difference(notWorking)),
+	}
 }

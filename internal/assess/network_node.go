@@ -57,6 +57,9 @@ func (n networkNode) checkColumns() (checks []NetworkCheck) {
 	for _, column := range n.network.columns() {
 		c := n.pod.placed(column.Place, column.run(n))
 		c.IsConsequence = hasNoReplies && c.Reason == podevent.SiteUnreachable
+		if c.Place == placeUnicast && c.Verdict == Unknown && n.knowsNoPeer() && slices.ContainsFunc(checks, explainsMissingPeer) {
+			c.Verdict = Skipped
+		}
 		hasNoReplies = hasNoReplies || c.Impact == finding.Outage && (c.Reason == reasonServerSilent || c.Reason == podevent.SiteUnreachable)
 		if c.Impact == finding.Outage && c.Place != placeServer && c.Place != placeTunnel && n.isStandby() {
 			c.Impact = finding.AtRisk // Its uplink carries nothing until a failover.
@@ -64,6 +67,15 @@ func (n networkNode) checkColumns() (checks []NetworkCheck) {
 		checks = append(checks, c)
 	}
 	return checks
+}
+
+func (n networkNode) knowsNoPeer() bool {
+	return n.Answer.Reachability != nil && !n.site().Peer.IsValid()
+}
+
+// explainsMissingPeer reports whether a check that would have found a host to ask has not passed.
+func explainsMissingPeer(c NetworkCheck) bool {
+	return (c.Place == placeServer || c.Place == PlaceGateway) && c.Verdict != OK && c.Verdict != Skipped
 }
 
 // isStandby reports whether another gateway node is known to have the uplink of a layer2 network.

@@ -62,7 +62,7 @@ func lookAtGateway(a *attachment) Result {
 	case a.hasLostIPv4():
 		return skipped("the node would ask from the IPv4 address, which OVN drops")
 	case a.Node.SiteUntested != "":
-		return unknown("not checked: the node could not finish its test: %s", a.Node.SiteUntested)
+		return a.unconfirmed("not checked: the node could not finish its test: %s", a.Node.SiteUntested)
 	case a.Node.Reachability == nil:
 		return a.gatewayOfOlderNode()
 	case j.Reason == podevent.SiteUnreachable, j.Reason == podevent.GatewaySilent && j.IsHarmful():
@@ -70,13 +70,34 @@ func lookAtGateway(a *attachment) Result {
 	case j.Reason == podevent.GatewaySilent, j.Reason == podevent.HostSilent:
 		return j.result(Warning)
 	case !a.Node.Reachability.Peer.IsValid():
-		return skipped("the node knows no gateway to ask, unless the workload itself is one")
+		return a.withoutPeer(j)
 	case j.Reason == podevent.LargePacketsLost && a.Node.Reachability.Silent:
-		return unknown("%s doesn't answer, which alone shows no outage", hostName(a.Node.Reachability.PeerRole, a.Node.Reachability.Peer))
+		return a.unconfirmed("%s doesn't answer, which alone shows no outage", hostName(a.Node.Reachability.PeerRole, a.Node.Reachability.Peer))
 	case j.Verdict == sitereport.Unknown:
-		return unknown("%s", j.Evidence)
+		return a.unconfirmed("%s", j.Evidence)
 	}
 	return a.answeringHost()
+}
+
+// withoutPeer is the result for a subnet that has no gateway, or whose gateway is the workload itself.
+func (a *attachment) withoutPeer(j SiteJudgement) Result {
+	switch {
+	case j.Reason == podevent.LargePacketsLost: // The evidence is about the MTU.
+		return a.unconfirmed("not checked: the node knows no gateway to ask")
+	case j.Verdict == sitereport.Reachable:
+		return ok("the node knows none to ask, but %s", j.Evidence)
+	}
+	return a.unconfirmed("%s", j.Evidence)
+}
+
+// unconfirmed is the result where nothing shows whether the site answers. It is no finding, since healthy sites have it too.
+func (a *attachment) unconfirmed(format string, args ...any) Result {
+	next := nameAHost
+	if a.Subject != nil {
+		next = "ping the workload from a host at the site; to compare the nodes, name a host on the VLAN: kubectl ovn-dhcp trace network " +
+			podnet.NADName(a.NADKey) + " --gateway ADDRESS"
+	}
+	return unknown(format, args...).withRemedies(manualStep(next))
 }
 
 // answeringHost says who has answered whom.

@@ -18,6 +18,8 @@ func Summary(findings []Finding) string {
 	switch {
 	case Stop(findings) != nil:
 		return ""
+	case slices.ContainsFunc(findings, func(f Finding) bool { return f.Place == PlaceGateway && f.Verdict == Unknown }):
+		return "nothing has failed, but the node could not confirm that the workload reaches the site\n"
 	case slices.ContainsFunc(findings, func(f Finding) bool { return f.Verdict != OK && f.Verdict != Skipped }):
 		return "nothing has failed\n"
 	}

@@ -26,6 +26,9 @@ const (
 	PlaceAudit = "audit mode"
 )
 
+// PlaceGateway is the check of the way between the workload and the site.
+const PlaceGateway = "gateway"
+
 // Finding is what was found out at one place.
 type Finding struct {
 	Place    string  `json:"place"`

@@ -105,6 +105,7 @@ func (c *healthCollector) readAttachments(l *lister) {
 			for _, a := range l.attachments(pod, func(a status.Attachment) bool { return l.isOurs(pod, a) }) {
 				c.facts.Attachments = append(c.facts.Attachments, assess.ListedAttachment{
 					Workload: resourceOfPod(pod).String(), NAD: podnet.NADName(a.Network), Node: a.Node, Server: a.Server, Works: a.Works(), Findings: a.Findings,
+					IsUnmeasured: a.Reachability == status.ReachabilityUnknown,
 				})
 			}
 		}

@@ -33,7 +33,7 @@ type healthScreen struct {
 
 func (s healthScreen) text() string {
 	head := append(s.summary(), s.resources()...)
-	lists := slices.Concat(s.listed("pending", s.Pending), s.listed("not read", s.Unread))
+	lists := slices.Concat(s.listed("pending", s.Pending), s.listed("not read", s.Unread), s.unmeasured())
 	const frame = 4 // These are two empty lines, the table's header, and the line with further reasons.
 	tail := s.cutEnds(append(s.problems(healthLines-frame-len(head)-len(s.Networks)-len(lists)), lists...))
 	if len(tail) > 0 {
@@ -104,6 +104,14 @@ func (s healthScreen) summary() []string {
 		"Workloads:  " + workloads,
 		"Objects:    " + cmp.Or(strings.Join(objects, ", "), noObjects),
 	}
+}
+
+// unmeasured returns the line that keeps "healthy" from claiming more than was observed, if there is need for it.
+func (s healthScreen) unmeasured() []string {
+	if s.Workloads.Unmeasured == 0 {
+		return nil
+	}
+	return []string{"not known to reach the site: " + plaintext.Count(s.Workloads.Unmeasured, "workload") + "; see REACHABILITY in status -o wide"}
 }
 
 // ifAny returns a text such as "2 broken", or nothing for 0.

@@ -108,3 +108,16 @@ func TestHealthCountsCasesAndNotNodes(t *testing.T) {
 		t.Errorf("got:\n%s", text)
 	}
 }
+
+func TestHealthNamesUnmeasuredWorkloads(t *testing.T) {
+	c := assess.Cluster{Attachments: []assess.ListedAttachment{
+		{Workload: "measured", Works: true},
+		{Workload: "unmeasured", Works: true, IsUnmeasured: true},
+		{Workload: "starting", IsUnmeasured: true},
+	}}
+	h := assess.OfCluster(time.Now(), c)
+	text := healthScreen{Health: h, width: 80}.text()
+	if h.State == assess.Unhealthy || !strings.HasSuffix(text, "\nnot known to reach the site: 1 workload; see REACHABILITY in status -o wide\n") {
+		t.Errorf("got:\n%s", text)
+	}
+}

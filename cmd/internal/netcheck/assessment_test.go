@@ -73,3 +73,20 @@ func TestAssessment(t *testing.T) {
 		}
 	}
 }
+
+// TestNodeWithoutHostToAsk has a relayed DHCP server that names no gateway, so that no node can test unicast.
+func TestNodeWithoutHostToAsk(t *testing.T) {
+	unmeasured := func(a *assess.Node) { a.Reachability = assess.ReachabilityOf(assess.SiteObservation{}, false) }
+	network := newNetwork(t, localnetConfig)
+	nodes := healthyNodes(network, 3)
+	everywhere(unmeasured)(network, nodes)
+	report := Diagnose(network, nodes)
+	text := report.Text(false, 100)
+	if report.Err() != nil || len(report.Assessment) > 0 || !strings.HasSuffix(text, " unknown\n") || !strings.Contains(text, "--gateway") {
+		t.Errorf("got the error %v, and:\n%s", report.Err(), text)
+	}
+	everywhere(noServer)(network, nodes)
+	if text := Diagnose(network, nodes).Text(false, 100); strings.Contains(text, "unknown: unicast") {
+		t.Errorf("the silent server already explains why no host is known:\n%s", text)
+	}
+}
