@@ -57,7 +57,7 @@ func (n networkNode) checkColumns() (checks []NetworkCheck) {
 	for _, column := range n.network.columns() {
 		c := n.pod.placed(column.Place, column.run(n))
 		c.IsConsequence = hasNoReplies && c.Reason == podevent.SiteUnreachable
-		if c.Place == placeUnicast && c.Verdict == Unknown && n.knowsNoPeer() && slices.ContainsFunc(checks, explainsMissingPeer) {
+		if c.Place == placeUnicast && c.Verdict == Unknown && n.knowsNoPeer() && slices.ContainsFunc(checks, coversMissingPeer) {
 			c.Verdict = Skipped
 		}
 		hasNoReplies = hasNoReplies || c.Impact == finding.Outage && (c.Reason == reasonServerSilent || c.Reason == podevent.SiteUnreachable)
@@ -73,9 +73,10 @@ func (n networkNode) knowsNoPeer() bool {
 	return n.Answer.Reachability != nil && !n.site().Peer.IsValid()
 }
 
-// explainsMissingPeer reports whether a check that would have found a host to ask has not passed.
-func explainsMissingPeer(c NetworkCheck) bool {
-	return (c.Place == placeServer || c.Place == PlaceGateway) && c.Verdict != OK && c.Verdict != Skipped
+// coversMissingPeer reports whether a check that would have found a host to ask has not passed. Without IPv4, a node tests unicast
+// only in a workload's name, so the check of the router stands for the VLAN.
+func coversMissingPeer(c NetworkCheck) bool {
+	return c.Place == placeRouter || (c.Place == placeServer || c.Place == PlaceGateway) && c.Verdict != OK && c.Verdict != Skipped
 }
 
 // isStandby reports whether another gateway node is known to have the uplink of a layer2 network.
