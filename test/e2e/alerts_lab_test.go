@@ -100,6 +100,7 @@ func TestAlertsOfMistakes(t *testing.T) {
 	w.attachMember("default", "web", 0, nil)
 	w.waitForAlerts()
 	w.testAlertsOfObjects()
+	w.testAlertOfDeletedNAD()
 	w.testAlertsOfFailedAdds()
 	w.testAlertOfMissingDaemon()
 }
@@ -116,6 +117,13 @@ func (w *monitoredWorld) testAlertsOfObjects() {
 	)
 	w.deleteObject("MultiNetworkPolicy", "default", "deny")
 	w.deleteObject("NetworkGrant", "", "audit")
+	w.waitForAlerts()
+}
+
+func (w *monitoredWorld) testAlertOfDeletedNAD() {
+	w.must(w.Delete("nad", "default", "lan"))
+	w.waitForAlerts("warning OVNDHCPWorkloadsImpaired: Node node1, network default/lan, physnet untagged: NetworkUnusable (at-risk, 1 affected).")
+	w.must(w.PutNetwork(w.lan))
 	w.waitForAlerts()
 }
 
