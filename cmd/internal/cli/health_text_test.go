@@ -115,7 +115,7 @@ func TestHealthNamesUnmeasuredWorkloads(t *testing.T) {
 		{Workload: "unmeasured", Works: true, IsUnmeasured: true},
 		{Workload: "starting", IsUnmeasured: true},
 	}}
-	h := assess.OfCluster(time.Now(), c)
+	h := assess.OfCluster(c)
 	text := healthScreen{Health: h, width: 80}.text()
 	if h.State == assess.Unhealthy || !strings.HasSuffix(text, "\nnot known to reach the site: 1 workload; see REACHABILITY in status -o wide\n") {
 		t.Errorf("got:\n%s", text)
