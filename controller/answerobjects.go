@@ -26,9 +26,9 @@ func (l *loop) objectProblems(k rowgroup.Key) []assess.ObjectProblem {
 }
 
 func (l *loop) policyProblems(k rowgroup.Key, podLabels map[string]string) (problems []problem.Problem) {
-	for o, applies := range l.state.PoliciesMeantFor(k, podLabels) {
+	for o, namesNetwork := range l.state.PoliciesMeantFor(k, podLabels) {
 		for reason, message := range l.problems.Messages(o) {
-			isAboutOtherNetwork := applies && reason == ReasonNetworkUnusable
+			isAboutOtherNetwork := namesNetwork && reason == ReasonNetworkUnusable
 			if !isAboutOtherNetwork {
 				problems = append(problems, problem.New(o, reason, message))
 			}

@@ -52,3 +52,21 @@ spec: {podSelector: {}, policyTypes: [Ingress]}
 		})
 	}
 }
+
+// TestAnswerNamesTypoInPolicyInForce edits policy-for. The policy stays on its network, and so hides the typo from its owner.
+func TestAnswerNamesTypoInPolicyInForce(t *testing.T) {
+	const policy = `
+apiVersion: k8s.cni.cncf.io/v1beta1
+kind: MultiNetworkPolicy
+metadata: {namespace: ns, name: deny, annotations: {k8s.v1.cni.cncf.io/policy-for: net}}
+spec: {podSelector: {}, policyTypes: [Ingress]}
+`
+	startBench(t, func(b *bench) {
+		b.change(edited(policy, ": net", ": nte"))
+		b.stop()
+		got := b.loop.answer(b.db, assess.Question{Namespace: "ns", Pod: "p1", NADKey: "ns/net"})
+		if len(got.Policies) != 1 || len(got.ObjectProblems) != 1 || got.ObjectProblems[0].Network != "ns/nte" {
+			t.Errorf("got the policies %+v with the problems %+v, want one in force that names ns/nte", got.Policies, got.ObjectProblems)
+		}
+	}, fixture.NAD, "kind: Namespace\nmetadata: {name: ns}", fixture.Pod("p1", mac1, "192.0.2.1/24"), policy)
+}

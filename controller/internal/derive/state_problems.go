@@ -34,7 +34,7 @@ func (st *State) nadOf(o object.Ref) string {
 	return ""
 }
 
-// PoliciesMeantFor returns the policies that may be meant for a port, and whether each applies to its network.
+// PoliciesMeantFor returns the policies that may be meant for a port, and whether each names its network and applies there.
 func (st *State) PoliciesMeantFor(k rowgroup.Key, podLabels map[string]string) map[object.Ref]bool {
 	return st.policies.MeantFor(k, podLabels)
 }

@@ -14,7 +14,7 @@ import (
 )
 
 // MeantFor returns the policies that select a port's pod, and apply to its network or may be meant to. The value says whether a
-// policy does apply to it.
+// policy applies there because it names a NAD of that network. After a typo in policy-for, it may only be retained there.
 func (ps *Policies) MeantFor(k rowgroup.Key, podLabels map[string]string) map[object.Ref]bool {
 	meant := map[object.Ref]bool{}
 	namespace, network := k.Namespace(), ps.networks.NetworkOfPort(k)
@@ -22,8 +22,10 @@ func (ps *Policies) MeantFor(k rowgroup.Key, podLabels map[string]string) map[ob
 		if obj.policy == nil || o.Namespace != namespace || !obj.policy.Pods.Matches(namespace, ps.objects.NamespaceLabels(namespace), podLabels) {
 			continue
 		}
-		if applies := ps.networksByObject[o][network]; applies || ps.namesUnknownNetwork(obj) {
-			meant[o] = applies
+		applies := ps.networksByObject[o][network]
+		isOnlyRetained := slices.Contains(ps.retainedOn[o], network) && !slices.Contains(obj.policy.NADs, k.NAD())
+		if applies || ps.namesUnknownNetwork(obj) {
+			meant[o] = applies && !isOnlyRetained
 		}
 	}
 	return meant
