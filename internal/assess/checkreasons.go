@@ -12,6 +12,7 @@ import (
 const (
 	reasonPodNotRunning     = "PodNotRunning"
 	reasonPodStarting       = "PodStarting"
+	reasonMisdirected       = "TraceMisdirected"
 	reasonNoNodeForNetwork  = "NoNodeForNetwork"
 	reasonNotRequested      = "ResourceNotRequested"
 	reasonNoVSwitch         = "OpenVSwitchUnavailable"
@@ -22,6 +23,7 @@ const (
 	reasonClaimUnanswered   = "ClaimUnanswered"
 	reasonSlowLease         = "FirstLeaseSlow"
 	reasonRestartNeeded     = "RestartNeeded"
+	reasonNetworkMoved      = "NetworkMoved"
 	reasonStationWaits      = "StationNotBound"
 	reasonAuditPending      = "AuditPending"
 	reasonAuditNotReady     = "AuditNotReady"
@@ -76,7 +78,9 @@ var checkMeanings = map[string]meaning{
 
 	reasonPodNotRunning: {kind: finding.Workload, impact: finding.Advice},
 	reasonPodStarting:   {kind: finding.Workload, impact: finding.Advice},
+	reasonMisdirected:   {kind: finding.Workload, impact: finding.Advice},
 	reasonIsolated:      {kind: finding.Workload, impact: finding.Advice},
+	reasonNetworkMoved:  {kind: finding.Network, impact: finding.Advice},
 	reasonNoVSwitch:     {kind: finding.Node, impact: finding.AtRisk},
 	reasonNoNorthbound:  {kind: finding.Node, impact: finding.AtRisk},
 	reasonNoSouthbound:  {kind: finding.Node, impact: finding.AtRisk},
@@ -115,7 +119,6 @@ var warningReasons = map[string]string{
 	placeHop:         reasonNextHopSilent,
 	placeGatewayNode: podevent.UnknownGatewayNode,
 	placeMapping:     podevent.UnmappedGatewayNode,
-	placeNetwork:     podevent.UnknownNetworkConfigKey,
 	placeCall:        reasonAwaitsMigration,
 	placePort:        reasonAwaitsMigration,
 	PlaceMTU:         podevent.LargePacketsLost,

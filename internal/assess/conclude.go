@@ -47,10 +47,15 @@ func (all Results) Findings() []finding.Finding {
 			continue
 		}
 		findings = append(findings, r.Finding)
-		hasStopped = hasStopped || r.hasFailed() && (r.Impact == finding.Outage || r.Place == placePod || r.Reason == reasonPodStarting)
+		hasStopped = hasStopped || r.explainsLaterFailures()
 	}
 	finding.SortByImpact(findings)
 	return findings
+}
+
+func (r Result) explainsLaterFailures() bool {
+	hasNoAttachment := r.Place == placePod || r.Reason == reasonPodStarting || r.Reason == reasonMisdirected
+	return r.hasFailed() && (r.Impact == finding.Outage || hasNoAttachment)
 }
 
 func (r Result) isFinding() bool { return r.Verdict == Failed || r.Verdict == Warning }

@@ -5,6 +5,7 @@ package assess
 
 import (
 	"errors"
+	"net/netip"
 	"slices"
 	"strings"
 	"testing"
@@ -65,6 +66,7 @@ func TestImpactFollowsTheWorkload(t *testing.T) {
 		"at-risk NorthboundUnavailable": {noDatabase},
 		"outage NorthboundUnavailable":  {starting, noDatabase},
 		"at-risk NetworkUnusable":       {controllerSays(podevent.NetworkUnusable)},
+		"advice TraceMisdirected":       {func(e *Evidence) { e.Node = &Node{Name: "node2"} }},
 		"outage MACAddressInUse, at-risk NodeDaemonNotReady": {noDaemon, controllerSays(podevent.MACAddressInUse)},
 	} {
 		e := healthy()
@@ -73,6 +75,20 @@ func TestImpactFollowsTheWorkload(t *testing.T) {
 		}
 		if got := impactsOf(Trace(now, *e).Findings()); got != want {
 			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestMistypedFlagIsNoOutage(t *testing.T) {
+	for selection, want := range map[string]string{"lan": "advice TraceMisdirected", "lan,lna": "outage NetworkNotFound"} {
+		e := healthy()
+		e.Subject.Annotations[podnet.SelectionAnnotation] = selection
+		e.NADKey = e.Subject.Namespace + "/lna"
+		e.NADError = errors.New("not found")
+		e.Node = &Node{Name: e.Node.Name}
+		e.Controller = &Controller{}
+		if got := impactsOf(Trace(now, *e).Findings()); got != want {
+			t.Errorf("with the selection %s: got %q, want %q", selection, got, want)
 		}
 	}
 }
@@ -91,5 +107,25 @@ func TestTraceShowsTheKubeletsError(t *testing.T) {
 		if !isShown {
 			t.Errorf("%s: got %+v", name, findings)
 		}
+	}
+}
+
+func TestMovedNetworkIsNoUnknownKey(t *testing.T) {
+	e := healthy()
+	e.Node.PhysicalNetwork = "former"
+	e.Node.FollowsEdit = true
+	e.Node.Servers = Servers{}
+	if got := impactsOf(Trace(now, *e).Findings()); !strings.Contains(got, "advice NetworkMoved") {
+		t.Errorf("after an edit of the VLAN: got %q, want the advice NetworkMoved", got)
+	}
+}
+
+func TestGatewayThatAnswersOnlyARP(t *testing.T) {
+	e := healthy()
+	e.Node.Reachability = &Reachability{Verdict: "reachable", Peer: netip.MustParseAddr("192.0.2.1"), IsOwn: true, LosesPings: true}
+	results := Trace(now, *e)
+	gateway := results[slices.IndexFunc(results, func(r Result) bool { return r.Place == PlaceGateway })]
+	if gateway.Verdict != OK || !strings.Contains(gateway.Message(), "not its pings") {
+		t.Errorf("got %s %q, want a check that passes and names the lost pings", gateway.Verdict, gateway.Message())
 	}
 }

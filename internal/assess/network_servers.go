@@ -38,6 +38,7 @@ func (n networkNode) serverFacts() serverFacts {
 	f.client = dhcpClient{need: willNeedLease, macText: "the workloads' MAC addresses"}
 	f.leaseNode = cmp.Or(n.network.leaseNode, f.leaseNode)
 	f.movedFrom = n.network.movedFrom
+	f.ignoresHolder = n.network.ignoresHolder()
 	f.cutOff = nil // That has a column of its own.
 	f.others = n.network.nodesSummary
 	if len(n.servers()) == 0 && n.Answer.hasSurveyed() {
@@ -95,8 +96,10 @@ func (n networkNode) checkSilence() Result {
 	return n.network.weighSilence(r).withRemedies(manualStep("if the server ignores unknown clients, name a host on the VLAN with --gateway"))
 }
 
+func (c *comparedNetwork) ignoresHolder() bool { return c.silentServer.IsValid() && c.holder == nil }
+
 func (c *comparedNetwork) weighSilence(r Result) Result {
-	if !c.silentServer.IsValid() || c.holder != nil {
+	if !c.ignoresHolder() {
 		return r.withImpact(finding.AtRisk)
 	}
 	return r.alsoSeen("DHCP server %s doesn't even answer a pod that has a lease from it", c.silentServer)

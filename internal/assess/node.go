@@ -12,6 +12,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/podnic"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/trunk"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podend"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
@@ -39,6 +40,9 @@ func lookAtNetwork(a *attachment) Result {
 	if apierrors.IsForbidden(a.NADError) {
 		return unknown("%v", a.NADError)
 	}
+	if a.NADError != nil && a.isUnselected() {
+		return failed("correct the flag --network, or leave it out", "%v, and the pod doesn't select it", a.NADError).as(reasonMisdirected)
+	}
 	if a.NADError != nil {
 		annotation := podnet.SelectionAnnotation
 		if trunk.IsVLAN(a.Interface) {
@@ -65,19 +69,35 @@ func lookAtNetwork(a *attachment) Result {
 	if a.Node != nil && !a.siteAnswers() { // the site may have moved together with the network
 		moved := a.layout.moved(conf, a.Node)
 		if moved != "" && a.Node.FollowsEdit {
-			return warning("check that the nodes' switch ports have the new VLAN; if its subnet differs, "+a.recreate(), "%s, and the node has followed", moved)
+			return warning("check that the nodes' switch ports have the new VLAN; if its subnet differs, "+a.recreate(), "%s, and the node has followed", moved).
+				as(reasonNetworkMoved)
 		}
 		if moved != "" {
 			return failed("undo the change to the network, or "+a.recreate(), "%s", moved)
 		}
 	}
 	if refusal != nil {
-		return warning(a.changeNetwork(""), "NetworkAttachmentDefinition %s still serves this pod, but is rejected for new attachments: %v", nad, refusal)
+		return warning(a.changeNetwork(""), "NetworkAttachmentDefinition %s still serves this pod, but is rejected for new attachments: %v", nad, refusal).
+			as(podevent.InvalidNetworkConfig)
 	}
 	if unused := config.Warning(); unused != "" {
-		return warning(a.changeNetwork(""), "NetworkAttachmentDefinition %s: %s", nad, unused)
+		return warning(a.changeNetwork(""), "NetworkAttachmentDefinition %s: %s", nad, unused).as(podevent.UnknownNetworkConfigKey)
 	}
 	return ok("%s on %s", conf.Name, a.layout.describe(conf))
+}
+
+// isUnselected reports whether the pod selects only other networks, so that just the user's question names this one.
+func (a *attachment) isUnselected() bool {
+	if a.Subject == nil || a.hasEntry || a.add != nil {
+		return false
+	}
+	selections := podnic.Of(a.Subject, podnet.AnnotationKeyOf(a.Subject)).Selections()
+	for _, s := range selections {
+		if podnet.NADName(s.NADKey) == podnet.NADName(a.NADKey) {
+			return false
+		}
+	}
+	return len(selections) > 0
 }
 
 // segment names a network outside the nodes.
@@ -89,6 +109,7 @@ func segment(physicalNetwork string, vlan int) string {
 }
 
 func lookAtDaemon(a *attachment) Result {
+	const otherNode = "the daemon that answers is that of node %s, and not that of %s"
 	switch node := a.node; {
 	case apierrors.IsForbidden(a.NodeError):
 		return unknown("not asked: %v", a.NodeError)
@@ -96,8 +117,10 @@ func lookAtDaemon(a *attachment) Result {
 		return unknown("not asked: the network's type names no daemon of this installation")
 	case a.Node == nil:
 		return failed(a.reachDaemon(), "the daemon of node %s does not answer: %v", node, a.NodeError)
+	case a.Node.Name != node && a.hasEntry: // The daemon of the pod's node has attached it, so the question has gone astray.
+		return failed("run this command on the pod's node, or name that node's --node-socket", otherNode, a.Node.Name, node).as(reasonMisdirected)
 	case a.Node.Name != node:
-		return failed("correct the daemon's --node-name, or run this command on the pod's node", "the daemon that answers is that of node %s, and not that of %s", a.Node.Name, node)
+		return failed("correct the daemon's --node-name, or run this command on the pod's node", otherNode, a.Node.Name, node)
 	case a.Node.Unprivileged != "":
 		return failed("give the daemon's container these capabilities", "%s", a.Node.Unprivileged)
 	}

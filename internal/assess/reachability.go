@@ -110,6 +110,8 @@ func (a *attachment) answeringHost() Result {
 	case a.Node.Reachability.LosesPings && a.entry.DHCP.Server.IsValid() && a.surveyed() && len(a.Node.Servers.Servers) == 0:
 		return warning("look for a filter that drops IP at the node's switch port; if the gateway or a policy always drops ICMP, only the DHCP server is at fault",
 			"answers ARP but no ping, and no DHCP server answers either").as(podevent.HostSilent)
+	case a.Node.Reachability.IsOwn && podnet.VMName(a.Subject) == "" && a.Node.Reachability.LosesPings:
+		return ok("answers the pod's address resolution, but not its pings, which a policy or firewall may drop")
 	case a.Node.Reachability.IsOwn && podnet.VMName(a.Subject) == "":
 		return ok("answers the pod")
 	case a.Node.Reachability.IsOwn:

@@ -28,6 +28,8 @@ type serverFacts struct {
 	elsewhere   map[int]Servers
 	// holdersServer is the server that has answered a pod with a lease on this node.
 	holdersServer netip.Addr
+	// ignoresHolder says that the server has answered no such pod on any node, which rules out a mere lack of addresses.
+	ignoresHolder bool
 	// leaseNode is a node on which another workload has got a lease on the segment.
 	leaseNode string
 	// workingNode is one on which another workload there reaches the site. isUnused says that there is no other workload.

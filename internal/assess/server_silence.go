@@ -115,7 +115,7 @@ func (f serverFacts) withHistory(r Result) Result {
 // causesFromServerTo returns the causes at the server, and then one at this node unless other nodes have the same fault.
 func (f serverFacts) causesFromServerTo(atNode Cause) []Cause {
 	causes := []Cause{f.serverDown()}
-	if !f.client.wasServed {
+	if !f.client.wasServed && !f.ignoresHolder {
 		causes = append(causes, f.noAddress())
 	}
 	if f.others.unserved == 0 {

@@ -49,6 +49,9 @@ func TestConclusion(t *testing.T) {
 			c(network, nodes)
 		}
 		report := Diagnose(network, nodes)
+		if text := report.Text(false, 400); strings.Contains(text, "doesn't even answer a pod") && strings.Contains(text, "pool is full") {
+			t.Errorf("%s: a server that ignores its own client has no mere lack of addresses:\n%s", name, text)
+		}
 		if text := report.Text(false, 200); !strings.Contains(text, test.text) || (report.Err() != nil) != test.fails {
 			t.Errorf("%s: want %q and failure %v, got error %v:\n%s", name, test.text, test.fails, report.Err(), text)
 		}
