@@ -57,7 +57,7 @@ $ audit -n shop -o yaml > grants.yaml`),
 	flags.StringVar(&c.network, "network", "", "List only attachments to the NetworkAttachmentDefinition `[NAMESPACE/]NAME`")
 	flags.BoolVar(&c.facts.WithPrivileges, "privileges", false, "Also propose routed prefixes, virtual MAC addresses and stations, whose owner no probe can show")
 	source.addDaemonNamespace(cmd, "the daemons' pods")
-	flags.StringVar(&c.daemons.nodeSocket, "node-socket", "", "Query the node daemon on this Unix `socket` instead of through the API server; separate several with commas")
+	flags.Var((*socketList)(&c.daemons.nodeSocket), "node-socket", "Query the node daemon on this Unix `socket` instead of through the API server; separate several with commas")
 	flags.StringVar(&c.daemons.controllerSocket, "controller-socket", "", "Query the controller on this Unix `socket` instead of through the API server")
 	flags.StringVar(&c.daemons.pluginType, "plugin-type", "", "CNI plugin `type` that the daemons serve (default: ovn-dhcp if the networks have that type, otherwise ovn-k8s-cni-overlay)")
 	completeFiles(cmd, "node-socket", "controller-socket")

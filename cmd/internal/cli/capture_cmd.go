@@ -69,7 +69,7 @@ $ capture vm/db --network lan -w - | wireshark -k -i -`),
 	flags.IntVarP(&c.request.Count, "count", "c", 100_000, "End after this `number` of frames, at most 1000000")
 	flags.StringVar(&c.daemons.pluginType, "plugin-type", "", "CNI plugin `type` that the daemons serve (default: ovn-dhcp if the network has that type, otherwise ovn-k8s-cni-overlay)")
 	source.addDaemonNamespace(cmd, "the daemons' pods")
-	flags.StringVar(&c.daemons.nodeSocket, "node-socket", "", "Reach the node daemon on this Unix `socket` instead of through the API server; separate several with commas")
+	flags.Var((*socketList)(&c.daemons.nodeSocket), "node-socket", "Reach the node daemon on this Unix `socket` instead of through the API server; separate several with commas")
 	completeFiles(cmd, "write", "node-socket")
 	return cmd
 }
@@ -108,6 +108,9 @@ func (c *captureCommand) run(ctx context.Context, args []string) error {
 		return err
 	}
 	out := &captureOutput{workload: workload.String(), path: c.file, stdout: os.Stdout, stderr: os.Stderr, placeWidth: c.placeWidth}
+	if workload.kind != "vm" {
+		out.podsNode = pod.Spec.NodeName
+	}
 	return runCapture(ctx, c.request, c.chooseNodes(from, workload, pod), out)
 }
 

@@ -18,6 +18,8 @@ import (
 // captureOutput prints the records of a capture, and writes its file. Only frames go to the standard output.
 type captureOutput struct {
 	workload string
+	// podsNode is the node that the pod is scheduled to. It is empty for a VM, which can be on several.
+	podsNode string
 	// path is the value of --write.
 	path           string
 	stdout, stderr io.Writer
@@ -68,6 +70,10 @@ func (o *captureOutput) beginOn(node string) error {
 		}
 	}
 	o.nodes = append(o.nodes, node)
+	if o.podsNode != "" && node != o.podsNode {
+		o.say("%s was on node %s when the capture began, so node %s may see none of its frames", o.workload, o.podsNode, node)
+		return nil
+	}
 	o.say("capturing %s on node %s; frames that the node's filters drop may not appear, so also run trace", o.workload, node)
 	return nil
 }

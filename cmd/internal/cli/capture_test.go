@@ -185,3 +185,12 @@ func TestCaptureLeavesRoomForPorts(t *testing.T) {
 		t.Errorf("got the width %d and %v", c.placeWidth, err)
 	}
 }
+
+func TestCaptureNamesThePodsNode(t *testing.T) {
+	var text strings.Builder
+	out := &captureOutput{workload: "pod default/db", podsNode: "node2", stdout: &text, stderr: &text}
+	out.show(capture.Record{Node: "node1"})
+	if got := text.String(); strings.Contains(got, "capturing") || !strings.Contains(got, "was on node node2") {
+		t.Errorf("a capture on another node than the pod's begins with %q", got)
+	}
+}

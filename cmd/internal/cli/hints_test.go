@@ -39,6 +39,12 @@ func TestHintsForWrongFilter(t *testing.T) {
 	}
 }
 
+func TestEmptySocketIsRejected(t *testing.T) {
+	for _, command := range []string{"trace network lan", "audit", "capture pod/web"} {
+		wantSaid(t, command+" --node-socket /a,", "the list has an empty path")
+	}
+}
+
 func TestHintsForMissingRights(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !strings.HasSuffix(r.URL.Path, "/pods/web") {

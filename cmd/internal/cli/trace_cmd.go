@@ -75,7 +75,7 @@ $ trace network shop/lan -l node-role.kubernetes.io/worker`),
 	c.output.add(cmd, "Output `format`: json or yaml, which include all checks (default: text, up to the first failure)")
 	flags.StringVar(&c.daemons.pluginType, "plugin-type", "", "CNI plugin `type` that the daemons serve (default: ovn-dhcp if the network has that type, otherwise ovn-k8s-cni-overlay)")
 	source.addDaemonNamespace(cmd, "the daemons' pods")
-	flags.StringVar(&c.daemons.nodeSocket, "node-socket", "", "Query the node daemon on this Unix `socket` instead of through the API server; separate several with commas, for a pod its own node's first")
+	flags.Var((*socketList)(&c.daemons.nodeSocket), "node-socket", "Query the node daemon on this Unix `socket` instead of through the API server; separate several with commas, for a pod its own node's first")
 	flags.StringVar(&c.daemons.controllerSocket, "controller-socket", "", "Query the controller on this Unix `socket` instead of through the API server; separate those of several zones with commas, the pod's first")
 	flags.BoolVar(&c.packet, "packet", false, "Also send an ARP request, an ICMP echo request and, on localnet, a DHCPINFORM from the pod's interface, and follow packets with ovn-trace(8)")
 	flags.BoolVarP(&c.watch, "watch", "w", false, "Repeat the checks until interrupted, and print what changes, such as newly dropped frames")
