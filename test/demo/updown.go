@@ -109,6 +109,7 @@ pod() {
 	shift; lab ip netns exec "$_pod" "$@"
 }
 trace() {
+	[ -f '%[1]s'/objects/pod.default."$1".json ] || { echo "no pod $1 in the lab" >&2; return 1; }
 	_node=$(sed -n 's/.*"nodeName": "\(.*\)".*/\1/p' '%[1]s'/objects/pod.default."$1".json)
 	node "$_node" '%[3]s'/ovn-dhcp-ipam trace pod "$@" --objects '%[1]s'/objects --controller-socket '%[1]s'/controller0.sock
 }
