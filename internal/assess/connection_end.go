@@ -132,6 +132,10 @@ func (p PolicyFacts) note() string {
 		return "has changed since the controller last reported on it, so OVN may still have its earlier rules"
 	case p.Invalid != nil:
 		return fmt.Sprintf("is invalid, so none of its rules allows traffic: %v", p.Invalid)
+	case p.HasNoCondition && p.Failure == "" && len(p.UnusableNADs) > 0:
+		// After a typo in policy-for, the controller retains the policy on the network that it named before.
+		return "has no condition that shows whether the controller has applied it, and is taken to be in force here, " +
+			"although it names a NetworkAttachmentDefinition that is missing or invalid: " + strings.Join(p.UnusableNADs, ", ")
 	case p.HasNoCondition && p.Failure == "":
 		return "has no condition that shows whether the controller has applied it, and is taken to be enforced as it is written"
 	}

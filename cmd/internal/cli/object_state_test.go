@@ -150,6 +150,7 @@ type: Warning, source: {component: ovn-dhcp-ipam-controller}, reason: %s, messag
 
 		"connection after a repair": {[]string{policy("lan", open), warning("p", "InvalidPolicy")}, connection, allowed},
 		"assumption is named":       {[]string{policy("lan", open)}, connection, "has no condition"},
+		"typo beside a right name":  {[]string{policy("lan, lna", open)}, connection, "although it names a NetworkAttachmentDefinition that is missing or invalid: default/lna"},
 		"policy for a rival NAD":    {[]string{policy("rival", "ingress: []"), localnetNAD("rival", "lan", 2)}, connection, unknown},
 		"few named ports":           {[]string{policy("lan", "ingress: [{ports: [{port: http}]}]")}, connection, allowed},
 		"too many named ports":      {append(ports, policy("lan", "ingress: [{ports: [{port: http}]}]")), connection, unknown},
