@@ -23,8 +23,9 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
-// startTimeout limits a start on a busy machine. A start normally takes a few seconds.
-const startTimeout = 2 * time.Minute
+// startTimeout ends a start that hangs; a server that exits is noticed at once. A start needs about ten seconds of processor
+// time, and can get less than a tenth of a processor when many labs start beside a compiler.
+const startTimeout = 6 * time.Minute
 
 // Options describe a control plane. The zero value is good for a test.
 type Options struct {
