@@ -8,6 +8,7 @@ package main
 import (
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -59,5 +60,10 @@ func TestEveryPart(t *testing.T) {
 // summaryOf returns the end of the benchmark's output, which says why each part has failed and where its logs are.
 // It returns the whole output if the benchmark has not got that far.
 func summaryOf(out string) string {
-	return out[strings.LastIndex(out, "\npart  ")+1:]
+	// The table of missed goals follows, and also begins with the column "part".
+	start := regexp.MustCompile(`(?m)^part +took `).FindStringIndex(out)
+	if start == nil {
+		return out
+	}
+	return out[start[0]:]
 }
