@@ -75,8 +75,12 @@ func (u *guestTraffic) stopAndAssertLeaseKept() {
 	if now := u.world.lease(u.vm.mac.String()); now == nil || now.Addr != u.lease.Addr || !now.Expiry.Equal(u.lease.Expiry) {
 		u.t.Errorf("lease %+v, before %+v", now, u.lease)
 	}
-	if log := u.Lab.DHCP.Log(); strings.Contains(log, "DHCPRELEASE") || strings.Contains(log, "DHCPNAK") {
-		u.t.Errorf("the server's log:\n%s", log)
+	// The check of a migration's target provokes a NAK on purpose, but for another MAC address than the guest's.
+	for line := range strings.Lines(u.Lab.DHCP.Log()) {
+		rejectsGuest := strings.Contains(line, "DHCPNAK") && strings.Contains(line, u.vm.mac.String())
+		if rejectsGuest || strings.Contains(line, "DHCPRELEASE") {
+			u.t.Errorf("the server has logged: %s", line)
+		}
 	}
 }
 
