@@ -23,19 +23,9 @@ const (
 	shortestGuestRetry = 4 * time.Second
 )
 
-// nextJobForGuest is nextJob for a guest's lease. That is renewed after half of its time at the latest, and a failed
-// renewal is retried at even intervals.
-func (l Lease) nextJobForGuest(now time.Time, p retryState) (jobKind, time.Time) {
-	l.Renew = l.guestRenewalTime()
-	what, at := l.nextJob(now, p)
-	if p.failures == 0 {
-		return what, at
-	}
-	interval := max(l.Expires.Sub(l.Acquired)/guestRetryDivisor, shortestGuestRetry)
-	if retry := p.lastExchange.Add(jittered(interval, p.jitter)); retry.Before(at) {
-		return what, retry
-	}
-	return what, at
+// guestRetryWait returns the longest wait after a failed renewal of a guest's lease.
+func (l Lease) guestRetryWait() time.Duration {
+	return max(l.Expires.Sub(l.Acquired)/guestRetryDivisor, shortestGuestRetry)
 }
 
 // guestRenewalTime returns T1 of a guest's lease: the server's T1, or half of the lease time if that is earlier.

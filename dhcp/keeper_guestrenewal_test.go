@@ -60,7 +60,7 @@ func TestGuestRetries(t *testing.T) {
 			r := leaseRecord{State: bound, Client: storedClient{Guest: true}, Lease: &l, Notified: &l}
 			p := retryState{jitter: 0.99, lastExchange: l.Acquired}
 			for ; p.failures < 100; p.failures++ {
-				_, p.lastExchange = nextJob(p.lastExchange, r, p)
+				_, p.lastExchange = nextJob(p.lastExchange, r, p, 0)
 				if p.lastExchange.Sub(l.Acquired) > period/10*7 {
 					break
 				}

@@ -109,7 +109,7 @@ func FuzzRecord(f *testing.F) {
 		if len(r.Client.HardwareAddr) != 6 || r.Lease == nil && r.State != lost {
 			t.Fatalf("accepted %s", data)
 		}
-		nextJob(time.Unix(1_800_000_000, 0), r, retryState{})
+		nextJob(time.Unix(1_800_000_000, 0), r, retryState{}, 0)
 		if _, err := json.Marshal(r); err != nil {
 			t.Errorf("%s can't be written again: %v", data, err)
 		}

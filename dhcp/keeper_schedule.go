@@ -4,6 +4,7 @@
 package dhcp
 
 import (
+	"slices"
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
@@ -74,34 +75,19 @@ const (
 
 // nextJob is the function nextJob, with the changes that the Keeper's configuration asks for.
 func (k *Keeper) nextJob(now time.Time, r leaseRecord, p retryState) (jobKind, time.Time) {
-	what, at := nextJob(now, r, p)
-	switch {
-	case what == expire && k.outlastsExpiry(r):
+	what, at := nextJob(now, r, p, k.cfg.LongestRenewalWait)
+	if what == expire && k.outlastsExpiry(r) {
 		return checkOverdue, r.Lease.overdueCheckTime(p)
-	case what == renew || what == rebind:
-		return what, duetime.Earliest(at, p.earlyRetryTime(k.cfg.LongestRenewalWait))
 	}
 	return what, at
 }
 
-// earlyRetryTime returns when to repeat a failed renewal under KeeperConfig.LongestRenewalWait, or the zero Time. The wait is half
-// of the time for which renewals have failed, so the end of a short outage is noticed soon, and a long one costs few frames.
-func (p retryState) earlyRetryTime(longestWait time.Duration) time.Time {
-	if longestWait <= 0 || p.failures == 0 {
-		return time.Time{}
-	}
-	wait := max(p.lastExchange.Sub(p.firstFailure)/2, minRetransmitWait)
-	return p.lastExchange.Add(jittered(min(wait, longestWait), p.jitter))
-}
-
 // nextJob returns what the Keeper does next for a lease, such as a renewal, and when. A time in the past means now, and
-// idle has no time. The result depends only on the arguments.
-func nextJob(now time.Time, r leaseRecord, p retryState) (jobKind, time.Time) {
+// idle has no time. The result depends only on the arguments. longestWait is KeeperConfig.LongestRenewalWait.
+func nextJob(now time.Time, r leaseRecord, p retryState, longestWait time.Duration) (jobKind, time.Time) {
 	what, at := r.nextLeaseJob(now, p)
-	if p.renewSoon && (what == renew || what == rebind) {
-		if again := retryTime(p.lastExchange, p.failures, firstUnsentRetry, longestUnsentRetry, p.jitter); again.Before(at) {
-			at = again
-		}
+	if what == renew || what == rebind {
+		at = duetime.Earliest(at, r.earlyRetryTime(p, longestWait))
 	}
 	what, at = p.linkCheck.earlierJob(r.State, what, at, p.jitter)
 	if r.wasLeaseChangeReported() && !p.unwrittenPending {
@@ -114,6 +100,30 @@ func nextJob(now time.Time, r leaseRecord, p retryState) (jobKind, time.Time) {
 	return what, at
 }
 
+// earlyRetryTime returns when to repeat a failed renewal ahead of RFC 2131's schedule, or the zero Time if there is no reason to.
+func (r leaseRecord) earlyRetryTime(p retryState, longestWait time.Duration) time.Time {
+	if p.failures == 0 {
+		return time.Time{}
+	}
+	var waits []time.Duration
+	if p.renewSoon {
+		waits = append(waits, backoff.Delay(firstUnsentRetry, longestUnsentRetry, p.failures-1))
+	}
+	if r.Client.Guest {
+		waits = append(waits, r.Lease.guestRetryWait())
+	}
+	if longestWait > 0 {
+		// With half of the time for which renewals have failed, the end of a short outage is noticed soon, and a long one
+		// costs few frames.
+		half := p.lastExchange.Sub(p.firstFailure) / 2
+		waits = append(waits, min(max(half, minRetransmitWait), longestWait))
+	}
+	if len(waits) == 0 {
+		return time.Time{}
+	}
+	return p.lastExchange.Add(jittered(slices.Min(waits), p.jitter))
+}
+
 func (r leaseRecord) nextLeaseJob(now time.Time, p retryState) (jobKind, time.Time) {
 	s, lease := r.State, r.Lease
 	switch {
@@ -124,7 +134,9 @@ func (r leaseRecord) nextLeaseJob(now time.Time, p retryState) (jobKind, time.Ti
 	case lease == nil:
 		return drop, now
 	case s == bound && r.Client.Guest:
-		return lease.nextJobForGuest(now, p)
+		early := *lease
+		early.Renew = lease.guestRenewalTime()
+		return early.nextJob(now, p)
 	case s == bound:
 		return lease.nextJob(now, p)
 	case lease.expired(now):

@@ -65,7 +65,7 @@ func TestNext(t *testing.T) {
 		"a record of nothing":      {"2h", leaseRecord{State: held}, retryState{}, drop, at("2h")},
 	} {
 		t.Run(name, func(t *testing.T) {
-			what, when := nextJob(at(test.now), test.record, test.p)
+			what, when := nextJob(at(test.now), test.record, test.p, 0)
 			if what != test.what || !when.Equal(test.at) {
 				t.Errorf("got %v at %v (%v), want %v at %v", what, when, when.Sub(requestedAt), test.what, test.at)
 			}
@@ -81,7 +81,7 @@ func TestRetransmissions(t *testing.T) {
 			r, p, now := leaseRecord{State: bound, Lease: &l, Notified: &l}, retryState{jitter: spread}, l.Acquired
 			count := map[jobKind]int{}
 			for range 1000 {
-				what, at := nextJob(now, r, p)
+				what, at := nextJob(now, r, p, 0)
 				if at.After(now) {
 					now = at
 					continue
