@@ -6,8 +6,11 @@ package cniserver
 import (
 	"context"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
+
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/announce"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/guest"
@@ -66,8 +69,12 @@ func (s *simulation) newDaemon() *Server {
 	})
 	d.site = reachability.New(reachability.Config{
 		Node: simNodeName, Ports: ports, Links: opener, Prober: prober, Pods: d.pods, Log: s.log,
-		IsSound: func(context.Context, state.Attachment) outcome.Result { return outcome.Passed },
-		Changed: func(key string) { d.reconciler.Schedule(checkProblems, key, 0) },
+		IsSound: func(_ context.Context, a state.Attachment) outcome.Result {
+			isReplaced := slices.ContainsFunc(s.api.Versions(a.Pod), func(pod *corev1.Pod) bool { return pod.UID != a.UID })
+			return outcome.Of(!isReplaced)
+		},
+		Announce: d.announceAgain,
+		Changed:  func(key string) { d.reconciler.Schedule(checkProblems, key, 0) },
 	})
 	d.announcer = announce.New(records, opener, prober, d.syncer.ExpectedEntry)
 	d.leaseWatch = d.newLeaseWatch(prober)

@@ -125,7 +125,7 @@ func (s *Server) createComponents() (err error) {
 	})
 	s.site = reachability.New(reachability.Config{
 		Node: cfg.NodeName, ClusterID: cfg.ClusterID, OnlyOnRequest: cfg.NoSiteProbes, Ports: ports, Links: opener, Prober: prober, Pods: s.pods,
-		IsSound: s.isSound, LacksRouteVia: podif.LacksRouteVia, NodeEvent: cfg.NodeEvent, Log: cfg.Log,
+		IsSound: s.isSound, Announce: s.announceAgain, LacksRouteVia: podif.LacksRouteVia, NodeEvent: cfg.NodeEvent, Log: cfg.Log,
 		AskRelay: func(ctx context.Context, on state.Segment) outcome.Result { return s.evidence.AskRelay(ctx, on) },
 		Changed:  func(key string) { s.reconciler.Schedule(checkProblems, key, 0) },
 	})

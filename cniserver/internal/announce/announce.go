@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package announce reports the new addresses of pods and guests to their neighbors, whose caches may still have the MAC
-// address of an earlier holder. Before version 26.03, OVN doesn't do that for a port that was created without an address.
+// address of an earlier holder. The controller keeps OVN from doing that, because OVN's frames ignore the frame budget.
 // A guest may announce an address itself, but often before port security allows it.
 //
 // Port security drops an announcement until OVN has the address, and nothing answers one. So an announcement is tried
@@ -29,7 +29,8 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-const checkName reconcile.Name = "announce addresses"
+// CheckName is the name of Announcer.Check.
+const CheckName reconcile.Name = "announce addresses"
 
 const (
 	// longestWatch is the longest time for which a try watches for its frame.
@@ -111,7 +112,7 @@ func (n *Announcer) PlanForVM(a *state.Add) {
 // Check returns the check that announces a VM's addresses and those that a pod gets after its ADD, and sends all repetitions.
 func (n *Announcer) Check() reconcile.Check {
 	return reconcile.Check{
-		Name: checkName, Run: n.announceNew,
+		Name: CheckName, Run: n.announceNew,
 		DueOnUpdate: func(_ *corev1.Pod, a state.Attachment) bool { return len(n.pendingAfterAdd(a)) > 0 },
 		DueOnWrite:  state.Attachment.IsLive,
 		UpdateDelay: firstPause, FirstRetry: firstPause, LongestRetry: longestRetry,

@@ -29,6 +29,8 @@ type Config struct {
 	Pods          *podapi.Writer
 	// IsSound reports whether an attachment's pod exists, and its port has no known fault. It is untested if the API fails.
 	IsSound func(context.Context, state.Attachment) outcome.Result
+	// Announce has an attachment's addresses announced again. It may be nil.
+	Announce func(key string)
 	// AskRelay reports whether a DHCP server answers the node on a segment.
 	AskRelay func(context.Context, state.Segment) outcome.Result
 	// LacksRouteVia reports whether a workload is known not to use a gateway. It may be nil.
