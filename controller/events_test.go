@@ -297,7 +297,7 @@ status: {phase: %[15]s}
 func (w world) claim(b *bench) string {
 	var open []nbdb.Port
 	for _, p := range b.db.All().Ports {
-		if p.Enabled == nil && p.Options["disable_garp_rarp"] != "" && strings.Contains(p.PortSecurity[0], " 0.0.0.0/0") {
+		if p.Enabled == nil && isGuestPort(p) && strings.Contains(p.PortSecurity[0], " 0.0.0.0/0") {
 			open = append(open, p)
 		}
 	}

@@ -68,7 +68,7 @@ func (b *bench) misguardedPort(derived map[string]nbdb.Rows) string {
 				security := strings.Fields(element)
 				m := member{policy.Network{Name: p.ExternalIDs[nbdb.NetworkKey]}.OpenGuests().Name, security[0]}
 				ports[m] = p.Name
-				open[m] = open[m] || security[1] == "0.0.0.0/0" && p.Options["disable_garp_rarp"] != ""
+				open[m] = open[m] || security[1] == "0.0.0.0/0" && isGuestPort(p)
 			}
 		}
 	}
@@ -315,4 +315,9 @@ func TestKeptPortIsGuarded(t *testing.T) {
 			}
 		})
 	}
+}
+
+// isGuestPort reports whether a port is a VM's.
+func isGuestPort(p nbdb.Port) bool {
+	return p.Options["disable_garp_rarp"] != "" && p.ExternalIDs["ovn-dhcp-ipam/announced-by-node"] == ""
 }

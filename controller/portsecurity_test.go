@@ -5,6 +5,7 @@ package controller
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -22,7 +23,8 @@ func TestEntryOfOVNKubernetes(t *testing.T) {
 	)
 	var written []string // the controller adds former addresses
 	teller(&written, func(*bench) error { return nil }).run(t, func(b *bench) {
-		external := b.db.String()
+		// Only our node daemon announces a pod in OVN's place.
+		external := regexp.MustCompile(`  \S+(announced-by-node|disable_garp_rarp) = "true"\n`).ReplaceAllString(b.db.String(), "")
 		for _, address := range []string{"192.0.2.7", "192.0.2.8"} {
 			b.m.annotate("ns", "p1", podnet.Annotation, asking)
 			b.wantPort("before the lease", mac1, mac1+" 0.0.0.0/0")

@@ -57,6 +57,20 @@ func TestSitePolicedMigration(t *testing.T) {
 	}
 }
 
+// TestSitePolicedRestartOfOVN restarts ovn-controller, which would announce all pods at once.
+func TestSitePolicedRestartOfOVN(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
+	t.Parallel()
+	w := newWorld(t, site.Options{NodeArgs: []string{"--max-frame-rate=12"}})
+	w.startPolicedPort(0)
+	calls := w.preparePods(41)
+	w.callAtOnce("ADD", calls[:40])
+	w.must(w.Lab.Nodes[0].StopController())
+	w.must(w.Lab.Nodes[0].StartController())
+	w.callAtOnce("ADD", calls[40:]) // Its end shows that ovn-controller works again.
+	w.waitForPing("sandbox-web0", w.Lab.Phys.Gateway.String())
+}
+
 // TestSitePolicedCap starts and deletes so many pods that first transmissions alone would exceed the cap.
 func TestSitePolicedCap(t *testing.T) {
 	testenv.Declare(t, testenv.Long)

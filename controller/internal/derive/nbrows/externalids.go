@@ -33,6 +33,9 @@ const ClientIDKey = "ovn-dhcp-ipam/dhcp-client-id"
 // port's addresses column, because OVN would then answer ARP for them in place of the pod that currently uses them.
 const VirtualKey = "ovn-dhcp-ipam/virtual-ips"
 
+// AnnouncedByNodeKey is the key of external_ids that tells a pod's port with OptionNoAnnouncement from a guest's.
+const AnnouncedByNodeKey = "ovn-dhcp-ipam/announced-by-node"
+
 // SettingsKey is the key of external_ids that holds the settings of a network, on its switch.
 const SettingsKey = "ovn-dhcp-ipam/settings"
 
@@ -41,7 +44,7 @@ const (
 	TypeLocalnet      = "localnet"
 	OptionNetworkName = "network_name"
 	// OptionNoAnnouncement stops OVN from sending gratuitous ARP and RARP for a port. The ports of all guests have it,
-	// even if its value is "false".
+	// even if its value is "false", and so do those with AnnouncedByNodeKey.
 	OptionNoAnnouncement = "disable_garp_rarp"
 	// OptionNoARPResponder stops OVN from answering ARP and neighbor discovery for a port. It is set on the port of a
 	// guest that is on localnet or in a zone, or whose address is not confirmed, on ports with adopted addresses, and on those of

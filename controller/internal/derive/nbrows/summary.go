@@ -133,7 +133,7 @@ func Summarize(k rowgroup.Key, owned nbdb.Rows) Summary {
 		h.Stations, h.OpenStations = p.ExternalIDs[StationsKey], openStationsOf(p)
 		h.dhcpOptionsUUID = p.DHCPv4Options
 		h.Disabled = p.Enabled != nil && !*p.Enabled
-		guest = p.Options[OptionNoAnnouncement] != ""
+		guest = p.Options[OptionNoAnnouncement] != "" && p.ExternalIDs[AnnouncedByNodeKey] == ""
 		h.UplinkEdited = p.ExternalIDs[UplinkEditedKey] != ""
 		h.Audited = IsAudited(p)
 		security := OwnElements(p, PortSecurityOf(p))

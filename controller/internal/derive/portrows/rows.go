@@ -54,6 +54,7 @@ func (pp *Ports) portOutcome(port admittedPort, problems []problem.Problem) outc
 	out.SurveyRelay = pp.migrations.SurveyToRelay(p, e)
 	pp.applyAuditMode(&out, port)
 	pp.stopARPAnswersForGuest(&out.Rows.Ports[0], port)
+	leaveAnnouncementsToNode(&out.Rows.Ports[0], port)
 	pp.passOnEditedUplink(&out, port)
 	out.SilentNextHop = pp.silentNextHop(port)
 	if port.nad != nil {
@@ -131,6 +132,17 @@ func (pp *Ports) portRows(k rowgroup.Key, p *input.Pod, e input.Entry, addrs, vi
 		rows.ACLs = pp.sharingGuestACLs(name, network, slices.Concat(virtual, adoptedForClients(e, addrs)))
 	}
 	return rows
+}
+
+// leaveAnnouncementsToNode keeps OVN from announcing a pod that our node daemon announces within its frame budget. OVN would send
+// five frames for each new pod, and for all pods at once when ovn-controller starts. A switch may then disable the node's port.
+func leaveAnnouncementsToNode(row *nbdb.Port, port admittedPort) {
+	isOfOurNodeDaemon := port.entry.State != "" || port.entry.Broadcast
+	if port.pod.VM != "" || !isOfOurNodeDaemon || !port.layout.LearnsLocations() {
+		return
+	}
+	row.Options[nbrows.OptionNoAnnouncement] = "true"
+	row.ExternalIDs[nbrows.AnnouncedByNodeKey] = "true"
 }
 
 // ignoredSelectionProblems returns a problem if a pod's network selection has fields that no plugin of the NAD
