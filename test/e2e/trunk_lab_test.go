@@ -329,7 +329,11 @@ func TestTrunkIsAllOrNothing(t *testing.T) {
 func TestLargeTrunk(t *testing.T) {
 	testenv.Declare(t, testenv.Interconnect, testenv.Long)
 	t.Parallel()
-	w := newWorld(t, site.Options{ControllerArgs: []string{"--static-ranges", largeTrunkRanges()}})
+	w := newWorld(t, site.Options{
+		ControllerArgs: []string{"--static-ranges", largeTrunkRanges()},
+		// Beside other labs, OVN and Open vSwitch get a few percent of a processor for the flows of 65 networks.
+		NodeArgs: []string{"--install-timeout=100s", "--add-timeout=115s"},
+	})
 	var nads []string
 	addresses := map[string]string{}
 	for id := 1; id <= largeTrunk; id++ {
