@@ -20,6 +20,16 @@ func (s *simulation) sendAsDouble(w *simWorkload) {
 	double.SetPaused(true)
 }
 
+// countAnnouncements returns how often the node has announced a workload in some frames.
+func (s *simulation) countAnnouncements(frames []simnet.Frame, w *simWorkload) (count int) {
+	for _, f := range frames {
+		if f.IsOutgoing && slices.Equal(f.Bytes, ether.AnnouncementFrame(w.record.HardwareAddr(), w.Addr())) {
+			count++
+		}
+	}
+	return count
+}
+
 // TestPodsWinBackTheirTraffic returns a lost node, on which the predecessors of quiet pods send until they are removed.
 func TestPodsWinBackTheirTraffic(t *testing.T) {
 	simulate(t, 2, simnet.Noise{}, func(s *simulation) {
@@ -53,6 +63,29 @@ func TestPodsWinBackTheirTraffic(t *testing.T) {
 	})
 }
 
+// TestAnnouncementsAgainstALiveDoubleEnd has two live pods with one MAC address. Their nodes must not answer each other for ever.
+func TestAnnouncementsAgainstALiveDoubleEnd(t *testing.T) {
+	simulate(t, 1, simnet.Noise{}, func(s *simulation) {
+		w := s.addPod()
+		time.Sleep(time.Minute)
+		announcementsIn := func(d time.Duration) int {
+			s.node.TakeFrames()
+			for range d / (30 * time.Second) {
+				s.sendAsDouble(w)
+				time.Sleep(30 * time.Second)
+			}
+			return s.countAnnouncements(s.node.TakeFrames(), w)
+		}
+		if got := announcementsIn(15 * time.Minute); got == 0 || got > 5 {
+			s.t.Errorf("the node has announced the pod %d times, want 1 to 5", got)
+		}
+		time.Sleep(10 * time.Minute)
+		if announcementsIn(time.Minute) == 0 {
+			s.t.Error("after a calm time, the node doesn't announce the pod again")
+		}
+	})
+}
+
 // TestOnlyALivePodIsAnnouncedAgain hears the MAC addresses of a guest that has migrated away, and of a pod that was replaced.
 func TestOnlyALivePodIsAnnouncedAgain(t *testing.T) {
 	simulate(t, 2, simnet.Noise{}, func(s *simulation) {
@@ -67,11 +100,10 @@ func TestOnlyALivePodIsAnnouncedAgain(t *testing.T) {
 		s.sendAsDouble(replaced)
 		s.node.TakeFrames()
 		time.Sleep(time.Minute)
-		for _, f := range s.node.TakeFrames() {
-			for _, w := range s.workloads {
-				if f.IsOutgoing && slices.Equal(f.Bytes, ether.AnnouncementFrame(w.record.HardwareAddr(), w.Addr())) {
-					s.t.Errorf("the node has announced %s", w.record.Pod)
-				}
+		frames := s.node.TakeFrames()
+		for _, w := range s.workloads {
+			if s.countAnnouncements(frames, w) > 0 {
+				s.t.Errorf("the node has announced %s", w.record.Pod)
 			}
 		}
 	})

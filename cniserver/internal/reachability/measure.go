@@ -150,20 +150,6 @@ func (m *Monitor) isUnchanged(ctx context.Context, s *subnet) bool {
 	return err == nil && holds
 }
 
-// confirmDoubles lets the members send again whose MAC address was heard from outside, if their pods still exist.
-//
-// The switches have then learned the address elsewhere, as when a lost node returns with the pod's predecessor. A quiet
-// pod would stay unreachable until their entries expire, so it is announced again. A guest is not, because it may have migrated.
-func (m *Monitor) confirmDoubles(ctx context.Context, s *subnet) {
-	for _, suspect := range m.dueMembers(s, func(each *member) *suspicion { return &each.double }) {
-		mayBeReplaced := m.cfg.IsSound(ctx, suspect.Attachment) != outcome.Passed
-		m.withMember(s, suspect.workload, func(tested *member) { tested.double.record(time.Now(), mayBeReplaced) })
-		if !mayBeReplaced && !suspect.IsVM() && m.cfg.Announce != nil {
-			m.cfg.Announce(suspect.Key())
-		}
-	}
-}
-
 // canAnySend reports whether one of the first few workloads confirms its addresses. The next round asks others.
 func (m *Monitor) canAnySend(ctx context.Context, s *subnet, senders []workload) bool {
 	for _, w := range senders[:min(len(senders), testsPerRound)] {

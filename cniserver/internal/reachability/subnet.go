@@ -97,6 +97,8 @@ type member struct {
 	conflictTests int
 	// double is pending while the member's MAC address may belong to a successor on another node.
 	double suspicion
+	// defenses counts the recent announcements that double has caused.
+	defenses int
 	// losesPings says that only ARP is answered for the member, perhaps because of a policy.
 	losesPings bool
 	// lacksRoute says that the member had no route through its gateway when that was last silent.
