@@ -38,7 +38,11 @@ func (m *Manager) IsAddressInUse(ctx context.Context, a *state.Add) bool {
 	if !hasNewLease(a) {
 		return false
 	}
-	inUse, err := m.probeLease(ctx, a, neigh.QuickCheck)
+	policy := neigh.QuickCheck
+	if a.IsVM() {
+		policy = neigh.GuestCheck
+	}
+	inUse, err := m.probeLease(ctx, a, policy)
 	if err != nil {
 		m.log.Debug("can't probe a leased address", "pod", a.Namespace+"/"+a.Pod, "address", a.Lease.Addr, "err", err)
 	}

@@ -65,6 +65,18 @@ func arpReply(mac net.HardwareAddr, addr netip.Addr) []byte {
 	return ether.ARPFrame(ether.ARPOpReply, senderMAC, mac, addr, senderMAC, netip.IPv4Unspecified())
 }
 
+// TestGuestCheckHearsASlowHolder has the address's holder reply a tenth of a second after the next hop, which QuickCheck misses.
+func TestGuestCheckHearsASlowHolder(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newConn(replies{2: arpReply(otherMAC, gateway)})
+		time.AfterFunc(100*time.Millisecond, func() { c.rx <- arpReply(otherMAC, addr4) })
+		got, err := DetectConflict(t.Context(), c, Probe{Addr: addr4, Sender: senderMAC, Owner: ownerMAC, NextHop: gateway}, GuestCheck)
+		if err != nil || !bytes.Equal(got, otherMAC) || c.sent != 2 {
+			t.Errorf("got %q, %v after %d frames, want %q after 2", got, err, c.sent, otherMAC)
+		}
+	})
+}
+
 // TestPolicies checks the result of each policy, the number of its frames, and its duration in virtual time.
 func TestPolicies(t *testing.T) {
 	const ms = time.Millisecond

@@ -60,6 +60,10 @@ var (
 	// for its own ports come in time, because OVN sends them before the probe leaves the node.
 	QuickCheck = Policy{Tries: 3, ARPWait: 150 * time.Millisecond, Rounds: 1, WaitAfterNextHop: 20 * time.Millisecond, AcceptsProxy: true}
 
+	// GuestCheck is QuickCheck for the ADD of a VM, which has no other way to notice a conflict. A pod in another zone
+	// answers through the physical network, and on a busy node long after the next hop.
+	GuestCheck = Policy{Tries: 3, ARPWait: 150 * time.Millisecond, Rounds: 1, WaitAfterNextHop: 150 * time.Millisecond, AcceptsProxy: true}
+
 	// SingleRound is for the public function dhcp.Probe. It repeats IPv6 probes too, because a new port may not
 	// forward at once.
 	SingleRound = Policy{Tries: 3, ARPWait: 150 * time.Millisecond, NDWait: time.Second / 3, Rounds: 1}
