@@ -51,12 +51,15 @@ func collectHealth(ctx context.Context, from cluster, o healthOptions) assess.He
 	o.progress.set("waiting for the API server")
 	var reading sync.WaitGroup
 	reading.Go(func() { c.readObjects(ctx) })
+	l.begin(c.namespace)
+	policies := c.readPolicies(l)
 	c.readAttachments(l)
 	c.facts.Daemons = l.daemons()
 	if c.facts.Daemons != nil {
 		c.readComponents(ctx, l.health.namespace)
 	}
 	reading.Wait()
+	c.facts.Objects = append(policies, c.facts.Objects...)
 	c.readNADsOfPolicies(l)
 	for _, a := range c.facts.Attachments {
 		if _, isListed := c.facts.NADs[a.NAD]; isListed {
@@ -96,8 +99,19 @@ func (c *healthCollector) miss(what string, err error) {
 	c.facts.Unread = append(c.facts.Unread, fmt.Sprintf("%s: %v", what, err))
 }
 
+// readPolicies returns the policies. The lister uses the same list for the findings of the attachments.
+func (c *healthCollector) readPolicies(l *lister) (policies []assess.ReportedObject) {
+	if l.policies == nil {
+		return nil
+	}
+	err := l.policies.read(l.ctx, func(object *unstructured.Unstructured, conditions []metav1.Condition) {
+		policies = append(policies, reportedObject(object, conditions))
+	})
+	c.miss("MultiNetworkPolicies", err)
+	return policies
+}
+
 func (c *healthCollector) readAttachments(l *lister) {
-	l.begin(c.namespace)
 	read := 0
 	c.miss("pods", c.from.EachPod(l.ctx, c.namespace, "", func(pods []corev1.Pod) error {
 		for i := range pods {
@@ -115,7 +129,7 @@ func (c *healthCollector) readAttachments(l *lister) {
 	}))
 }
 
-// readObjects reads everything but pods and their owners.
+// readObjects reads everything but policies, pods and their owners.
 func (c *healthCollector) readObjects(ctx context.Context) {
 	add := func(object *unstructured.Unstructured, conditions []metav1.Condition) {
 		c.facts.Objects = append(c.facts.Objects, reportedObject(object, conditions))
@@ -132,7 +146,6 @@ func (c *healthCollector) readObjects(ctx context.Context) {
 		c.miss("daemons, policies and grants", errors.New("their state is only in the Kubernetes API"))
 		return
 	}
-	c.miss("MultiNetworkPolicies", c.api.EachWithConditions(ctx, policyKind, c.namespace, add))
 	c.miss("NetworkQoS objects", c.api.EachWithConditions(ctx, "NetworkQoS", c.namespace, add))
 	var nodes []*corev1.Node
 	err = c.api.EachNode(ctx, "", func(node *corev1.Node) { nodes = append(nodes, node) })

@@ -11,6 +11,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -18,9 +19,21 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// serveObjects starts an API server that has some objects, and returns the flags that choose it. Of the selectors it knows only
-// those that tell the daemons from workloads, and the Events of pods from others.
+// serveObjects starts an API server that has some objects, and returns the flags that choose it.
 func serveObjects(t *testing.T, texts ...string) string {
+	t.Helper()
+	return serveHandler(t, objectHandler(t, texts...))
+}
+
+func serveHandler(t *testing.T, handler http.HandlerFunc) (flags string) {
+	server := httptest.NewServer(handler)
+	t.Cleanup(server.Close)
+	return " --kubeconfig " + os.DevNull + " --server " + server.URL
+}
+
+// objectHandler answers requests for some objects. Of the selectors it knows only those that tell the daemons from workloads,
+// and the Events of pods from others.
+func objectHandler(t *testing.T, texts ...string) http.HandlerFunc {
 	t.Helper()
 	kinds := map[string]string{
 		"pods": "Pod", "nodes": "Node", "events": "Event", "daemonsets": "DaemonSet", "deployments": "Deployment",
@@ -33,7 +46,7 @@ func serveObjects(t *testing.T, texts ...string) string {
 			t.Fatalf("%s: %v", text, err)
 		}
 	}
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	return func(w http.ResponseWriter, r *http.Request) {
 		parts := strings.Split(r.URL.Path, "/")
 		at := slices.IndexFunc(parts, func(part string) bool { return kinds[part] != "" })
 		if at < 0 {
@@ -61,9 +74,7 @@ func serveObjects(t *testing.T, texts ...string) string {
 		default:
 			_ = json.NewEncoder(w).Encode(items[0])
 		}
-	}))
-	t.Cleanup(server.Close)
-	return " --kubeconfig " + os.DevNull + " --server " + server.URL
+	}
 }
 
 // servedNAD returns a NAD in the namespace default. settings are members of its configuration.
@@ -162,5 +173,22 @@ type: Warning, source: {component: ovn-dhcp-ipam-controller}, reason: %s, messag
 				t.Errorf("%s: got %v and\n%swant %q", test.line, err, out, test.want)
 			}
 		})
+	}
+}
+
+// TestHealthListsPoliciesOnce checks that the workloads' findings and the policies' own come from one list. Two lists could
+// contradict each other, and a policy with the conditions of many zones is large.
+func TestHealthListsPoliciesOnce(t *testing.T) {
+	objects := objectHandler(t, append(workingCluster(), connectionPolicy("lan", "ingress: [{ports: [{port: 0}]}]"))...)
+	var lists atomic.Int32
+	flags := serveHandler(t, func(w http.ResponseWriter, r *http.Request) {
+		if strings.HasSuffix(r.URL.Path, "/multi-networkpolicies") {
+			lists.Add(1)
+		}
+		objects(w, r)
+	})
+	out, err := printed(t, func() error { return Run(t.Context(), Plugin, strings.Fields("health --full"+flags)) })
+	if lists.Load() != 1 || !strings.Contains(out, "OUTAGE: InvalidPolicy") {
+		t.Errorf("health has listed the policies %d times, and ended with %v and\n%s", lists.Load(), err, out)
 	}
 }

@@ -51,11 +51,17 @@ func (r *policyReader) refresh(ctx context.Context) error {
 	if time.Since(r.readAt) < healthLasts {
 		return nil
 	}
-	r.readAt = time.Now()
+	return r.read(ctx, func(*unstructured.Unstructured, []metav1.Condition) {})
+}
+
+// read lists the policies now, and also passes each to see.
+func (r *policyReader) read(ctx context.Context, see func(*unstructured.Unstructured, []metav1.Condition)) error {
 	r.byNamespace = map[string][]listedPolicy{}
-	err := r.api.EachWithConditions(ctx, policyKind, r.namespace, func(object *unstructured.Unstructured, _ []metav1.Condition) {
+	err := r.api.EachWithConditions(ctx, policyKind, r.namespace, func(object *unstructured.Unstructured, conditions []metav1.Condition) {
+		see(object, conditions)
 		r.byNamespace[object.GetNamespace()] = append(r.byNamespace[object.GetNamespace()], listPolicy(object))
 	})
+	r.readAt = time.Now()
 	r.isUnread = err != nil
 	// A part of the list may lack the policy that allows a pod's traffic.
 	maps.DeleteFunc(r.byNamespace, func(_ string, policies []listedPolicy) bool {
