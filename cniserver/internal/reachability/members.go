@@ -84,7 +84,7 @@ func (s *subnet) takeOver(now time.Time, old *subnet, w workload) {
 	if m.hasGateway && m.prefix == w.prefix || old.on != s.on {
 		s.hasAnswered = s.hasAnswered || old.hasAnswered
 	}
-	s.members[w.Key()] = &member{workload: m.workload, isInherited: m.isInherited, double: m.double}
+	s.members[w.Key()] = &member{workload: m.workload, isInherited: m.isInherited, double: m.double, defenses: m.defenses}
 	s.offerSender(now, w)
 }
 

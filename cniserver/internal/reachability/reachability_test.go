@@ -107,6 +107,20 @@ func TestTraceSendsNothingForReplacedPod(t *testing.T) {
 	}
 }
 
+func TestLimitOfAnnouncementsSurvivesNewSubnet(t *testing.T) {
+	old := subnetWith(1)
+	w := old.senders()[0]
+	now := time.Now()
+	for range maxDefenses {
+		old.members[w.Key()].recordDouble(now, false)
+	}
+	s := subnetWith(0)
+	s.takeOver(now, old, w)
+	if s.members[w.Key()].recordDouble(now, false) {
+		t.Errorf("the pod is announced more than %d times in a row", maxDefenses)
+	}
+}
+
 func TestLostGatewayIsAProblem(t *testing.T) {
 	for _, hasAnswered := range []bool{false, true} {
 		s := subnetWith(1)
