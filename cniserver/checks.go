@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/announce"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/reconcile"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 )
@@ -40,12 +39,6 @@ const (
 	// retriesAtOnce is how many attachments are removed, or have their leases resumed, at the same time.
 	retriesAtOnce = 16
 )
-
-// announceAgain sends one more announcement for each address of an attachment.
-func (s *Server) announceAgain(key string) {
-	s.announcer.Repeat(key)
-	s.reconciler.Schedule(announce.CheckName, key, 0)
-}
 
 // checks returns what the node does for an attachment after its ADD, and when each check becomes due. Unless a check
 // says otherwise, it holds the attachment's lock, and is repeated state.RetryInterval after a failure.

@@ -67,16 +67,16 @@ func (s *simulation) newDaemon() *Server {
 		Attachments: records, Pods: d.pods, Links: opener, Prober: prober, Switch: s.datapath, Keeper: d.keeper, Leases: d.leases, Releaser: releaser,
 		Sync: d.syncer.Sync, MACChecker: leases.NewMACChecker(pods, opener, prober, d.leases, simNodeName), Log: s.log,
 	})
+	d.announcer = announce.New(records, opener, prober, d.reconciler, d.syncer.ExpectedEntry)
 	d.site = reachability.New(reachability.Config{
 		Node: simNodeName, Ports: ports, Links: opener, Prober: prober, Pods: d.pods, Log: s.log,
 		IsSound: func(_ context.Context, a state.Attachment) outcome.Result {
 			isReplaced := slices.ContainsFunc(s.api.Versions(a.Pod), func(pod *corev1.Pod) bool { return pod.UID != a.UID })
 			return outcome.Of(!isReplaced)
 		},
-		Announce: d.announceAgain,
+		Announce: d.announcer.Repeat,
 		Changed:  func(key string) { d.reconciler.Schedule(checkProblems, key, 0) },
 	})
-	d.announcer = announce.New(records, opener, prober, d.syncer.ExpectedEntry)
 	d.leaseWatch = d.newLeaseWatch(prober)
 	d.monitor = &attachmentMonitor{
 		attachments: records, pods: d.pods, leases: d.leaseWatch.Problems, measured: d.site.ResultOf, recorded: map[podEntry]findings{},

@@ -118,14 +118,15 @@ func (s *Server) createComponents() (err error) {
 		Reconciler: s.reconciler, Sample: sampler.Run, TakeFiltered: s.filters.TakeDrops, CountInbound: s.vswitch.DroppedForOtherAddresses,
 		ClusterNetwork: podif.ClusterNetwork,
 	})
+	s.announcer = announce.New(s.attachments, opener, prober, s.reconciler, s.syncer.ExpectedEntry)
 	s.auditor = auditing.New(auditing.Config{
 		Attachments: s.attachments, Pods: s.pods, Filters: s.filters, Drops: s.drops, Nodes: nodes, FollowNodes: cfg.FollowNodes, Reconciler: s.reconciler, Log: cfg.Log,
-		Links: opener, Prober: prober, FlushBridge: s.vswitch.FlushLearnedMACs, RepeatAnnouncements: func(key string) { s.announcer.Repeat(key) },
+		Links: opener, Prober: prober, FlushBridge: s.vswitch.FlushLearnedMACs, RepeatAnnouncements: s.announcer.Repeat,
 		CheckpointFile: filepath.Join(cfg.StateDir, "audit-checkpoints"),
 	})
 	s.site = reachability.New(reachability.Config{
 		Node: cfg.NodeName, ClusterID: cfg.ClusterID, OnlyOnRequest: cfg.NoSiteProbes, Ports: ports, Links: opener, Prober: prober, Pods: s.pods,
-		IsSound: s.isSound, Announce: s.announceAgain, LacksRouteVia: podif.LacksRouteVia, NodeEvent: cfg.NodeEvent, Log: cfg.Log,
+		IsSound: s.isSound, Announce: s.announcer.Repeat, LacksRouteVia: podif.LacksRouteVia, NodeEvent: cfg.NodeEvent, Log: cfg.Log,
 		AskRelay: func(ctx context.Context, on state.Segment) outcome.Result { return s.evidence.AskRelay(ctx, on) },
 		Changed:  func(key string) { s.reconciler.Schedule(checkProblems, key, 0) },
 	})
@@ -138,7 +139,6 @@ func (s *Server) createComponents() (err error) {
 		Node: cfg.NodeName, Attachments: s.attachments, LeaseOf: leaseOf, Uplinks: s.vswitch.UplinkMembers, Log: cfg.Log,
 	})
 
-	s.announcer = announce.New(s.attachments, opener, prober, s.syncer.ExpectedEntry)
 	s.ovn = &ovnWaiter{
 		vswitch: s.vswitch, pods: pods, leases: s.leases, attachments: s.attachments, timeout: cfg.InstallTimeout, log: cfg.Log,
 		polls: state.Pacer{AtOnce: pollsAtOnce, LongestTurn: longestPollTurn}, isNodeBusy: s.adds.isBusy, announcer: s.announcer,

@@ -5,8 +5,13 @@ package announce
 
 import "time"
 
-// Repeat plans one more frame for each address of an attachment that has been announced. The next run of the Check sends them.
+// Repeat has the Check send one more frame for each address of an attachment that has been announced.
 func (n *Announcer) Repeat(key string) {
+	n.planRepetitions(key)
+	n.reconciler.Schedule(checkName, key, 0)
+}
+
+func (n *Announcer) planRepetitions(key string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	now := time.Now()

@@ -29,8 +29,8 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// CheckName is the name of Announcer.Check.
-const CheckName reconcile.Name = "announce addresses"
+// checkName is the name of Announcer.Check.
+const checkName reconcile.Name = "announce addresses"
 
 const (
 	// longestWatch is the longest time for which a try watches for its frame.
@@ -47,6 +47,7 @@ type Announcer struct {
 	entryOf     func(state.Attachment) podnet.Entry
 	links       links.Opener
 	prober      *probe.Prober
+	reconciler  *reconcile.Reconciler
 
 	mu sync.Mutex
 	// schedules are indexed by the attachment's key.
@@ -56,8 +57,8 @@ type Announcer struct {
 // New returns an Announcer. entryOf returns an entry with an attachment's present lease and IPv6 addresses. The addresses
 // that are confirmed now count as announced, so that a restart of the daemon sends nothing. The caller registers the
 // Announcer's Check.
-func New(attachments *state.Store, opener links.Opener, prober *probe.Prober, entryOf func(state.Attachment) podnet.Entry) *Announcer {
-	n := &Announcer{attachments: attachments, entryOf: entryOf, links: opener, prober: prober, schedules: map[string]schedule{}}
+func New(attachments *state.Store, opener links.Opener, prober *probe.Prober, reconciler *reconcile.Reconciler, entryOf func(state.Attachment) podnet.Entry) *Announcer {
+	n := &Announcer{attachments: attachments, entryOf: entryOf, links: opener, prober: prober, reconciler: reconciler, schedules: map[string]schedule{}}
 	attachments.Survey(func(a state.Attachment) {
 		for _, announcement := range n.pendingAfterAdd(a) {
 			n.record(a.Key(), announcement.finished())
@@ -112,7 +113,7 @@ func (n *Announcer) PlanForVM(a *state.Add) {
 // Check returns the check that announces a VM's addresses and those that a pod gets after its ADD, and sends all repetitions.
 func (n *Announcer) Check() reconcile.Check {
 	return reconcile.Check{
-		Name: CheckName, Run: n.announceNew,
+		Name: checkName, Run: n.announceNew,
 		DueOnUpdate: func(_ *corev1.Pod, a state.Attachment) bool { return len(n.pendingAfterAdd(a)) > 0 },
 		DueOnWrite:  state.Attachment.IsLive,
 		UpdateDelay: firstPause, FirstRetry: firstPause, LongestRetry: longestRetry,

@@ -36,10 +36,10 @@ func (u *Auditor) followTracking(a state.Attachment) (state.Attachment, error) {
 		u.cfg.Reconciler.Schedule(checkMode, a.Key(), wait)
 		return a, nil
 	}
+	a.Untracked = isUntracked
+	_, err := u.cfg.Attachments.Keep(a.Key(), a)
 	if !isUntracked { // Neighbors may have learned a sibling's MAC address, and OVN would now drop the replies to them.
 		u.cfg.RepeatAnnouncements(a.Key())
 	}
-	a.Untracked = isUntracked
-	_, err := u.cfg.Attachments.Keep(a.Key(), a)
 	return a, err
 }
