@@ -17,7 +17,7 @@ import (
 
 const (
 	adoptedNeedsNone = "none is needed: the guest has adopted its address"
-	rejectedRemedy   = "do what the message says; the node daemon tries again while the guest uses the address (docs/guides/import-vms.md)"
+	rejectedRemedy   = "remove the cause that was observed; the node daemon tries again while the guest uses the address (docs/guides/import-vms.md)"
 	unansweredRemedy = "run this command again; if that lasts, see the controller's log, and check that it may watch and create Leases in its namespace"
 )
 

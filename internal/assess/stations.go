@@ -39,7 +39,7 @@ func lookAtStations(a *attachment) Result {
 		troubles, remedies = append(troubles, trouble), append(remedies, remedy)
 	}
 	if message := a.lastEventAboutMAC(podevent.StationRejected); message != "" {
-		troubles, remedies = append(troubles, message), append(remedies, "do what the message says, if the station still exists")
+		troubles, remedies = append(troubles, message), append(remedies, "remove the cause that was observed, if the station still exists")
 	}
 	count := fmt.Sprintf("%d of %d granted stations are bound", len(bound), a.entry.Static.Privileges().Stations)
 	if len(troubles) > 0 {
@@ -52,7 +52,7 @@ func lookAtStations(a *attachment) Result {
 func describeStationTrouble(s podnet.Station, admission *podnet.Admission) (trouble, remedy string) {
 	switch {
 	case admission.Rejection(s.MAC) != "":
-		return admission.Rejection(s.MAC), "do what the message says"
+		return admission.Rejection(s.MAC), "remove the cause that was observed"
 	case !admission.Admits(s.MAC):
 		return fmt.Sprintf("the controller has not admitted station %s yet", s.MAC), "run this command again; if that lasts, see the controller's log"
 	case admission.HasConflict(s.MAC):

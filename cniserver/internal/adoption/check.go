@@ -180,7 +180,14 @@ func (p *Port) describeRanges(addr netip.Addr) string {
 	if len(ranges) == 0 {
 		return "no range for it is open to the VM's namespace: ask a cluster administrator to open one, or let the guest use DHCP"
 	}
-	return fmt.Sprintf("it is outside the ranges that are open to the VM's namespace: give the guest an address in %s, or ask a cluster administrator to open a range for this one", strings.Join(ranges, " or "))
+	const outside = "it is outside the ranges that are open to the VM's namespace: ask a cluster administrator to open a range for it"
+	switch adopted := len(p.othersThan(addr)); {
+	case adopted >= podnet.MaxAdoptedPerFamily:
+		return fmt.Sprintf("%s, and remove another address from the guest, since a NIC can adopt only %d", outside, podnet.MaxAdoptedPerFamily)
+	case adopted > 0:
+		return fmt.Sprintf("%s, with addressesPerNIC: %d if the guest also keeps what it has adopted", outside, adopted+1)
+	}
+	return fmt.Sprintf("%s, or give the guest an address in %s if one is free", outside, strings.Join(ranges, " or "))
 }
 
 // askFirst returns the addresses for which to ask the guest before a claim, because the NIC is at its limit.

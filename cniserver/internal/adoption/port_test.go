@@ -175,7 +175,9 @@ func TestAddressesThatNeedNoProbe(t *testing.T) {
 		want  string
 	}{
 		{offerWith(1), 1, "gateway's address"},
-		{offerWith(1), 60, "give the guest an address in 192.0.2.1-192.0.2.49"},
+		{offerWith(1), 60, "give the guest an address in 192.0.2.1-192.0.2.49 if one is free"},
+		{offerWith(1, 20), 60, "open a range for it, with addressesPerNIC: 2"},
+		{offerWith(8, 20, 21, 22, 23, 24, 25, 26, 27), 60, "remove another address from the guest"},
 		{&podnet.Adoption{Open: true}, 20, "no range for it is open"},
 	} {
 		f := newFixture(t, c.offer)
