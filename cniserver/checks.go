@@ -87,7 +87,6 @@ func (s *Server) checks() []reconcile.Check {
 			FirstRetry: monitorInterval,
 			Failure:    "can't write the problems of an attachment into the pod's annotation; will retry",
 		},
-		s.announcer.Check(),
 		s.leaseWatch.Check(),
 		s.site.Check(),
 		s.site.SurveyCheck(),
@@ -102,5 +101,5 @@ func (s *Server) checks() []reconcile.Check {
 			Failure:  "can't read the pod of a guest whose updates were missed; will retry",
 		},
 	}
-	return slices.Concat(checks, s.syncer.Checks(), s.drops.Checks(), s.auditor.Checks(), s.ipv6.Checks())
+	return slices.Concat(checks, s.announcer.Checks(), s.syncer.Checks(), s.drops.Checks(), s.auditor.Checks(), s.ipv6.Checks())
 }

@@ -12,6 +12,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/announce"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnitest"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
@@ -52,6 +53,7 @@ func newRepairNode(t *testing.T) *repairNode {
 	manager := leases.NewManager(leases.Config{Keeper: n.keeper, Keeper6: newKeeper(), Attachments: records, Pods: pods, Log: log})
 	n.attacher = &attacher{attachments: records, pods: pods, leases: manager, times: metrics.steps, log: log}
 	n.syncer = &portsync.Syncer{Ports: state.Ports{Records: records, LeaseOf: manager.Get, HasKeeper: n.keeper.Holds}, Pods: pods}
+	n.announcer = announce.New(records, nil, nil, nil, n.syncer.ExpectedEntry)
 	n.site = reachability.New(reachability.Config{Ports: n.syncer.Ports, OnlyOnRequest: true})
 	return n
 }

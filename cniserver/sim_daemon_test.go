@@ -34,7 +34,8 @@ import (
 func (s *simulation) startDaemon() {
 	d := s.newDaemon()
 	d.reconciler.Register(d.syncer.Checks()...)
-	d.reconciler.Register(d.leaseWatch.Check(), d.site.Check(), d.site.SurveyCheck(), d.announcer.Check(), checkOf(s.t, d, checkProblems))
+	d.reconciler.Register(d.announcer.Checks()...)
+	d.reconciler.Register(d.leaseWatch.Check(), d.site.Check(), d.site.SurveyCheck(), checkOf(s.t, d, checkProblems))
 	d.reconciler.WatchRecords()
 	d.guests.ResumeAll()
 	followPods := func(ctx context.Context) error { return s.api.FollowPods(ctx, simNodeName, d.onPodUpdate) }

@@ -171,6 +171,7 @@ func (s *attacher) publishAddress(ctx context.Context, a *state.Add) error {
 func (s *attacher) markRecordLive(_ context.Context, a *state.Add) error {
 	live := a.Attachment
 	live.State, live.Reported = state.Live, true
+	live.Announced = s.announcer.Announced(live)
 	if err := s.attachments.Put(a.Key(), live); err != nil {
 		return err
 	}

@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
@@ -120,6 +121,49 @@ func TestNeighborMissesAnnouncement(t *testing.T) {
 	}; }`)
 	mac, _ := resultAddresses(t, w.callCNI(0, w.prepareAdd(w.podSelecting("leased", `"ips":["10.1.192.120/24"]`), w.lan)))
 	host.waitForHolder(mac, "10.1.192.120")
+}
+
+// TestAnnouncementsSurviveRestart renumbers 40 quiet pods while the controller is down, so that port security drops their
+// announcements. The node daemon restarts before the controller returns.
+func TestAnnouncementsSurviveRestart(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
+	t.Parallel()
+	hosts := filepath.Join(t.TempDir(), "hosts")
+	server := []string{"--dhcp-hostsfile=" + hosts, "--dhcp-option=option:T1,20", "--dhcp-option=option:T2,30"}
+	w := newWorld(t, site.Options{Lab: lab.Options{DNSMasqArgs: server}})
+	host := w.startCachingHost()
+	host.ignoreOrdinaryARP()
+	nextAddr := func(pod int) string { return w.hostPrefix(byte(20 + pod)).Addr().String() }
+	var macs []net.HardwareAddr
+	var reservations []byte
+	for i, call := range w.preparePods(40) {
+		mac, _ := resultAddresses(t, w.callCNI(0, call))
+		macs = append(macs, mac)
+		reservations = fmt.Appendf(reservations, "%s,%s\n", mac, nextAddr(i))
+	}
+
+	w.must(w.StopController(0, syscall.SIGTERM))
+	w.must(w.Lab.DHCP.Stop())
+	w.must(os.WriteFile(hosts, reservations, 0o644))
+	w.must(w.Lab.DHCP.Start(t.Context()))
+	for i := range macs {
+		w.eventually(func() string {
+			if addrs := w.runIn(fmt.Sprint("sandbox-web", i), "ip", "-4", "address"); !strings.Contains(addrs, nextAddr(i)+"/") {
+				return fmt.Sprintf("pod %d lacks %s: %s", i, nextAddr(i), addrs)
+			}
+			return ""
+		})
+	}
+	for i := range macs {
+		host.rememberEarlierHolder(nextAddr(i))
+	}
+
+	w.must(w.StopNode(0, syscall.SIGTERM))
+	w.must(w.StartNode(t.Context(), 0))
+	w.must(w.StartController())
+	for i, mac := range macs {
+		host.waitForHolder(mac, nextAddr(i))
+	}
 }
 
 // TestGuestsAnnounceAddresses gives guests addresses of each source, which a neighbor knows under another MAC address, and then

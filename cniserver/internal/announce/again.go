@@ -5,10 +5,10 @@ package announce
 
 import "time"
 
-// Repeat has the Check send one more frame for each address of an attachment that has been announced.
+// Repeat schedules one more frame for each address of an attachment that has been announced.
 func (n *Announcer) Repeat(key string) {
 	n.planRepetitions(key)
-	n.reconciler.Schedule(checkName, key, 0)
+	n.reconciler.Schedule(checkSend, key, 0)
 }
 
 func (n *Announcer) planRepetitions(key string) {

@@ -29,8 +29,11 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// checkName is the name of Announcer.Check.
-const checkName reconcile.Name = "announce addresses"
+// These are the names of the Announcer's checks.
+const (
+	checkSend   reconcile.Name = "announce addresses"
+	checkRecord reconcile.Name = "record announcements"
+)
 
 const (
 	// longestWatch is the longest time for which a try watches for its frame.
@@ -54,16 +57,11 @@ type Announcer struct {
 	schedules map[string]schedule
 }
 
-// New returns an Announcer. entryOf returns an entry with an attachment's present lease and IPv6 addresses. The addresses
-// that are confirmed now count as announced, so that a restart of the daemon sends nothing. The caller registers the
-// Announcer's Check.
+// New returns an Announcer. entryOf returns an entry with an attachment's present lease and IPv6 addresses. The caller
+// registers the Announcer's Checks.
 func New(attachments *state.Store, opener links.Opener, prober *probe.Prober, reconciler *reconcile.Reconciler, entryOf func(state.Attachment) podnet.Entry) *Announcer {
 	n := &Announcer{attachments: attachments, entryOf: entryOf, links: opener, prober: prober, reconciler: reconciler, schedules: map[string]schedule{}}
-	attachments.Survey(func(a state.Attachment) {
-		for _, announcement := range n.pendingAfterAdd(a) {
-			n.record(a.Key(), announcement.finished())
-		}
-	})
+	attachments.Survey(n.inherit)
 	return n
 }
 
@@ -78,7 +76,7 @@ func (n *Announcer) AnnounceOnce(ctx context.Context, a *state.Add, link *dhcp.L
 	return nil
 }
 
-// AnnounceUntilSeen announces the addresses of any other pod during its ADD. If OVN takes too long, the Check goes on.
+// AnnounceUntilSeen announces the addresses of any other pod during its ADD. If OVN takes too long, announceNew goes on.
 func (n *Announcer) AnnounceUntilSeen(ctx context.Context, a *state.Add, link *dhcp.Link) error {
 	for range triesInAdd {
 		pending := n.pendingInAdd(a)
@@ -92,7 +90,7 @@ func (n *Announcer) AnnounceUntilSeen(ctx context.Context, a *state.Add, link *d
 	return nil
 }
 
-// PlanForVM decides which addresses of a VM's ADD the Check announces. It leaves those to the guest that another host may
+// PlanForVM decides which addresses of a VM's ADD the node announces. It leaves those to the guest that another host may
 // have: a leased one for which a host itself has answered, and adopted ones, which the guest may no longer use.
 //
 // A migrating guest's addresses are announced as soon as the record shows its arrival, which it does only if the node watches
@@ -110,20 +108,29 @@ func (n *Announcer) PlanForVM(a *state.Add) {
 	}
 }
 
-// Check returns the check that announces a VM's addresses and those that a pod gets after its ADD, and sends all repetitions.
-func (n *Announcer) Check() reconcile.Check {
-	return reconcile.Check{
-		Name: checkName, Run: n.announceNew,
-		DueOnUpdate: func(_ *corev1.Pod, a state.Attachment) bool { return len(n.pendingAfterAdd(a)) > 0 },
-		DueOnWrite:  state.Attachment.IsLive,
-		UpdateDelay: firstPause, FirstRetry: firstPause, LongestRetry: longestRetry,
-		Unlocked: true, // waiting for a frame must not delay the write that makes OVN let it pass
-		Failure:  "can't announce an address to its neighbors; will retry", LogOnce: true,
+// Checks returns the work that announces a VM's addresses and those that a pod gets after its ADD, and sends all repetitions.
+func (n *Announcer) Checks() []reconcile.Check {
+	return []reconcile.Check{
+		{
+			Name: checkSend, Run: n.announceNew,
+			DueOnUpdate: func(_ *corev1.Pod, a state.Attachment) bool { return len(n.pendingAfterAdd(a)) > 0 || n.isRecordStale(a) },
+			DueOnWrite:  state.Attachment.IsLive,
+			UpdateDelay: firstPause, FirstRetry: firstPause, LongestRetry: longestRetry,
+			Unlocked: true, // waiting for a frame must not delay the write that makes OVN let it pass
+			Failure:  "can't announce an address to its neighbors; will retry", LogOnce: true,
+		},
+		{
+			Name: checkRecord, Run: reconcile.Once(n.updateRecord),
+			Failure: "can't record which addresses of a pod have been announced; will retry", LogOnce: true,
+		},
 	}
 }
 
 func (n *Announcer) announceNew(ctx context.Context, a state.Attachment) (next time.Duration, err error) {
 	pending := n.pendingAfterAdd(a)
+	if n.isRecordStale(a) {
+		n.reconciler.Schedule(checkRecord, a.Key(), 0)
+	}
 	if len(pending) == 0 {
 		return reconcile.Done, nil
 	}

@@ -47,6 +47,9 @@ type Attachment struct {
 	Audit AuditPhase `json:"audit,omitempty"`
 	// Untracked says that the port is in audit mode, and that OVN lets replies leave through any of its siblings.
 	Untracked bool `json:"untracked,omitempty"`
+	// Announced lists the addresses of a pod that the node has announced to its neighbors. It is nil for a VM, and in the records
+	// of v0.6.0 and earlier.
+	Announced []netip.Addr `json:"announced,omitzero"`
 	// Replaced says that a newer attachment has taken this one's place: see Store.IsReplaced.
 	Replaced bool `json:"replaced,omitempty"`
 	// InterfaceMissing says that a lease keeper didn't find the interface in the pod. It is not stored on disk, since the next

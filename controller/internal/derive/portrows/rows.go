@@ -108,7 +108,7 @@ func (pp *Ports) portRows(k rowgroup.Key, p *input.Pod, e input.Entry, addrs, vi
 	}
 	if p.VM != "" {
 		// Guests announce their own addresses. OVN would keep announcing an address for a while after the guest has lost
-		// it. (OVN 23.03 doesn't know the option, and announces an address only once.)
+		// it. OVN before 24.03.8 ignores the option, and sends five frames when it binds the port.
 		rows.Ports[0].Options[nbrows.OptionNoAnnouncement] = "true"
 	}
 	if e.HasUnconfirmedGuestAddress() {
