@@ -11,7 +11,7 @@ import (
 )
 
 // HiddenLeaseAdvice names the server setting with which an ADD finds the lease of any guest.
-const HiddenLeaseAdvice = `ISC dhcpd finds a guest's earlier lease by MAC address only with "ignore-client-uids true;"`
+const HiddenLeaseAdvice = `ISC dhcpd finds a guest's earlier lease by MAC address only if "ignore-client-uids true;" was set when the guest last got or renewed it`
 
 var dhcpFilter = Cause{"dhcp-filter", "DHCP is dropped between this node and the server", "check DHCP snooping, the filters and the relay of the node's switch"}
 
