@@ -262,6 +262,21 @@ func TestMTUWithoutGateway(t *testing.T) {
 	}
 }
 
+// TestARPAloneIsNotAllInOrder has a gateway that answers no ping, as behind a filter that drops all IP packets.
+func TestARPAloneIsNotAllInOrder(t *testing.T) {
+	for _, isOwn := range []bool{false, true} {
+		e := healthy()
+		e.Node.Reachability = &Reachability{Verdict: "reachable", Peer: netip.MustParseAddr("192.0.2.1"), Passes: 1500, LosesPings: true, IsOwn: isOwn}
+		results := Trace(now, *e)
+		if text := tracerow.Text(results.Rows()); !strings.Contains(text, "not its pings") || !strings.HasSuffix(text, "\nnothing has failed\n") {
+			t.Errorf("got:\n%s", text)
+		}
+		if findings := results.Findings(); len(findings) > 0 {
+			t.Errorf("a false alarm: %+v", findings)
+		}
+	}
+}
+
 func TestText(t *testing.T) {
 	e := healthy()
 	if text := tracerow.Text(Diagnose(now, *e)); !strings.HasSuffix(text, "\nall in order\n") {

@@ -27,7 +27,8 @@ func (n networkNode) checkUplink() NetworkCheck {
 	case len(found.Uplinks) == 0:
 		return failed("", "bridge %s has no uplink", n.Answer.Bridge).causedBy(NoUplink).as(podevent.SiteUnreachable).showing("none")
 	case len(up) == 0:
-		return failed("", "uplink %s has no link", found.Uplinks[0].Name).causedBy(UplinkDown).as(podevent.SiteUnreachable).showing("down")
+		evidence, cause := explainMissingLink(found.Uplinks[0].Name, found.Uplinks[0].MTU)
+		return failed("", "%s", evidence).causedBy(cause).as(podevent.SiteUnreachable).showing("down")
 	}
 	byMTU := func(a, b Device) int { return a.MTU - b.MTU }
 	least, greatest := slices.MinFunc(up, byMTU), slices.MaxFunc(up, byMTU)

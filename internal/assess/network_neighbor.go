@@ -13,7 +13,10 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
-const nameAHost = "to check the VLAN, name a host on it with --gateway"
+const (
+	nameAHost       = "to check the VLAN, name a host on it with --gateway"
+	nameAnotherHost = "to check the VLAN, name another host on it with --gateway"
+)
 
 // checkNeighbor checks a VLAN on which the node asks no DHCPv4 server. On a layer2 network, that finds a fault on a standby gateway
 // node before a failover does.
@@ -53,6 +56,9 @@ func (n networkNode) explainSilentNeighbor() Result {
 	network := n.network
 	silence := fmt.Sprintf("%s doesn't answer ARP on %s", network.neighbor(), network.vlan())
 	checkHost := "check that host, and its address in the network's settings"
+	if network.Gateway.IsValid() {
+		checkHost = "check that host, and its address in --gateway"
+	}
 	if network.IPv6Only {
 		silence = "no router or DHCPv6 server answers on " + network.vlan()
 		checkHost = "check that a router advertises on the VLAN"
@@ -66,7 +72,7 @@ func (n networkNode) explainSilentNeighbor() Result {
 	case network.IPv6Only && network.hasStaticRanges():
 		return unknown("no router or DHCPv6 server answers on any checked node, so only static addresses can work")
 	case network.isLayer2() && network.served > 0:
-		return unknown("%s answers no ARP probe on any checked node, but the DHCP server is reached through the active gateway node", network.neighbor()).withRemedies(manualStep(nameAHost))
+		return unknown("%s answers no ARP probe on any checked node, but the DHCP server is reached through the active gateway node", network.neighbor()).withRemedies(manualStep(nameAnotherHost))
 	}
 	r := failed("", "%s, on any checked node", silence).causedBy(unknownCause(checkHost + "; then " + checkVLAN))
 	return r.as(reasonNextHopSilent).withImpact(finding.AtRisk)
@@ -86,6 +92,6 @@ func notReachingSite() NetworkCheck {
 }
 
 func cannotSend(reason string) NetworkCheck {
-	const remedy = "check that ovs-vswitchd is running on the node, and see the node daemon's log"
+	const remedy = "check that ovs-vswitchd is running on the node and has set up the bridge; see its log, and the node daemon's"
 	return failed(remedy, "the node can't send on the VLAN: %s", reason).as(reasonNoVSwitch).showing("")
 }

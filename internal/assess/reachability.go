@@ -93,6 +93,9 @@ func (a *attachment) withoutPeer(j SiteJudgement) Result {
 // unconfirmed is the result where nothing shows whether the site answers. It is no finding, since healthy sites have it too.
 func (a *attachment) unconfirmed(format string, args ...any) Result {
 	next := nameAHost
+	if a.Node.Reachability != nil && a.Node.Reachability.Silent {
+		next = nameAnotherHost
+	}
 	if a.Subject != nil {
 		next = "ping the workload from a host at the site; to compare the nodes, name a host on the VLAN: kubectl ovn-dhcp trace network " +
 			podnet.NADName(a.NADKey) + " --gateway ADDRESS"
@@ -109,11 +112,13 @@ func (a *attachment) answeringHost() Result {
 		return ok("there is none, but %s answers", hostName(RoleDHCPServer, a.Node.Reachability.Peer))
 	case a.Node.Reachability.LosesPings && a.entry.DHCP.Server.IsValid() && a.surveyed() && len(a.Node.Servers.Servers) == 0:
 		return warning("look for a filter that drops IP at the node's switch port; if the gateway or a policy always drops ICMP, only the DHCP server is at fault",
-			"answers ARP but no ping, and no DHCP server answers either").as(podevent.HostSilent)
+			"%s answers ARP but no ping, and no DHCP server answers either", a.Node.Reachability.Peer).as(podevent.HostSilent)
 	case a.Node.Reachability.IsOwn && podnet.VMName(a.Subject) == "" && a.Node.Reachability.LosesPings:
 		return ok("answers the pod's address resolution, but not its pings, which a policy or firewall may drop")
 	case a.Node.Reachability.IsOwn && podnet.VMName(a.Subject) == "":
 		return ok("answers the pod")
+	case a.Node.Reachability.LosesPings:
+		return ok("answers the node's address resolution, but not its pings, which a policy or firewall may drop")
 	case a.Node.Reachability.IsOwn:
 		return ok("answers the node, which has asked from the guest's address")
 	}
@@ -138,6 +143,8 @@ func lookAtMTU(a *attachment) Result {
 		return skipped("not checked: the node knows no gateway to send a large probe to")
 	case a.Node.Reachability.Passes == 0:
 		return unknown("not checked: no host has answered a large probe")
+	case a.Node.Reachability.LosesPings:
+		return unknown("%s", j.Evidence)
 	}
 	return ok("%s", j.Evidence)
 }

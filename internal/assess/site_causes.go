@@ -5,12 +5,13 @@ package assess
 
 // These causes are on the node.
 var (
-	NoUplink   = Cause{"no-uplink", "the node's bridge has no uplink", "add the node's network card or bond to the bridge"}
-	UplinkDown = Cause{"uplink-down", "the node's uplink is down", "check the uplink's cable and switch port, and that the device is up"}
-	UplinkMTU  = Cause{"uplink-mtu", "the MTU of the node's uplink is too small", "raise the MTU of the uplink and of its switch port, or lower the network's mtu"}
-	BridgeVLAN = Cause{"bridge-vlan", "a port of the node's bridge has a wrong VLAN setting", "check tag, trunks and vlan_mode of the uplink (ovs-vsctl list Port)"}
-	BridgeFlow = Cause{"bridge-flow", "a flow or filter on the node drops the frames", "follow a frame through the bridges (ovs-appctl ofproto/trace)"}
-	Stalled    = Cause{"switch-stalled", "ovs-vswitchd or ovn-controller has stopped working", "see their logs, and check that br-int has a patch port to the bridge"}
+	NoUplink       = Cause{"no-uplink", "the node's bridge has no uplink", "add the node's network card or bond to the bridge"}
+	UplinkDown     = Cause{"uplink-down", "the node's uplink is down", "check the uplink's cable and switch port, and that the device is up"}
+	UplinkUnusable = Cause{"uplink-unusable", "the uplink's device is missing, or Open vSwitch can't use it or its bridge", "check the device's name (ovs-vsctl show), that the bridge has the datapath_type of br-int, and the log of ovs-vswitchd"}
+	UplinkMTU      = Cause{"uplink-mtu", "the MTU of the node's uplink is too small", "raise the MTU of the uplink and of its switch port, or lower the network's mtu"}
+	BridgeVLAN     = Cause{"bridge-vlan", "a port of the node's bridge has a wrong VLAN setting", "check tag, trunks and vlan_mode of the uplink (ovs-vsctl list Port)"}
+	BridgeFlow     = Cause{"bridge-flow", "a flow or filter on the node drops the frames", "follow a frame through the bridges (ovs-appctl ofproto/trace)"}
+	Stalled        = Cause{"switch-stalled", "ovs-vswitchd or ovn-controller has stopped working", "see their logs, and check that br-int has a patch port to the bridge"}
 )
 
 // These causes are at the site.
@@ -46,7 +47,7 @@ var (
 
 // measuredCauses are those whose names an entry can have.
 var measuredCauses = []Cause{
-	NoUplink, UplinkDown, UplinkMTU, BridgeVLAN, BridgeFlow, Stalled,
+	NoUplink, UplinkDown, UplinkUnusable, UplinkMTU, BridgeVLAN, BridgeFlow, Stalled,
 	SwitchPort, GatewayDown, MACFilter, MACInUse, Inspection, SwitchMTU, GatewayMTU,
 	HostMTU, HostDown, HostFilter, WrongRouter, SwitchPath, Reflection,
 	Tunnel, GatewayUplink, ReturnRoute,

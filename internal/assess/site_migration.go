@@ -19,7 +19,7 @@ func JudgeLoss(q sitesurvey.Question, uplink SiteObservation) SiteJudgement {
 	}
 	switch {
 	case q.Kind == sitesurvey.Uplink && q.Size == 0:
-		return because(fmt.Sprintf("uplink %s has no link", uplink.Device), UplinkDown)
+		return because(explainMissingLink(uplink.Device, uplink.DeviceMTU))
 	case q.Kind == sitesurvey.Uplink:
 		return because(fmt.Sprintf("packets of %d bytes fit through the uplink there, but only those of up to %d fit through %s", q.Size, uplink.DeviceMTU, uplink.Device), UplinkMTU)
 	case q.Kind == sitesurvey.DHCP:

@@ -33,7 +33,7 @@ func judgeReplies(o SiteObservation) SiteJudgement {
 	case o.Witness.IsValid():
 		return judgeSilentGateway(o)
 	case o.Link == outcome.Failed:
-		return siteUnreachable(fmt.Sprintf("uplink %s has no link", o.Device), UplinkDown)
+		return siteUnreachable(explainMissingLink(o.Device, o.DeviceMTU))
 	case o.HasUplink == outcome.Failed && o.HadUplink:
 		return siteUnreachable("the physical bridge has lost its port to the site", NoUplink)
 	case o.Reply == outcome.Untested:
@@ -191,4 +191,13 @@ func (o SiteObservation) silence() string {
 // IsMeasured reports whether the problems with a reason come from the node's probes.
 func IsMeasured(reason string) bool {
 	return slices.Contains([]string{podevent.SiteUnreachable, podevent.LargePacketsLost, podevent.GatewaySilent, podevent.HostSilent, podevent.DuplicateAddress}, reason)
+}
+
+// explainMissingLink says why Open vSwitch reports no link for an uplink. It reports the MTU of every device that it has opened,
+// even of one that is down.
+func explainMissingLink(uplink string, mtu int) (evidence string, cause Cause) {
+	if mtu == 0 {
+		return "Open vSwitch has not set up uplink " + uplink, UplinkUnusable
+	}
+	return fmt.Sprintf("uplink %s has no link", uplink), UplinkDown
 }

@@ -41,7 +41,7 @@ func TestAssessment(t *testing.T) {
 		"known clients only":    {localnetConfig, []change{everywhere(noServer), everywhere(untagged), on(2, holderIsServed)}, "advice NoDHCPOffer"},
 		"one node is cut off":   {localnetConfig, []change{on(2, cutOff)}, "outage DHCPServerSilent switch-port"},
 		"all nodes are cut off": {localnetConfig, []change{everywhere(cutOff), everywhere(hasLeases)}, "outage SiteUnreachable unknown"},
-		"uplink is down":        {localnetConfig, []change{on(3, noServer), on(3, uplinks(assess.Device{Name: "eth1", Down: true}))}, "outage SiteUnreachable uplink-down"},
+		"uplink is down":        {localnetConfig, []change{on(3, noServer), on(3, uplinks(assess.Device{Name: "eth1", MTU: 1500, Down: true}))}, "outage SiteUnreachable uplink-down"},
 		"room for a VLAN tag":   {localnetConfig, []change{everywhere(passes(1400)), on(1, passes(1404))}, "advice LargePacketsLost unknown"},
 		"another type":          {localnetConfig, []change{func(n *Network, _ []Node) { n.Controller.PluginType = "ovn-dhcp" }}, "outage WrongPluginType"},
 		"standby lacks a VLAN":  {layer2Config, []change{on(2, noNeighbor)}, "at-risk SiteUnreachable switch-port"},

@@ -41,7 +41,7 @@ func TestConclusion(t *testing.T) {
 		"no known client has asked":  {[]change{everywhere(noServer), holder(assess.Reply{})}, "AT RISK: DHCPServerSilent", true},
 		"known client is cut off":    {[]change{everywhere(noServer), holder(assess.Reply{SilentServer: gateway}), cutOff}, "AT RISK: DHCPServerSilent", true},
 		"edited VLAN":                {[]change{everywhere(noServer), moved}, "from physical network physnet, untagged", true},
-		"no carrier":                 {[]change{on(3, noServer), on(3, uplinks(assess.Device{Name: "eth1", Down: true}))}, "FAILED: uplink on node3", true},
+		"no carrier":                 {[]change{on(3, noServer), on(3, uplinks(assess.Device{Name: "eth1", MTU: 1500, Down: true}))}, "FAILED: uplink on node3", true},
 	} {
 		network := newNetwork(t, localnetConfig)
 		nodes := healthyNodes(network, 3)

@@ -149,6 +149,7 @@ func TestDiagnose(t *testing.T) {
 		{"small MTU with option 26", localnetConfig, []change{everywhere(servers(smallOffer)), on(3, uplinks(assess.Device{Name: "eth1", MTU: 1400}))}, "ok ok warning", "server's MTU of 1400", false},
 		{"one of two ports is small", localnetConfig, []change{on(3, uplinks(assess.Device{Name: "eth1", MTU: 9000}, assess.Device{Name: "veth", MTU: 1400}))}, "ok ok warning", "port veth has MTU 1400", false},
 		{"uplink down", localnetConfig, []change{on(3, noServer), on(3, uplinks(assess.Device{Name: "eth1", MTU: 1500, Down: true}))}, "ok ok failed", "uplink eth1 has no link", true},
+		{"uplink not set up", localnetConfig, []change{on(3, noServer), on(3, uplinks(assess.Device{Name: "eth1", Down: true}))}, "ok ok failed", "Open vSwitch has not set up uplink eth1", true},
 		{"no uplink", localnetConfig, []change{on(3, noServer), on(3, uplinks())}, "ok ok failed", "bridge br-ex has no uplink", true},
 		{"unknown kind of uplink", localnetConfig, []change{on(3, uplinks())}, "ok ok unknown", "no port with a network device", false},
 		{"full", localnetConfig, []change{on(1, func(a *assess.Node) { a.Ports.Count = 100 })}, "warning ok ok", "100/100 (!)", false},
@@ -193,6 +194,23 @@ func TestDiagnose(t *testing.T) {
 				t.Errorf("got %s and error %v, want %s and %q:\n%s", got, report.Err(), test.verdicts, test.text, text)
 			}
 		})
+	}
+}
+
+// TestSilentHostOfFlag checks that the remedies fit a user who has already named a host.
+func TestSilentHostOfFlag(t *testing.T) {
+	network := newNetwork(t, localnetConfig)
+	network.StaticOnly = true
+	network.Gateway = gateway
+	nodes := healthyNodes(network, 2)
+	everywhere(noServer)(network, nodes)
+	everywhere(noNeighbor)(network, nodes)
+	for _, n := range nodes {
+		n.Answer.Reachability = &assess.Reachability{Verdict: "unknown", Peer: gateway, Silent: true}
+	}
+	text := Diagnose(network, nodes).Text(false, 1000)
+	if !strings.Contains(text, "its address in --gateway") || strings.Contains(text, "name a host on") {
+		t.Errorf("got:\n%s", text)
 	}
 }
 
