@@ -113,7 +113,9 @@ func (n *Announcer) Checks() []reconcile.Check {
 	return []reconcile.Check{
 		{
 			Name: checkSend, Run: n.announceNew,
-			DueOnUpdate: func(_ *corev1.Pod, a state.Attachment) bool { return len(n.pendingAfterAdd(a)) > 0 || n.isRecordStale(a) },
+			DueOnUpdate: func(_ *corev1.Pod, a state.Attachment) bool {
+				return len(n.pendingAfterAdd(a)) > 0 || n.isRecordStale(a)
+			},
 			DueOnWrite:  state.Attachment.IsLive,
 			UpdateDelay: firstPause, FirstRetry: firstPause, LongestRetry: longestRetry,
 			Unlocked: true, // waiting for a frame must not delay the write that makes OVN let it pass
