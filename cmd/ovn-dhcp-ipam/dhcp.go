@@ -35,7 +35,6 @@ func runDHCP(ctx context.Context, args []string) error {
 	if cfg.Timeout <= 0 {
 		return fmt.Errorf("flag --timeout: %v: must be more than 0", cfg.Timeout)
 	}
-	limitGarbage(dhcpGCPercent)
 	server, err := cnirpc.New(cfg)
 	if err != nil {
 		return err

@@ -12,9 +12,9 @@ import (
 const (
 	// The controller's heap is large, and a change makes little garbage.
 	controllerGCPercent = 30
-	// With the default, the dhcp daemon would collect every few dozen calls, in the middle of a burst. Its server gives the
-	// memory back after the burst.
-	dhcpGCPercent = 200
+	// Go counts global variables as being in use. The tables of gopacket, which the command capture needs, have 5 MiB, and so
+	// about double the garbage that the node daemon's small heap may have.
+	nodeGCPercent = 50
 )
 
 // limitGarbage sets GOGC, unless the environment has a value of its own.

@@ -33,6 +33,7 @@ func runNode(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
+	limitGarbage(nodeGCPercent)
 	from, err := flags.source(podevent.NodeComponent, log)
 	if err != nil {
 		return err
