@@ -69,7 +69,7 @@ func TestDroppedAddressIsReportedOnce(t *testing.T) {
 		"learn all beside an adopted address": {func(a *state.Attachment, s *watcher.State) {
 			s.Chooses = true
 			a.Adoption.Granted = []podnet.AdoptedAddress{{Addr: netip.MustParsePrefix("192.0.2.20/24")}}
-		}, outside, "open a range for this one"},
+		}, outside, "open a range for it, with addressesPerNIC: 2"},
 		"virtual function": {func(_ *state.Attachment, s *watcher.State) { s.Unseen = true }, outside, "set learn: all"},
 		"no IPv4":          {func(a *state.Attachment, s *watcher.State) { a.IPv6Only, s.Answered = true, true }, watcher.ARP{Sender: ip("192.0.2.20")}, "ipam.ipv4"},
 		"no IPv6":          {func(*state.Attachment, *watcher.State) {}, watcher.Neighbor{Addr: ip("2001:db8::20")}, "ipam.ipv6"},
