@@ -16,7 +16,7 @@ func (n *Announcer) planRepetitions(key string) {
 	defer n.mu.Unlock()
 	now := time.Now()
 	for i, old := range n.schedules[key] {
-		if old.tries >= maxTries {
+		if old.isFinished() {
 			n.schedules[key][i] = announcement{Address: old.Address, mac: old.mac, due: now, firstSent: now}
 		}
 	}

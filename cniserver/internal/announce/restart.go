@@ -39,7 +39,7 @@ func (n *Announcer) Announced(a state.Attachment) []netip.Addr {
 func (s schedule) announced() []netip.Addr {
 	addrs := []netip.Addr{}
 	for _, a := range s {
-		if a.isRepetition() || a.tries >= maxTries {
+		if a.isRepetition() || a.isFinished() {
 			addrs = append(addrs, a.Addr())
 		}
 	}

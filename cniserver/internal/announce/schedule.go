@@ -86,6 +86,9 @@ func (a announcement) finished() announcement {
 	return a
 }
 
+// isFinished reports whether the announcement gets no further try.
+func (a announcement) isFinished() bool { return a.tries >= maxTries }
+
 // schedule holds the announcements of one attachment, including the finished ones.
 type schedule []announcement
 
@@ -126,7 +129,7 @@ func needsAnnouncement(addr portaddr.Address, mac net.HardwareAddr) bool {
 // pending returns the unfinished announcements, the earliest first.
 func (s schedule) pending() (pending []announcement) {
 	for _, a := range s {
-		if a.tries < maxTries {
+		if !a.isFinished() {
 			pending = append(pending, a)
 		}
 	}
