@@ -219,7 +219,11 @@ func (p Packet) finding() Result {
 	case way.output != "":
 		return warning(course.beyond, "%s; it %s", said, course.does).as(reasonUnanswered)
 	}
-	return newResult(Unknown, "to see whether OVN drops it, run this where OVN's tools are: "+plaintext.ShellLine(p.Command), said)
+	remedy := "to see whether OVN drops it, run this where OVN's tools are: " + plaintext.ShellLine(p.Command)
+	if plaintext.Line(remedy) != remedy { // A tenant's names would keep the command from being printed as it is.
+		remedy = "to see whether OVN drops it, follow it with ovn-trace"
+	}
+	return newResult(Unknown, remedy, said)
 }
 
 // nextStep says what to look at if the packet has no answer, although another one has.

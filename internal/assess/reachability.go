@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -98,7 +99,7 @@ func (a *attachment) unconfirmed(format string, args ...any) Result {
 	}
 	if a.Subject != nil {
 		next = "ping the workload from a host at the site; to compare the nodes, name a host on the VLAN: kubectl ovn-dhcp trace network " +
-			podnet.NADName(a.NADKey) + " --gateway ADDRESS"
+			plaintext.Argument(podnet.NADName(a.NADKey), "NAME") + " --gateway ADDRESS"
 	}
 	return unknown(format, args...).withRemedies(manualStep(next))
 }

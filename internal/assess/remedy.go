@@ -9,6 +9,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/cudn"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -59,7 +60,7 @@ func (a *attachment) mapBridge(node, physicalNetwork string) string {
 		where = "the node"
 	}
 	return fmt.Sprintf("on %s, map it to an existing bridge: ovs-vsctl set Open_vSwitch . external_ids:ovn-bridge-mappings=EXISTING,%s:BRIDGE (if NMState manages the mappings, add it there). If the name is wrong, %s",
-		where, physicalNetwork, a.changeNetwork("physicalNetworkName"))
+		where, plaintext.Argument(physicalNetwork, "PHYSICAL_NETWORK"), a.changeNetwork("physicalNetworkName"))
 }
 
 // recreate returns the remedy that has the container runtime attach the pod again. Restarting a container doesn't.

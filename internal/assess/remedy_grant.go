@@ -17,6 +17,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/addrspan"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -89,7 +90,7 @@ func (g grantee) grantOnRequest(kind remedyKind, text string, p granttext.Propos
 		r.Text += ", and " + g.restart()
 		return r
 	case patch == nil:
-		r.Text += fmt.Sprintf(", and %s with the annotation %s: '%s'", g.restart(), key, value)
+		r.Text += ", and " + g.restartWith(key, value)
 		return r
 	case g.isGuest:
 		r.Text += ", patch the VM, and restart it"
@@ -97,6 +98,15 @@ func (g grantee) grantOnRequest(kind remedyKind, text string, p granttext.Propos
 		r.Text += fmt.Sprintf(", then patch the %s, which by default replaces all its pods", patch.Kind)
 	}
 	return kind.with(r.Text, append(r.Changes, finding.Change{Patch: patch})...)
+}
+
+// restartWith says to restart the workload with an annotation. Its value is JSON, and includes what the tenant has written.
+func (g grantee) restartWith(key, value string) string {
+	value = strings.ReplaceAll(value, "'", `\u0027`)
+	if len(plaintext.Escape(value)) > plaintext.MaxLine/2 { // It might be printed without its middle.
+		return fmt.Sprintf("%s after you have added that to the annotation %s", g.restart(), key)
+	}
+	return fmt.Sprintf("%s with the annotation %s: '%s'", g.restart(), key, value)
 }
 
 func (g grantee) annotation(key string) string {
@@ -126,6 +136,9 @@ func (g grantee) templatePatch(key, value string) *finding.Patch {
 		return nil
 	}
 	patch := func(apiVersion, kind, name string) *finding.Patch {
+		if !finding.IsObjectName(name) {
+			return nil
+		}
 		merge := nestedIn("spec.template.metadata.annotations", map[string]any{key: value})
 		return &finding.Patch{APIVersion: apiVersion, Kind: kind, Namespace: pod.Namespace, Name: name, Merge: merge}
 	}

@@ -40,6 +40,9 @@ func (e Evidence) networkPatches(settings map[string]any) (changes []finding.Cha
 }
 
 func clusterNetworkPatches(name string, settings map[string]any) []finding.Change {
+	if !finding.IsObjectName(name) {
+		return nil
+	}
 	annotations := map[string]any{}
 	for setting, value := range settings {
 		key, isAnnotation := cudnAnnotations[setting]

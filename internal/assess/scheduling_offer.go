@@ -4,7 +4,6 @@
 package assess
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
@@ -60,7 +59,7 @@ func obstacleOf(name corev1.ResourceName, nad string, why noderesource.Reason) o
 		o = obstacle{fmt.Sprintf("the node daemon reports %.40q", why), "see the node daemon's log"}
 	}
 	if why == noderesource.CutOff {
-		o.remedy += fmt.Sprintf(`; "kubectl ovn-dhcp trace network %s" shows the possible causes`, cmp.Or(nad, "NAME"))
+		o.remedy += fmt.Sprintf(`; "kubectl ovn-dhcp trace network %s" shows the possible causes`, plaintext.Argument(nad, "NAME"))
 	}
 	o.text = fmt.Sprintf("%s is not offered, because %s", name, o.text)
 	return o

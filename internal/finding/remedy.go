@@ -3,6 +3,8 @@
 
 package finding
 
+import "k8s.io/apimachinery/pkg/util/validation"
+
 // Remedy is one way to end a finding: changes to apply to the cluster, or else a step for a person.
 type Remedy struct {
 	// Name is for programs. Every remedy with Changes has one, and a test that applies it.
@@ -30,3 +32,7 @@ type Patch struct {
 	Name       string         `json:"name"`
 	Merge      map[string]any `json:"merge"`
 }
+
+// IsObjectName reports whether a text can be the name in a Patch. The API server doesn't validate the names in owner
+// references and annotations, so a tenant can put a flag there.
+func IsObjectName(name string) bool { return len(validation.IsDNS1123Subdomain(name)) == 0 }

@@ -99,13 +99,16 @@ func (c Change) YAML() string {
 	if c.Patch != nil {
 		command, content = c.Patch.command(), c.Patch.Merge
 	}
-	return fmt.Sprintf("---\n# %s\n%s", plaintext.Line(command), printableYAML(content))
+	return fmt.Sprintf("---\n# %s\n%s", plaintext.Escape(command), printableYAML(content))
 }
 
 func (p Patch) command() string {
 	resource := strings.ToLower(p.Kind)
 	if group, _, hasGroup := strings.Cut(p.APIVersion, "/"); hasGroup {
 		resource = p.Kind + "." + group
+	}
+	if !IsObjectName(p.Name) {
+		p.Name = "NAME"
 	}
 	words := []string{"kubectl", "patch", resource, p.Name}
 	if p.Namespace != "" {

@@ -64,3 +64,13 @@ func TestUntrustedTextStaysText(t *testing.T) {
 		t.Errorf("the patch reads as %q (%v), want the name %q", read, err, hostile)
 	}
 }
+
+func TestPatchCommandHasOnlyValidNames(t *testing.T) {
+	longest := strings.Repeat("a", 253)
+	for name, want := range map[string]string{longest: longest, "--dry-run=client": "NAME", strings.Repeat("a'", 1230): "NAME"} {
+		got := Change{Patch: &Patch{Kind: "Pod", Name: name}}.YAML()
+		if !strings.Contains(got, "# kubectl patch pod "+want+" --type merge --patch-file FILE\n") {
+			t.Errorf("name %.20q: %.300s", name, got)
+		}
+	}
+}

@@ -5,7 +5,7 @@
 // forging lines, and from flooding the output.
 //
 // Code that makes a message need not care. The outputs call this package: the printers of the commands, the conversion
-// to a CNI error, and the writers of Events and conditions.
+// to a CNI error, and the writers of Events and conditions. Only a name within a command needs more: see Argument.
 package plaintext
 
 import (

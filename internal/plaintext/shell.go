@@ -3,7 +3,22 @@
 
 package plaintext
 
-import "strings"
+import (
+	"regexp"
+	"strings"
+)
+
+// plainName is short enough for a command to stay whole at the end of a shortened message.
+var plainName = regexp.MustCompile(`^\w[\w./-]{0,159}$`)
+
+// Argument returns a name for a command that is part of a message. It returns the placeholder instead if the name is long,
+// looks like a flag or needs quotes, which would not survive when the message is wrapped or shortened.
+func Argument(name, placeholder string) string {
+	if !plainName.MatchString(name) {
+		return placeholder
+	}
+	return name
+}
 
 // ShellLine returns a command for a shell. It quotes words, since tenants choose the names of networks.
 func ShellLine(command []string) string {

@@ -23,6 +23,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/podnic"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podend"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/tracerow"
@@ -173,7 +174,7 @@ func find(ctx context.Context, from cluster, kind, namespace, name string) (foun
 	}
 	if found == nil {
 		return nil, fmt.Errorf("virtual machine %s/%s has %w; \"kubectl -n %[1]s get vm,vmi\" shows whether it exists and is started, "+
-			"and \"kubectl -n %[1]s describe vmi %[2]s\" shows why a started one has no pod", namespace, name, errNoLivePod)
+			"and \"kubectl -n %[1]s describe vmi %[4]s\" shows why a started one has no pod", namespace, name, errNoLivePod, plaintext.Argument(name, "NAME"))
 	}
 	if source, _ := podnet.AnnotationKeyOf(found).Elsewhere(found, all); source != nil {
 		return source, nil // it migrates to the newest

@@ -7,7 +7,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 )
 
 // helmCommand is the command that installs the chart from the checkout. Values are set by --set-literal, for
@@ -62,5 +62,5 @@ func shellWord(text string) string {
 	if plainWord.MatchString(text) {
 		return text
 	}
-	return "'" + strings.ReplaceAll(podnet.Printable(text), "'", `'\''`) + "'"
+	return "'" + strings.ReplaceAll(plaintext.Escape(text), "'", `'\''`) + "'"
 }

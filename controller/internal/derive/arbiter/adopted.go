@@ -10,6 +10,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/grants"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/input"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 )
 
 // In a range that is open to adoption, the record of an address outranks every other claim on its segment, whether its VM runs or not.
@@ -106,5 +107,5 @@ func ReservedError(r *grants.AdoptionRecord) error {
 		return fmt.Errorf("%s is adopted by the running VM %s/%s (MAC address %s): use another address", r.Addr, r.Namespace, r.VM, r.MAC)
 	}
 	return fmt.Errorf("%s is kept for the stopped VM %s/%s (MAC address %s): use another address, or ask a cluster administrator to run \"kubectl ovn-dhcp release %s --network %s\"",
-		r.Addr, r.Namespace, r.VM, r.MAC, r.Addr, r.Network)
+		r.Addr, r.Namespace, r.VM, r.MAC, r.Addr, plaintext.Argument(r.Network, "NETWORK"))
 }
