@@ -32,6 +32,8 @@ type planInput struct {
 	conf    *podnet.NetConf
 	pod     *corev1.Pod
 	request podRequest
+	// wrongNADName is set if conf doesn't come from the NAD that it names.
+	wrongNADName error
 	// guest is zero unless the pod runs a VM.
 	guest state.Guest
 	mac   net.HardwareAddr
@@ -55,6 +57,10 @@ type nodeFacts struct {
 // plan decides, without I/O, what an ADD will create. ignored describes the parts of the pod's network selection that
 // have no effect, and can be set together with an error.
 func plan(in planInput) (a *state.Add, ignored []string, err error) {
+	// A guest that already runs on the named NAD may migrate, so that the mistake doesn't block a node drain.
+	if in.wrongNADName != nil && podnet.NADName(in.guest.SourceNADKey) != in.conf.NADName {
+		return nil, nil, invalidRequest(in.pod, in.wrongNADName)
+	}
 	static, err := staticRequest(in.request, in.guest, in.addressSettings().ipv6Only)
 	if err != nil {
 		return nil, nil, invalidRequest(in.pod, err)

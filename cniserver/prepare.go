@@ -86,9 +86,13 @@ func (p *addPreparer) readInput(ctx context.Context, c cniCall, config nadconfig
 	if err != nil {
 		return in, err
 	}
+	in.wrongNADName, err = p.checkNADName(ctx, in.pod, c.ifname, config.Conf)
+	if err != nil {
+		return in, err
+	}
 	in.request, err = readPodRequest(in.pod, config.Conf.NADName, c, config.Runtime)
 	if err != nil {
-		return in, invalidRequest(in.pod, err)
+		return in, invalidRequest(in.pod, cmp.Or(in.wrongNADName, err))
 	}
 	in.request.NADKey = p.attachments.FreeNADKey(c.containerID, c.ifname, in.request.NADKey)
 	in.guest, err = p.pods.FindGuest(ctx, in.pod, c.ifname, in.request.Request, config.Conf)

@@ -34,7 +34,7 @@ func applySelection(a *state.Add, in planInput) (ignored []string, err error) {
 	if address.Addr.IsValid() && a.StaticOnly {
 		addressErr = fmt.Errorf("field ips: it asks a DHCP server for %s, but the network has none (ipam.ipv4 is static): remove ips, and use the annotation %s", address.Addr, selection.StaticAnnotation)
 	}
-	if err := cmp.Or(fieldErr, addressErr); err != nil {
+	if err := cmp.Or(in.wrongNADName, fieldErr, addressErr); err != nil {
 		if !a.IsMigrationTarget() {
 			// Remedy: Correct the named field in the pod's [network selection](configuration.md#pods).
 			return nil, cnierr.WithCode(types.ErrInvalidNetworkConfig, fmt.Errorf("pod %s/%s: network selection of %s: %w", a.Namespace, a.Pod, a.Conf.NADName, selection.Blame(err)))

@@ -7,6 +7,7 @@ package e2e
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -69,6 +70,16 @@ func TestHotPlug(t *testing.T) {
 	if third.String() == second.String() {
 		t.Errorf("both interfaces have %s", third)
 	}
+	works("net2", "net3")
+	// A copy of the NAD that has kept its netAttachDefName can't be plugged in. Existing interfaces don't depend on the selection.
+	selects("copy@net2, lan@net3, copy@net4")
+	if _, err := w.CNI(t.Context(), 0, call("ADD", "net4")); err == nil || !strings.Contains(err.Error(), "netAttachDefName") {
+		t.Errorf("ADD of a copied NAD: got the error %v, want one that names netAttachDefName", err)
+	}
+	w.callCNI(0, call("DEL", "net4"))
+	check := call("CHECK", "net2")
+	check.Config = w.confWith(map[string]any{"prevResult": w.callCNI(0, call("ADD", "net2"))})
+	w.callCNI(0, check)
 	works("net2", "net3")
 	selects(`[]`)
 	w.callCNI(0, call("DEL", "net2"))

@@ -57,4 +57,16 @@ func TestMultusDefaultNetworks(t *testing.T) {
 		t.Errorf("ADD of a pod that selects a NAD twice: got the error %v, want %q", err, remedy)
 	}
 	must(t, add("named", "lan@lan1, lan@lan2"))
+
+	// No pod selects the default network, and yet the copy of a NAD must not pass for one.
+	copied := s.LAN()
+	copied.Name = "copy"
+	copied.Config["netAttachDefName"] = "default/lan"
+	must(t, s.PutNetwork(copied))
+	for name, selection := range map[string]string{"alone": "copy", "first": "copy, lan", "last": "lan, copy", "interface": "copy@lan1"} {
+		const want = `netAttachDefName: Invalid value: "default/lan"`
+		if err := add(name, selection); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("ADD of a pod that selects %q: got the error %v, want %q", selection, err, want)
+		}
+	}
 }
