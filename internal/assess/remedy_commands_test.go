@@ -17,7 +17,8 @@ import (
 // TestOnlyPlainNamesGoIntoCommands tries the names that a tenant writes, and that the API server doesn't validate.
 func TestOnlyPlainNamesGoIntoCommands(t *testing.T) {
 	long := strings.Repeat("a", 1230)
-	for name, isPlain := range map[string]bool{"db-1.prod": true, "--dry-run=client": false, "-A": false, "a b": false, "$(id)": false, long + "'" + long: false} {
+	names := map[string]bool{"db-1.prod": true, "--dry-run=client": false, "-A": false, "a b": false, "$(id)": false, long + "'" + long: false}
+	for name, isPlain := range names {
 		owned := healthy()
 		owned.Subject.OwnerReferences = []metav1.OwnerReference{{APIVersion: "apps/v1", Kind: "StatefulSet", Name: name, Controller: new(true)}}
 		vm := healthy()
