@@ -19,6 +19,7 @@ const (
 	checkRemoval       reconcile.Name = "finish removal"
 	checkLostLease     reconcile.Name = "resume lease"
 	checkMigratedLease reconcile.Name = "take over lease"
+	checkRejectedLease reconcile.Name = "decline rejected lease"
 	checkProblems      reconcile.Name = "report problems"
 	checkGuestPod      reconcile.Name = "reread guest's pod"
 	checkGuestPort     reconcile.Name = "restart guest's port"
@@ -78,6 +79,13 @@ func (s *Server) checks() []reconcile.Check {
 			Name: checkMigratedLease, Run: reconcile.Once(s.retries.takeOverLease), // due when a guest has arrived
 			AtOnce: retriesAtOnce, FirstRetry: firstUndoRetry,
 			Failure: "can't take over the lease of a guest that has migrated here; will retry",
+		},
+		{
+			Name: checkRejectedLease, Run: s.checkGuestLease,
+			DueOnUpdate: s.hasRejectedGuestLease, UpdateDelay: handoverTime,
+			Unlocked:   true, // It takes the lock in a way that a DEL can interrupt.
+			FirstRetry: handoverTime,
+			Failure:    "can't decline a VM's lease of an address that a node or another pod has; will retry", LogOnce: true,
 		},
 		{
 			Name: checkProblems, Run: s.monitor.check,

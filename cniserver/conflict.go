@@ -15,6 +15,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnierr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
@@ -26,7 +27,7 @@ const (
 	// answerTime is how long an ADD waits for a rejection if another host has answered for its address, and it can't test
 	// whether OVN lets the address pass. That host may not be a pod, and then the controller reports nothing.
 	answerTime = 4 * time.Second
-	// maxDeclines is how many times an ADD declines the same address. The first DECLINE may have been lost.
+	// maxDeclines is how many times the node declines the same address for one ADD. The first DECLINE may have been lost.
 	maxDeclines = 2
 )
 
@@ -66,7 +67,7 @@ func retryAfterDecline(ctx context.Context, attach func(last *conflictError) err
 	for {
 		err := attach(last)
 		conflict, ok := errors.AsType[*conflictError](err)
-		if !ok && err != nil && last != nil {
+		if !ok && err != nil && last != nil && !errors.Is(err, errNoLeaseAfterDecline) {
 			return fmt.Errorf("%w (before that, %v)", err, last)
 		}
 		if !ok || !conflict.declined || ctx.Err() != nil {
@@ -89,10 +90,18 @@ func (o *ovnWaiter) declineLease(ctx context.Context, a *state.Add, rejection *p
 	if !o.leases.MayDecline(a) {
 		return conflict
 	}
-	o.log.Warn("the DHCP server has leased an address that a node or another pod has; declining it", "pod", a.Namespace+"/"+a.Pod, "address", conflict.addr, "server", conflict.server)
-	err := o.leases.Decline(ctx, a)
-	conflict.declined = err == nil
-	return errors.Join(conflict, err)
+	if err := o.leases.Decline(ctx, a); err != nil {
+		return errors.Join(conflict, err)
+	}
+	conflict.declined = true
+	o.noteDecline(a.Attachment, a.Lease, conflict)
+	return conflict
+}
+
+func (o *ovnWaiter) noteDecline(a state.Attachment, lease dhcp.Lease, conflict *conflictError) {
+	o.log.Warn("the DHCP server has leased an address that a node or another pod has; declining it",
+		"pod", a.Namespace+"/"+a.Pod, "address", conflict.addr, "server", conflict.server)
+	o.declines.add(a, lease, conflict)
 }
 
 // declineOnConflict is for an ADD that hasn't seen OVN let its address pass. It gives the controller time, as long as

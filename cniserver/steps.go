@@ -137,7 +137,7 @@ func (s *attacher) unplug(ctx context.Context, a state.Attachment) error {
 // acquireLease gets the ADD's lease. Repeating messages that are only queued would use up the frame budget, and so delay
 // the ADDs whose messages are lost.
 func (s *attacher) acquireLease(ctx context.Context, a *state.Add) error {
-	return s.leases.Acquire(s.ovn.allowForLag(ctx), a)
+	return s.ovn.declines.explain(a, s.leases.Acquire(s.ovn.allowForLag(ctx), a))
 }
 
 // applyLease applies the lease to the pod's interface, unless the lease belongs to a guest, and writes the address to

@@ -145,7 +145,7 @@ func (s *Server) createComponents() (err error) {
 	}
 	s.offerer = s.newOfferer(prober)
 	s.leaseWatch = s.newLeaseWatch(prober)
-	s.monitor = &attachmentMonitor{attachments: s.attachments, pods: s.pods, inspect: s.inspect, leases: s.leaseWatch.Problems, measured: s.site.ResultOf, recorded: map[podEntry]findings{}}
+	s.monitor = &attachmentMonitor{attachments: s.attachments, pods: s.pods, inspect: s.inspect, leases: s.leaseProblems, measured: s.site.ResultOf, recorded: map[podEntry]findings{}}
 	s.starts = starts.NewTracker(pods.GetPod)
 	s.retries = &backgroundRetrier{
 		attachments: s.attachments, postponed: s.postponed, leases: s.leases, interfaces: s.interfaces, reconciler: s.reconciler, log: cfg.Log,

@@ -263,7 +263,12 @@ func (k *Keeper) acquireLocked(lock *keyLock, c Client, netnsID string, target r
 			return Lease{}, err
 		}
 	}
-	run := func(p conn) (Lease, error) { return acquireOn(lock.ctx, p, c.IfName, cfg, opts) }
+	run := func(p conn) (Lease, error) {
+		if c.Replies != nil {
+			p = splitConn{conn: p, replies: c.Replies.raw()}
+		}
+		return acquireOn(lock.ctx, p, c.IfName, cfg, opts)
+	}
 	var lease Lease
 	var err error
 	if c.Link != nil {

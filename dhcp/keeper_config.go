@@ -103,6 +103,8 @@ type Client struct {
 	// Link is the client's interface, if the caller has opened it by Netns and IfName. An Acquire or Discover uses it
 	// until it returns, and the caller closes it. If Link is nil, the Keeper opens the interface when it needs to.
 	Link *Link
+	// Replies is the link on which an Acquire or Discover gets its answers, if it sends on another. Optional.
+	Replies *Link
 	// LinkID is the interface's Link.ID. If it and Netns are set, the client keeps its lease when the interface gets
 	// another hardware address. Otherwise the interface then counts as gone. Optional.
 	LinkID string

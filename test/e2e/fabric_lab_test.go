@@ -125,6 +125,6 @@ func (w *world) addVMRequesting(name string, addr netip.Prefix) net.HardwareAddr
 	if v.addr != addr {
 		w.t.Fatalf("VM %s has leased %s, want %s", name, v.addr, addr)
 	}
-	w.addGuest(v)
+	w.must(w.addGuest(v).LinkUp(w.t.Context()))
 	return v.mac
 }

@@ -17,8 +17,8 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
-// TestServerLosesLeases has Kea lease the addresses of two running pods again, one on each node. A single ADD of
-// a pod or a virtual machine must decline those that it gets, and end with a free one. Kea offers the next address
+// TestServerLosesLeases has Kea lease the addresses of two running pods again, one on each node. A new
+// pod or a virtual machine must decline those that it gets, and end with a free one. Kea offers the next address
 // whenever a DISCOVER is repeated, so an ADD may skip some.
 func TestServerLosesLeases(t *testing.T) {
 	t.Parallel()
@@ -66,6 +66,9 @@ func (w *world) addAfterLeaseLoss(kea *lab.Kea, held []netip.Addr, name string, 
 	pod, netns := w.newPod(name, node)
 	call := w.Attach("ADD", pod, w.lan, netns)
 	_, addr := resultAddresses(w.t, w.callCNI(node, call))
+	if w.vms {
+		addr = w.waitForAddressOtherThan(pod, held...)
+	}
 	log := kea.Log()[before:]
 	if slices.Contains(held, addr.Addr()) {
 		w.t.Errorf("%s got %s, which another pod holds", name, addr)

@@ -90,19 +90,19 @@ func (n *Announcer) AnnounceUntilSeen(ctx context.Context, a *state.Add, link *d
 	return nil
 }
 
-// PlanForVM decides which addresses of a VM's ADD the node announces. It leaves those to the guest that another host may
-// have: a leased one for which a host itself has answered, and adopted ones, which the guest may no longer use.
+// PlanForVM decides which addresses of a VM's ADD the node announces. It leaves adopted ones to the guest, which may no
+// longer use them.
 //
 // A migrating guest's addresses are announced as soon as the record shows its arrival, which it does only if the node watches
 // the guest. A balance-slb bond on the old node accepts nothing but gratuitous ARP from a MAC address that it knows as local.
 func (n *Announcer) PlanForVM(a *state.Add) {
 	for _, announcement := range n.pendingInAdd(a) {
-		isInUse := announcement.Source == portaddr.Lease && a.GuestAddressInUse && !a.OnlyProxyAnswered
 		switch {
 		case a.AwaitsMigration():
 			announcement.due = time.Now()
+			announcement.needsProbe = false
 			n.record(a.Key(), announcement)
-		case a.Guest.Migrating, isInUse, announcement.Source == portaddr.Adopted:
+		case a.Guest.Migrating, announcement.Source == portaddr.Adopted:
 			n.record(a.Key(), announcement.finished())
 		}
 	}

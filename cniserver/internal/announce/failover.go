@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
@@ -35,6 +36,7 @@ func (n *Announcer) withoutMoved(ctx context.Context, a state.Attachment, due []
 	}
 	asking.Wait()
 	for i, announcement := range due {
+		announcement.needsProbe = false
 		switch answers[i] {
 		case probe.Yes:
 			kept = append(kept, announcement)
@@ -51,6 +53,8 @@ func (n *Announcer) withoutMoved(ctx context.Context, a state.Attachment, due []
 // on a device with another MAC address.
 func (n *Announcer) isStillTrue(ctx context.Context, a state.Attachment, next announcement) probe.Answer {
 	switch {
+	case next.needsProbe && n.prober.IsUsedOutside(ctx, a, podapi.LeaseFromEntry(n.entryOf(a), time.Time.UTC)):
+		return probe.No
 	case a.IsAudited():
 		return n.prober.AskPairing(ctx, a, next.mac, next.Prefix)
 	case next.mayHaveMoved(a) && !n.guestHas(ctx, a, next):

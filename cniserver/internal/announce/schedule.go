@@ -32,6 +32,8 @@ const (
 type announcement struct {
 	portaddr.Address
 	mac net.HardwareAddr
+	// needsProbe says that an outside host may have the address: the node has leased it for a guest, and nobody has checked it.
+	needsProbe bool
 	// tries is maxTries when the address has been announced.
 	tries int
 	// silences counts the tries at which the guest did not answer for the address.
@@ -101,6 +103,7 @@ func (s schedule) withAddresses(now time.Time, a state.Attachment, addrs portadd
 			continue
 		}
 		n := announcement{Address: addr, mac: mac, due: now}
+		n.needsProbe = addr.Source == portaddr.Lease && addr.MAC == a.MAC && a.AddressKind() == state.GuestOVN
 		if addr.Source == portaddr.Lease && (a.GuestSetsIPv4() || addr.MAC != a.MAC) && !a.HasTakenOver(addr.MAC) {
 			n.due = now.Add(declineTime)
 		}

@@ -19,6 +19,9 @@ import (
 // answers only messages from the port's current address or from 0.0.0.0.
 func (g *Tracker) handleGuestDHCP(ctx context.Context, key string, dhcpMessage watcher.Sighting) error {
 	a, ok := g.attachments.Get(key)
+	if renewal, isRequest := dhcpMessage.(watcher.Request); isRequest && a.GuestAsksServer() {
+		return g.refuseDeclined(a, renewal)
+	}
 	if !ok || a.State != state.Live || !a.OVNAnswersGuest() || !a.IsStatic() && !g.keeper.Holds(key) {
 		return nil
 	}
@@ -30,6 +33,11 @@ func (g *Tracker) handleGuestDHCP(ctx context.Context, key string, dhcpMessage w
 	if !ok || !asked.Addr.IsValid() || leased && lease.Addr.Addr() == asked.Addr {
 		return nil
 	}
+	return refuse(a, asked, netip.MustParseAddr(podnet.AnsweringServer))
+}
+
+// refuse sends a guest the NAK for a REQUEST.
+func refuse(a state.Attachment, asked watcher.Request, serverID netip.Addr) error {
 	link, err := dhcp.OpenLink("", a.HostIfName)
 	if err != nil {
 		return err
@@ -39,5 +47,5 @@ func (g *Tracker) handleGuestDHCP(ctx context.Context, key string, dhcpMessage w
 	if err != nil {
 		return err
 	}
-	return dhcp.Refuse(link, a.HardwareAddr(), asked.XID, netip.MustParseAddr(podnet.AnsweringServer), server)
+	return dhcp.Refuse(link, a.HardwareAddr(), asked.XID, serverID, server)
 }

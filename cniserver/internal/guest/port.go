@@ -45,6 +45,7 @@ type guestPort struct {
 	hadLease bool
 	// provisional is the address of a lease that only the ADD has held, or the zero Addr.
 	provisional netip.Addr
+	declined    nodeDecline
 
 	migration
 	claimChecks
@@ -88,6 +89,9 @@ func (p *guestPort) handleSighting(now time.Time, seen watcher.Sighting) {
 		if watcher.Announces(seen) {
 			p.markGuestArrived()
 		}
+		return
+	}
+	if p.followDecline(seen) {
 		return
 	}
 	// ARP from a virtual IP doesn't mean that the guest has changed its own address.

@@ -158,6 +158,9 @@ func (r *Releaser) NeedsBridge(key string) bool {
 // SendRelease is the keepers' callback for a RELEASE that can't use the pod's interface. It calls ReleaseFromBridge.
 func (r *Releaser) SendRelease(ctx context.Context, key string, lease dhcp.Lease) error {
 	a, _ := r.attachments.Get(key) // if there is none, ReleaseFromBridge says so
+	if a.NeverUsed && r.prober.IsUsedOutside(ctx, a, lease) {
+		return nil // The RELEASE would come from that host's address, and let the server offer it again.
+	}
 	return r.ReleaseFromBridge(ctx, key, a, lease)
 }
 

@@ -4,8 +4,10 @@
 package podapi
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"net/netip"
 	"slices"
 
 	"github.com/containernetworking/cni/pkg/types"
@@ -52,12 +54,29 @@ func (r *Reader) RejectionOf(ctx context.Context, a *state.Add, wanted podevent.
 		return nil, err
 	}
 	problems := r.ProblemsIn(pod, a.NADKey)
-	for _, p := range problems {
-		if p.Fact.Rejects(wanted) {
-			return &Rejection{Fact: p.Fact, Text: textOf(p), Reserved: p.Reserved != ""}, nil
-		}
+	if rejection := rejectionAmong(problems, wanted); rejection != nil {
+		return rejection, nil
 	}
 	return r.rejectionByOlderController(ctx, a, problems, wanted.Address), nil
+}
+
+// RejectionInEntry is RejectionOf for an IP address after the ADD. It reads no Events, which outlast their conflicts.
+func (r *Reader) RejectionInEntry(ctx context.Context, a state.Attachment, addr netip.Addr) (*Rejection, error) {
+	pod, err := r.PodOf(ctx, a)
+	if err != nil {
+		return nil, err
+	}
+	problems := r.ProblemsIn(pod, a.NADKey)
+	return cmp.Or(rejectionAmong(problems, podevent.Fact{Address: addr}), rejectionWithoutFacts(problems, addr)), nil
+}
+
+func rejectionAmong(problems []entryproblem.Problem, wanted podevent.Fact) *Rejection {
+	for _, p := range problems {
+		if p.Fact.Rejects(wanted) {
+			return &Rejection{Fact: p.Fact, Text: textOf(p), Reserved: p.Reserved != ""}
+		}
+	}
+	return nil
 }
 
 // Problems returns the controller's problems with an ADD's attachment, for an error to quote. If the entry has none, it

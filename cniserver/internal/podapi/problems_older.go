@@ -22,11 +22,8 @@ func (r *Reader) rejectionByOlderController(ctx context.Context, a *state.Add, i
 	if !addr.IsValid() {
 		return nil
 	}
-	for _, p := range inEntry {
-		rejection := rejectionIn(podevent.NewProblem(p.Reason, p.Message, nil), addr)
-		if rejection != nil && !p.Fact.IsRejection() {
-			return rejection
-		}
+	if rejection := rejectionWithoutFacts(inEntry, addr); rejection != nil {
+		return rejection
 	}
 	if slices.ContainsFunc(inEntry, func(p entryproblem.Problem) bool { return p.Fact != podevent.Fact{} }) {
 		return nil // the controller isn't an older one
@@ -37,6 +34,16 @@ func (r *Reader) rejectionByOlderController(ctx context.Context, a *state.Add, i
 		rejection := rejectionIn(event, addr)
 		if rejection != nil {
 			rejection.MayBeOver = true
+			return rejection
+		}
+	}
+	return nil
+}
+
+func rejectionWithoutFacts(inEntry []entryproblem.Problem, addr netip.Addr) *Rejection {
+	for _, p := range inEntry {
+		rejection := rejectionIn(podevent.NewProblem(p.Reason, p.Message, nil), addr)
+		if rejection != nil && !p.Fact.IsRejection() {
 			return rejection
 		}
 	}

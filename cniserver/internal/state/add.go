@@ -58,10 +58,8 @@ type Add struct {
 	Offline bool
 	// FirstLease says that a server has given Lease to this ADD, and that the VM is not known to have had it before.
 	FirstLease bool
-	// GuestAddressInUse says that another host has answered an ARP probe for the address that was leased for a VM.
+	// GuestAddressInUse says that the ADD has probed for the address that was leased for a VM, and another host has answered.
 	GuestAddressInUse bool
-	// OnlyProxyAnswered says that no host has confirmed that answer by unicast. It may be from a switch's old entry.
-	OnlyProxyAnswered bool
 	// NextHopAnswered says that the ADD has got a reply to ARP or neighbor discovery.
 	NextHopAnswered bool
 	// Reachability is what the ADD writes into its entry about the site.

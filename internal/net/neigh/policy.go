@@ -60,7 +60,7 @@ var (
 	// for its own ports come in time, because OVN sends them before the probe leaves the node.
 	QuickCheck = Policy{Tries: 3, ARPWait: 150 * time.Millisecond, Rounds: 1, WaitAfterNextHop: 20 * time.Millisecond, AcceptsProxy: true}
 
-	// GuestCheck is QuickCheck for the ADD of a VM, which has no other way to notice a conflict. A pod in another zone
+	// GuestCheck is QuickCheck for the new lease of a VM, where nothing else would notice a conflict. A pod in another zone
 	// answers through the physical network, and on a busy node long after the next hop.
 	GuestCheck = Policy{Tries: 3, ARPWait: 150 * time.Millisecond, Rounds: 1, WaitAfterNextHop: 150 * time.Millisecond, AcceptsProxy: true}
 

@@ -1,0 +1,117 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cniserver
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+const (
+	// declineMemory is how long a DECLINE counts. Kea withholds the address for as long by default.
+	declineMemory = 24 * time.Hour
+	// maxDeclinesOfGuest limits the DECLINEs for all addresses that a VM gets after one ADD.
+	maxDeclinesOfGuest = 256
+)
+
+// declineHistory has the node's DECLINEs for each client since an ADD last got it a lease. A server that has reserved the declined
+// address may offer that client nothing more, and only this history then shows why. The zero value is ready for use.
+type declineHistory struct {
+	mu       sync.Mutex
+	byClient map[decliningClient]declines
+}
+
+type decliningClient struct {
+	on             state.Segment
+	namespace, mac string
+}
+
+type declines struct {
+	leases []dhcp.Lease
+	// last is when the latest was sent. conflict is its cause, or nil if the client has had another address since.
+	last     time.Time
+	conflict *conflictError
+}
+
+func decliningClientOf(a state.Attachment) decliningClient {
+	return decliningClient{a.Segment(), a.Namespace, a.MAC}
+}
+
+// with calls use with a client's history, which it may change.
+func (h *declineHistory) with(a state.Attachment, use func(*declines)) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.byClient == nil {
+		h.byClient = map[decliningClient]declines{}
+	}
+	maps.DeleteFunc(h.byClient, func(_ decliningClient, d declines) bool { return time.Since(d.last) > declineMemory })
+	d := h.byClient[decliningClientOf(a)]
+	use(&d)
+	h.byClient[decliningClientOf(a)] = d
+}
+
+func (h *declineHistory) add(a state.Attachment, lease dhcp.Lease, conflict *conflictError) {
+	h.with(a, func(d *declines) { *d = declines{append(d.leases, lease), time.Now(), conflict} })
+}
+
+// allows reports whether a lease may be declined: each grant once, and each address maxDeclines times.
+func (h *declineHistory) allows(a state.Attachment, lease dhcp.Lease) bool {
+	var earlier []dhcp.Lease
+	h.with(a, func(d *declines) { earlier = d.leases })
+	times := 0
+	for _, declined := range earlier {
+		if declined.Addr != lease.Addr {
+			continue
+		}
+		if declined.Acquired.Equal(lease.Acquired) {
+			return false
+		}
+		times++
+	}
+	return times < maxDeclines && len(earlier) < maxDeclinesOfGuest
+}
+
+// explain takes the result of an ADD's DHCP exchange. If that got no lease after a DECLINE, the conflict replaces all guesses.
+func (h *declineHistory) explain(a *state.Add, err error) error {
+	h.with(a.Attachment, func(d *declines) {
+		if err == nil && !a.Offline {
+			*d = declines{}
+		}
+		if _, isSilent := errors.AsType[*dhcp.SilenceError](err); isSilent && d.conflict != nil {
+			err = fmt.Errorf("%w; %w: %v", leases.WithoutConclusion(err), errNoLeaseAfterDecline, d.conflict)
+		}
+	})
+	return err
+}
+
+// Remedy: If the server has reserved the address for this workload, reserve another one, or stop the holder. The server may
+// withhold a declined address until you delete its lease.
+var errNoLeaseAfterDecline = errors.New("no lease was granted since the node declined the last one")
+
+// leaseProblems returns the problems with an attachment's leases, and the conflict that has left a VM without one.
+func (s *Server) leaseProblems(a state.Attachment, recorded []entryproblem.Problem) []entryproblem.Problem {
+	problems := s.leaseWatch.Problems(a, recorded)
+	e := s.syncer.ExpectedEntry(a)
+	addr := e.Leased().Addr()
+	s.ovn.declines.with(a, func(d *declines) {
+		switch {
+		case d.conflict == nil, addr == d.conflict.addr: // The controller reports a rejected address.
+		case addr.IsValid(), e.DHCP.State == podnet.StateBound:
+			d.conflict = nil
+		default:
+			problems = append(problems, entryproblem.Problem{Reason: podevent.AddressInUse, Message: fmt.Sprintf("%v: %v", errNoLeaseAfterDecline, d.conflict)})
+		}
+	})
+	return problems
+}

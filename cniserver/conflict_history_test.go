@@ -1,0 +1,52 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cniserver
+
+import (
+	"errors"
+	"net/netip"
+	"testing"
+	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+)
+
+func TestDeclinesAreLimited(t *testing.T) {
+	var h declineHistory
+	var a state.Attachment
+	for i, step := range []struct {
+		addr    string
+		granted int64
+		want    bool
+	}{
+		{"192.0.2.1/24", 1, true},
+		{"192.0.2.1/24", 1, false},
+		{"192.0.2.1/24", 2, true},
+		{"192.0.2.1/24", 3, false},
+		{"192.0.2.2/24", 4, true},
+	} {
+		lease := dhcp.Lease{Addr: netip.MustParsePrefix(step.addr), Acquired: time.Unix(step.granted, 0)}
+		if got := h.allows(a, lease); got != step.want {
+			t.Fatalf("step %d: allowed: %v, want %v", i, got, step.want)
+		}
+		if step.want {
+			h.add(a, lease, &conflictError{})
+		}
+	}
+}
+
+func TestDeclineExplainsSilenceUntilNextLease(t *testing.T) {
+	var h declineHistory
+	own := &state.Add{}
+	stranger := &state.Add{Attachment: state.Attachment{Namespace: "other"}}
+	isExplained := func(a *state.Add) bool { return errors.Is(h.explain(a, &dhcp.SilenceError{}), errNoLeaseAfterDecline) }
+	h.add(own.Attachment, dhcp.Lease{}, &conflictError{})
+	if !isExplained(own) || isExplained(stranger) {
+		t.Error("the conflict must be named to its own client, and to no other namespace")
+	}
+	if h.explain(own, nil) != nil || isExplained(own) {
+		t.Error("the conflict is still named after a lease")
+	}
+}
