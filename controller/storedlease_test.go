@@ -90,3 +90,29 @@ func TestStoredLeaseGoesWithItsNetwork(t *testing.T) {
 		}
 	}, fixture.NAD, fixture.VM("p1", mac1, "192.0.2.5/24", podnet.StateBound))
 }
+
+// TestStoredIdentity checks that a VM's next pod is told the guest's identity, unless that is another client's.
+func TestStoredIdentity(t *testing.T) {
+	rival := strings.Replace(fixture.VM("p3", "0a:00:00:00:00:03", "192.0.2.6/24", podnet.StateBound), `"state"`, `"client_id":"ff01","state"`, 1)
+	rival = strings.Replace(rival, "vm.kubevirt.io/name", "app", 1)
+	for identity, want := range map[string]bool{
+		"3d02ff023c0141ff": true,
+		"3d0701" + strings.ReplaceAll(mac1, ":", "") + "ff": true,
+		"3d02ff01ff":           false,
+		"3d07010a0000000009ff": false,
+	} {
+		var written []string
+		first := strings.Replace(fixture.VM("p1", mac1, "192.0.2.5/24", podnet.StateBound), `"state"`, `"renewal":{"identity":"`+identity+`"},"state"`, 1)
+		teller(&written, func(*bench) error { return nil }).run(t, func(b *bench) {
+			synctest.Wait()
+			b.m.remove(object.KindPod, "ns/p1")
+			b.m.set(t, rival)
+			time.Sleep(time.Minute)
+			b.m.set(t, fixture.VM("p2", mac1, "", ""))
+			synctest.Wait()
+			if all := strings.Join(written, ""); !strings.Contains(all, "stored_lease") || strings.Contains(all, identity) != want {
+				t.Errorf("written %v, want a stored lease, with identity %s: %v", written, identity, want)
+			}
+		}, fixture.NAD, first)
+	}
+}

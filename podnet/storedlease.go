@@ -16,6 +16,8 @@ type StoredLease struct {
 	Server  netip.Addr   `json:"server,omitzero"`
 	// Expires is zero for a lease without end.
 	Expires time.Time `json:"expires,omitzero"`
+	// Identity is the guest's last GuestRenewal.Identity, with which the next ADD asks for the lease. It is untrusted.
+	Identity string `json:"identity,omitempty"`
 	// Answer is set if OVN answered the guest.
 	Answer *Answer `json:"answer,omitempty"`
 }

@@ -6,8 +6,10 @@ package watcher
 import (
 	"bytes"
 	"fmt"
+	"maps"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/dhcpidentity"
 )
 
 // matchByMAC is the advice on how to make a server treat the ADD and the guest as the same client.
@@ -25,7 +27,19 @@ func (n *stateTransition) reportClientIDMismatch(lease dhcp.Lease) {
 		return
 	}
 	n.addEvent(true, ReasonClientIDDiffers, "DHCP server %s gave %s to the ADD (%s), but %s to the guest (%s); unless its reservation was changed, %s",
-		lease.Server, probe.Addr.Addr(), describeClientID(probe.ClientID), lease.Addr.Addr(), describeClientID(lease.ClientID), matchByMAC)
+		lease.Server, probe.Addr.Addr(), describeClientID(probe.ClientID), lease.Addr.Addr(), describeClientID(lease.ClientID), mismatchAdvice(probe, lease))
+}
+
+// mismatchAdvice names only the settings that can have kept a server from giving a guest the ADD's lease.
+func mismatchAdvice(ofAdd, ofGuest dhcp.Lease) string {
+	advice := matchByMAC
+	if len(ofAdd.ClientID) == 0 { // Kea and dnsmasq find such a lease by its MAC address, whatever their settings.
+		advice = `check for ISC dhcpd without "ignore-client-uids true;"`
+	}
+	if maps.EqualFunc(dhcpidentity.Classes(ofAdd.GuestIdentity), dhcpidentity.Classes(ofGuest.GuestIdentity), bytes.Equal) {
+		return advice
+	}
+	return "the server may choose the pool by the guest's vendor or user class, which the VM's next ADD sends too; if it has no such pools, " + advice
 }
 
 // clientIDAdvice returns the end of an Event's message if the ADD's lease may be the reason why the guest gets no

@@ -31,3 +31,20 @@ func TestUnansweredGuestGetsAdvice(t *testing.T) {
 		}
 	}
 }
+
+func TestMismatchAdvice(t *testing.T) {
+	const withClass = "3c0141ff"
+	for name, test := range map[string]struct {
+		ofAdd              dhcp.Lease
+		wantKea, wantClass bool
+	}{
+		"the ADD sent only the MAC address": {wantClass: true},
+		"the ADD sent the class":            {ofAdd: dhcp.Lease{GuestIdentity: withClass}},
+		"the ADD sent an identifier too":    {ofAdd: dhcp.Lease{GuestIdentity: withClass, ClientID: []byte{1, 2}}, wantKea: true},
+	} {
+		got := mismatchAdvice(test.ofAdd, dhcp.Lease{GuestIdentity: withClass})
+		if strings.Contains(got, "match-client-id") != test.wantKea || strings.Contains(got, "class") != test.wantClass {
+			t.Errorf("%s: the advice is %q", name, got)
+		}
+	}
+}

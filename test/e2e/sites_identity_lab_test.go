@@ -8,9 +8,12 @@ package e2e
 import (
 	"testing"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
@@ -144,16 +147,55 @@ func TestSitesFailedAddKeepsGuestsLease(t *testing.T) {
 	w.eventually(func() string { return w.leaseMismatch(h) + w.dnsMismatch(h) })
 }
 
-// TestSitesHiddenLease restarts a guest whose lease dhcpd doesn't give to the ADD, on a port that can't follow.
+// TestSitesHiddenLease restarts a guest whose lease dhcpd gives only to an ADD with the guest's identifier. The last ADD
+// may send none, and its port can't follow.
 func TestSitesHiddenLease(t *testing.T) {
 	t.Parallel()
 	w := newSiteWorld(t)
 	w.startServer(lab.SiteConfig{Kind: lab.ServerDhcpd})
 	hosts := w.newHosts(lab.Networkd)
 	w.runHosts(hosts, w.bootAsGuest)
+	w.runHosts(hosts, w.bootAsGuest)
+	w.assertAddFoundAddress(hosts[0])
 	first := hosts[0].vm
 	w.removePod(first)
+	w.setIPAM(podnet.IPAM{GuestClientID: podnet.GuestClientIDNone})
 	w.lan = w.lanWith(map[string]any{"learn": podnet.LearnOff})
 	w.must(w.PutNetwork(w.lan))
 	w.waitForPodEvent(w.startVM(first.machine, 0).pod, watcher.ReasonClientIDDiffers, "ignore-client-uids true")
+}
+
+// TestRestartInPoolOfClass restarts a guest whose pool depends on its vendor class, on another node.
+func TestRestartInPoolOfClass(t *testing.T) {
+	t.Parallel()
+	const class = "MSFT 5.0"
+	w := newWorld(t, site.Options{Lab: lab.Options{Nodes: 2}})
+	kea, err := w.Lab.StartKeaWithClass(t.Context(), class)
+	w.must(err)
+	runAndStop := func(v *vm) {
+		g := w.addGuest(v)
+		g.ClientArgs = []string{"-V", class}
+		w.must(g.Start(t.Context()))
+		bound, err := g.Await(t.Context(), "bound", 1)
+		w.must(err)
+		v.addr = bound.Addr
+		w.waitForVMAddress(v, podnet.StateBound, v.addr)
+		w.waitForStoredLease(v)
+		w.must(g.Stop(t.Context()))
+		worldNode{w, v.node}.deleteLauncher(v, corev1.PodSucceeded)
+	}
+	first := w.newVM("windows", 0)
+	runAndStop(first)
+	second := w.startVM(first.machine, 1)
+	found := second.addr
+	runAndStop(second)
+	if found != first.addr || second.addr != first.addr {
+		t.Fatalf("the ADD found %s, and the guest got %s, want %s", found, second.addr, first.addr)
+	}
+
+	moved := w.hostPrefix(190)
+	w.must(kea.LoseLeasesExcept(t.Context(), first.mac, moved.Addr()))
+	if got := w.startVM(first.machine, 0).addr; got != moved {
+		t.Errorf("after the server has changed the address, the ADD found %s, want %s", got, moved)
+	}
 }

@@ -17,7 +17,7 @@
 //
 // # Guests that ask the server themselves
 //
-// The ADD only discovers the address. It asks with the MAC address alone, so that the server later gives
+// The ADD only discovers the address. Without a stored identity it asks with the MAC address alone, so that the server later gives
 // the guest the same lease, whichever client identifier the guest sends. A virtual function on
 // vfio-pci lends its interface for this one exchange, or the node asks through its own port: see state.Way. For a
 // migration's target no server is asked, and the device is set up but not borrowed.

@@ -35,6 +35,9 @@ func (m *Manager) askServerOrStartWithoutIt(ctx context.Context, a *state.Add, s
 	if !hints.FormerUnused {
 		a.Former = hints.Former
 	}
+	if hints.Stored != nil {
+		a.FormerIdentity = hints.Stored.Identity
+	}
 	if mayBeStatic(a) {
 		return m.startPossiblyStatic(ctx, a, source)
 	}

@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"net/netip"
 	"time"
@@ -18,6 +19,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/dhcpidentity"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -69,16 +71,53 @@ func (s guestDHCPSource) askServer(ctx context.Context, a *state.Add) error {
 	if err != nil {
 		return err
 	}
+	cfg.RequiredAddr = a.RequiredAddr
+	if asGuest, ok := lastClientOfGuest(a, cfg); ok {
+		limited, cancel := context.WithTimeout(ctx, min(lastClientWait, serverTimeout(ctx)))
+		defer cancel()
+		if err := s.askAs(limited, a, asGuest); err == nil || ctx.Err() != nil {
+			return err
+		}
+	}
+	cfg.Options = overlaid(dhcpidentity.Classes(a.FormerIdentity), cfg.Options)
+	return s.askAs(ctx, a, cfg)
+}
+
+// lastClientWait is how long an ADD asks as lastClientOfGuest. A server may ping the address for three seconds.
+const lastClientWait = 4 * time.Second
+
+// lastClientOfGuest returns a client with the guest's last identity, unless the network prescribes an identifier. usual is the
+// client of a first start. The guest may have sent another client's identifier, so the result takes only the guest's own address.
+func lastClientOfGuest(a *state.Add, usual dhcp.Config) (cfg dhcp.Config, ok bool) {
+	isPrescribed := usual.Fallback == nil
+	if a.FormerIdentity == "" || !a.Former.IsValid() || isPrescribed || cmp.Or(a.RequiredAddr, a.Former) != a.Former {
+		return cfg, false
+	}
+	cfg = clientWithIdentity(a.HWAddr, a.FormerIdentity)
+	cfg.HostName = cmp.Or(usual.HostName, cfg.HostName)
+	cfg.Options = overlaid(cfg.Options, usual.Options)
+	cfg.Request = usual.Request
+	cfg.RequiredAddr = a.Former
+	return cfg, true
+}
+
+// overlaid adds the options of ipam.provide to those of a guest, and returns these.
+func overlaid(ofGuest, provided map[uint8][]byte) map[uint8][]byte {
+	maps.Copy(ofGuest, provided)
+	return ofGuest
+}
+
+// askAs is askServer for one client.
+func (s guestDHCPSource) askAs(ctx context.Context, a *state.Add, cfg dhcp.Config) error {
 	cfg = adaptToSegment(a.Attachment, cfg)
 	cfg.RequestedAddr = a.Preferred
-	cfg.RequiredAddr = a.RequiredAddr
 	var offered netip.Addr
 	cfg.Selected = func(offer dhcp.Lease) error {
 		offered = offer.Addr.Addr()
 		return checkOffer(a, offer)
 	}
-	err = s.m.discoverGuestLease(ctx, a, cfg)
-	if a.Guest.Target || a.Former.IsValid() && a.Former == cmp.Or(a.Lease.Addr.Addr(), offered) {
+	err := s.m.discoverGuestLease(ctx, a, cfg)
+	if a.Guest.Target || a.Former.IsValid() && a.Former == cmp.Or(cfg.RequiredAddr, a.Lease.Addr.Addr(), offered) {
 		// The guest has this lease from an earlier boot, or the lease may belong to a guest that runs on another
 		// plugin's network. So an ADD that fails must not release it.
 		err = errors.Join(err, s.m.keeper.Forget(context.WithoutCancel(ctx), a.Key()))
@@ -150,7 +189,7 @@ func (m *Manager) warnIfPreviousLeaseRemains(ctx context.Context, a *state.Add) 
 
 // clientConfigForGuestDiscovery returns the client that asks for a guest's address. mode is ipam.guestClientID.
 //
-// The node doesn't know yet which identifier the guest will send. So it sends none by default: servers hand a lease
+// At a first start, the node doesn't know which identifier the guest will send. So it sends none by default: servers hand a lease
 // without an identifier over to any client with the same MAC address. A host name would go into dynamic DNS under a
 // client identity that differs from the guest's (RFC 4701). What ipam.provide sets is sent in any mode.
 func clientConfigForGuestDiscovery(mac net.HardwareAddr, hostName string, ipam *podnet.IPAM, mode string) (dhcp.Config, error) {

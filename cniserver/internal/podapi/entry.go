@@ -74,6 +74,7 @@ func LeasedEntry(a state.Attachment, lease dhcp.Lease, routes []dhcp.Route) podn
 	if state == podnet.StateOpen {
 		e.DHCP.Source = netip.IPv4Unspecified() // a guest that boots has no address
 		e.DHCP.Renewal.Identity = lease.GuestIdentity
+		e.DHCP.ClientID = cmp.Or(a.ClientID, unlessDefault(hex.EncodeToString(lease.ClientID), a.MAC))
 	}
 	if !a.IsVM() && !lease.Expires.IsZero() {
 		e.DHCP.Renews = lease.Renew.UTC().Truncate(time.Second)
@@ -84,10 +85,7 @@ func LeasedEntry(a state.Attachment, lease dhcp.Lease, routes []dhcp.Route) podn
 
 // GuestEntry returns the annotation entry for what the node has observed on a guest's port.
 func GuestEntry(a state.Attachment, p watcher.Publication) podnet.Entry {
-	a.ClientID = p.ClientID
-	if strings.EqualFold(a.ClientID, "01"+strings.ReplaceAll(a.MAC, ":", "")) {
-		a.ClientID = "" // the default
-	}
+	a.ClientID = unlessDefault(p.ClientID, a.MAC)
 	var lease dhcp.Lease
 	if p.Addr.IsValid() {
 		lease = dhcp.Lease{Addr: p.Addr, Gateway: p.Gateway, Server: p.Server, Expires: p.Expires}
@@ -99,6 +97,14 @@ func GuestEntry(a state.Attachment, p watcher.Publication) podnet.Entry {
 		e.DHCP.Renews = a.Watched.State.Opened.UTC().Truncate(time.Second) // a past time, since the node may miss renewals on a VF
 	}
 	return e
+}
+
+// unlessDefault returns a client identifier, or "" if it is the default one for a MAC address.
+func unlessDefault(clientID, mac string) string {
+	if strings.EqualFold(clientID, "01"+strings.ReplaceAll(mac, ":", "")) {
+		return ""
+	}
+	return clientID
 }
 
 // dhcpSource returns the address, other than that of its lease, from which a guest may send to DHCP servers. It is

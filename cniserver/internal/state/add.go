@@ -49,6 +49,8 @@ type Add struct {
 	Lease dhcp.Lease
 	// Former is the address that a virtual machine had before, or the zero Addr if there is none.
 	Former netip.Addr
+	// FormerIdentity is the identity with which the guest has leased Former, or "" if that is not known.
+	FormerIdentity string
 	// Preferred is the address to ask for: Former, or that of an earlier lease which no guest has used.
 	Preferred netip.Addr
 	// RequiredPrefix is RequiredAddr with the prefix length that the pod requests. It is the zero Prefix if any length

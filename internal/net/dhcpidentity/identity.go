@@ -2,11 +2,12 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package dhcpidentity keeps the options by which a DHCP server recognizes, classifies and names a client, so that the
-// node can repeat them when it renews a guest's lease.
+// node can repeat them when it asks for a guest's lease.
 package dhcpidentity
 
 import (
 	"encoding/hex"
+	"maps"
 	"math"
 	"slices"
 )
@@ -58,6 +59,15 @@ func Decode(text string) map[uint8][]byte {
 		}
 		field = field[2+len(value):]
 	}
+	return options
+}
+
+// Classes returns the options of an identity by which a server may choose a pool.
+func Classes(text string) map[uint8][]byte {
+	options := Decode(text)
+	maps.DeleteFunc(options, func(code uint8, _ []byte) bool {
+		return code != vendorClass && code != userClass && code != vendorIdentifyingClass
+	})
 	return options
 }
 

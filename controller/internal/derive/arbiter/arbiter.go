@@ -97,6 +97,19 @@ func (arb *Arbiter) clientIDProblems(e input.Entry, network string) []problem.Pr
 	return []problem.Problem{inUse.With(podevent.Fact{Attachment: k.NADKey(), ClientID: e.EffectiveClientID(), Holder: AsHolder(holder)})}
 }
 
+// IsClientIDOfOtherNIC reports whether a DHCP client identifier names another MAC address than an attachment's, or another workload
+// on the segment uses it.
+func (arb *Arbiter) IsClientIDOfOtherNIC(e input.Entry, network, id string) bool {
+	if mac, ok := macInClientID(id); ok {
+		return mac != e.MAC
+	}
+	_, found := arb.firstConflictingPort(e.Key, network, arb.ports.ByClient.Get(id), func(other rowgroup.Key) bool {
+		_, theirs, _ := arb.objects.EntryOf(other)
+		return theirs.MAC != e.MAC
+	})
+	return found
+}
+
 // portsWithClientID returns the ports that may use a DHCP client identifier. These are the ports that set it
 // explicitly. named is the identifier that the caller's own port sets, if any. If that has the default form, 01
 // followed by a MAC address, the ports with this MAC address are returned as well.

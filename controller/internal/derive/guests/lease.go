@@ -20,6 +20,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/dhcpidentity"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/records/storedlease"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -205,6 +206,9 @@ func (sl *StoredLeases) leaseInEntry(k rowgroup.Key, p *input.Pod, e input.Entry
 		return nil
 	}
 	lease := &podnet.StoredLease{Addr: e.IPv4Prefix(), Server: e.Server, Expires: e.Expires, Answer: e.Answer}
+	if e.Renewal.Identity != "" {
+		lease.Identity = dhcpidentity.Encode(dhcpidentity.Decode(e.Renewal.Identity)) // This limits its size.
+	}
 	if i := slices.IndexFunc(e.Gateways, netip.Addr.Is4); i >= 0 {
 		lease.Gateway = e.Gateways[i]
 	}

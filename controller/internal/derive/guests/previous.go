@@ -4,6 +4,7 @@
 package guests
 
 import (
+	"encoding/hex"
 	"net/netip"
 
 	"k8s.io/utils/lru"
@@ -17,6 +18,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/facts"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/dhcpidentity"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -144,6 +146,7 @@ func (pa *PreviousAddresses) WaitForAddress(k rowgroup.Key, p *input.Pod, e inpu
 			return wait
 		}
 		if lease != nil && isUsable(lease.Addr.Addr()) {
+			lease = pa.withoutOthersIdentity(e, network, *lease)
 			return &outcome.Outcome{Keep: true, Previous: &outcome.PreviousAddress{Client: c, Addr: lease.Addr.Addr(), Lease: lease}}
 		}
 	}
@@ -153,6 +156,16 @@ func (pa *PreviousAddresses) WaitForAddress(k rowgroup.Key, p *input.Pod, e inpu
 		return &outcome.Outcome{Keep: true, Previous: &previous}
 	}
 	return nil
+}
+
+// withoutOthersIdentity removes the identity from a stored lease if another client has its identifier by now. The server would
+// take the ADD for that client.
+func (pa *PreviousAddresses) withoutOthersIdentity(e input.Entry, network string, lease podnet.StoredLease) *podnet.StoredLease {
+	id := dhcpidentity.Decode(lease.Identity)[dhcpidentity.ClientID]
+	if len(id) > 0 && pa.arbiter.IsClientIDOfOtherNIC(e, network, hex.EncodeToString(id)) {
+		lease.Identity = ""
+	}
+	return &lease
 }
 
 // MarkWritten forgets a client's previous address, so that its port no longer waits for the address to be written. A
