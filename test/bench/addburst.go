@@ -112,14 +112,14 @@ func (s *addBursts) forgetLeases(ctx context.Context) error {
 	return server.Start(ctx)
 }
 
-func (s *addBursts) leaseAll(ctx context.Context, ports []barePort) error {
+func (b *barePorts) leaseAll(ctx context.Context, ports []barePort) error {
 	ctx, cancel := context.WithTimeout(ctx, poll.Timeout)
 	defer cancel()
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(bareDORAsAtOnce)
 	for _, p := range ports {
 		g.Go(func() error {
-			_, err := s.lease(ctx, p)
+			_, err := b.lease(ctx, p)
 			return err
 		})
 	}

@@ -30,8 +30,9 @@ type barePorts struct {
 
 // barePort is a port of barePorts. Its name is also that of its network namespace, and of its veth pair's end on the node.
 type barePort struct {
-	name string
-	mac  net.HardwareAddr
+	name    string
+	mac     net.HardwareAddr
+	network string
 }
 
 // bareInterface is the end of a bare port's veth pair in its network namespace.
@@ -53,6 +54,7 @@ func (b *barePorts) prepare(prefix string, n int) ([]barePort, error) {
 	ports := make([]barePort, n)
 	for i := range ports {
 		ports[i] = barePort{name: fmt.Sprintf("%s-%d", prefix, i), mac: net.HardwareAddr{0x0a, 0x58, 0xff, 0, byte(i >> 8), byte(i)}}
+		ports[i].network = fmt.Sprint(b.network.Config["name"])
 		if _, err := b.Lab.AddNetns(ports[i].name); err != nil {
 			return nil, err
 		}
@@ -82,16 +84,19 @@ func (b *barePorts) install(ctx context.Context, ports ...barePort) error {
 
 func (b *barePorts) insertLogicalPorts(ports []barePort) []ovsdb.Operation {
 	var ops []ovsdb.Operation
-	var inserted ovsdb.OvsSet
+	inserted := map[string][]any{} // by network
 	for i, p := range ports {
 		id := fmt.Sprint("port", i)
 		ops = append(ops, ovsdb.Operation{Op: ovsdb.OperationInsert, Table: portTable, UUIDName: id, Row: ovsdb.Row{
 			"name": p.name, "addresses": p.mac.String(), "port_security": p.mac.String() + " " + noAddress,
 			"options": pairs("requested-chassis", b.Lab.Nodes[b.node].Chassis),
 		}})
-		inserted.GoSet = append(inserted.GoSet, ovsdb.UUID{GoUUID: id})
+		inserted[p.network] = append(inserted[p.network], ovsdb.UUID{GoUUID: id})
 	}
-	return append(ops, addPorts(switchTable, podnet.SwitchName(fmt.Sprint(b.network.Config["name"])), inserted))
+	for network, ids := range inserted {
+		ops = append(ops, addPorts(switchTable, podnet.SwitchName(network), ovsdb.OvsSet{GoSet: ids}))
+	}
+	return ops
 }
 
 func insertOVSPorts(ports []barePort) []ovsdb.Operation {

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net/netip"
 	"strings"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -40,7 +41,7 @@ func (b *bench) trunk(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	add, err := tr.compareAdds(ctx, b.sized(11, 1))
+	adds, err := tr.compareAdds(ctx, b.sized(11, 1))
 	if err != nil {
 		return err
 	}
@@ -49,7 +50,8 @@ func (b *bench) trunk(ctx context.Context) (err error) {
 		return err
 	}
 	t := table{title: "A guest with a trunk: the Kubernetes API, one node, OVN, a DHCP server for each VLAN"}
-	t.add(add.atMost(4), frame.row("CPU for a tagged frame", "an untagged one").atMost(1.3))
+	t.add(adds...)
+	t.add(frame.row("CPU for a tagged frame", "an untagged one").atMost(1.3))
 	return t.print()
 }
 
@@ -79,27 +81,74 @@ func (tr *trunking) start(ctx context.Context, name string, nads []string) (benc
 	return tr.guestOf(ctx, machine)
 }
 
-// compareAdds starts and removes guests with and without a trunk by turns.
-func (tr *trunking) compareAdds(ctx context.Context, samples int) (row, error) {
-	progress("%d ADDs with a trunk, and as many without", samples)
-	var took [2]times.Times
+// vmAddGoal is the most that a VM's ADD should take of the time of a pod's.
+const vmAddGoal = 1.1
+
+// compareAdds starts and removes guests with and without a trunk, and their yardsticks, by turns.
+func (tr *trunking) compareAdds(ctx context.Context, samples int) ([]row, error) {
+	progress("%d times a trunk, as many bare ports, a plain VM and a pod", samples)
+	bare := &barePorts{containers: &containers{installation: tr.installation, network: tr.network}}
+	defer bare.closing.Wait()
+	kinds := []struct {
+		name    string
+		measure func(name string) (time.Duration, error)
+	}{
+		{"trunk", func(name string) (time.Duration, error) { return tr.timeVM(ctx, name, tr.nads) }},
+		{"bare", func(name string) (time.Duration, error) { return tr.timeBarePorts(ctx, bare, name) }},
+		{"vm", func(name string) (time.Duration, error) { return tr.timeVM(ctx, name, nil) }},
+		{"pod", func(name string) (time.Duration, error) {
+			adds, _, err := bare.live(ctx, name, 1, 1, nil)
+			return adds[name+"-0"], err
+		}},
+	}
+	took := map[string]times.Times{}
 	for sample := range samples {
-		for i, nads := range [][]string{tr.nads, nil} {
+		for _, kind := range kinds {
 			if err := sleep(ctx, calm); err != nil {
-				return row{}, err
+				return nil, err
 			}
-			g, err := tr.start(ctx, fmt.Sprintf("vm%d-%d", sample, i), nads)
+			d, err := kind.measure(fmt.Sprint(kind.name, sample))
 			if err != nil {
-				return row{}, err
+				return nil, err
 			}
-			took[i] = append(took[i], g.took)
-			g.call.Command = "DEL"
-			if _, err := tr.CNI(ctx, 0, g.call); err != nil {
-				return row{}, err
-			}
+			took[kind.name] = append(took[kind.name], d)
 		}
 	}
-	return latency(fmt.Sprintf("ADD with %d VLANs", len(tr.nads)), took[0], "without a trunk", took[1]), nil
+	return []row{
+		latency("ADD of a VM without a trunk", took["vm"], "of a pod", took["pod"]).atMost(vmAddGoal),
+		latency(fmt.Sprintf("ADD with %d VLANs", len(tr.nads)), took["trunk"], "as many bare ports", took["bare"]).atMost(burstGoal),
+	}, nil
+}
+
+// timeVM returns how long a VM's ADD takes, and undoes it.
+func (tr *trunking) timeVM(ctx context.Context, name string, nads []string) (time.Duration, error) {
+	g, err := tr.start(ctx, name, nads)
+	if err != nil {
+		return 0, err
+	}
+	g.call.Command = "DEL"
+	_, err = tr.CNI(ctx, 0, g.call)
+	return g.took, err
+}
+
+// timeBarePorts returns how long it takes to give each network of the trunk, also the untagged one, a bare port with a lease.
+func (tr *trunking) timeBarePorts(ctx context.Context, bare *barePorts, prefix string) (time.Duration, error) {
+	ports, err := bare.prepare(prefix, len(tr.nads)+1)
+	if err != nil {
+		return 0, err
+	}
+	for i, network := range tr.nads {
+		ports[i].network = network
+	}
+	began := time.Now()
+	if err := bare.install(ctx, ports...); err != nil {
+		return 0, err
+	}
+	if err := bare.leaseAll(ctx, ports); err != nil {
+		return 0, err
+	}
+	took := time.Since(began)
+	return took, bare.remove(ctx, ports)
 }
 
 // compareFrames sends from the guests' own interfaces, since the kernel parses a tag when the pod's bridge receives it. The untagged
