@@ -240,6 +240,7 @@ func (x *exchange) sendAndAwait(ctx context.Context, q query4, frame []byte, wai
 		}
 		return x.send(frame)
 	}
+	q = q.observedBy(ctx)
 	lease, answer := Lease{}, error(nil)
 	err := x.messages.Transmit(ctx, x.conn, send, wait, func(frame []byte) bool {
 		lease, answer = q.parseReply(frame)

@@ -72,7 +72,7 @@ func (x *exchange) discoverOnce(ctx context.Context, own netip.Addr) (Lease, err
 		return Lease{}, err
 	}
 	if !x.cfg.acceptsAddr(best.Addr) {
-		q := query4{client: x.cfg, xid: x.xid, sent: x.keeper.now()}
+		q := query4{client: x.cfg, xid: x.xid, sent: x.keeper.now()}.observedBy(ctx)
 		err = rawlink.Await(ctx, x.conn, otherServersWait, func(frame []byte) bool {
 			offer, err := q.parseReply(frame)
 			if err == nil && (!best.Addr.IsValid() || offer.Server == own || x.cfg.acceptsAddr(offer.Addr)) {

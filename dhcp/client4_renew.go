@@ -39,7 +39,7 @@ func renewLease(ctx context.Context, c conn, cfg Config, opts keeperOptions, lea
 	m.ClientIPAddr = lease.Addr.Addr().AsSlice()
 	from := netip.AddrPortFrom(lease.Addr.Addr(), dhcpv4.ClientPort)
 	to, hopHW := serverBroadcastAddr(), ether.Broadcast()
-	q := query4{client: x.cfg, xid: x.xid, isRequest: true, held: lease.Addr, mayChangeAddr: !cfg.Probe}
+	q := query4{client: x.cfg, xid: x.xid, isRequest: true, held: lease.Addr, mayChangeAddr: !cfg.Probe, isUnicast: !rebinding}
 	if rebinding && cfg.OVNRelay {
 		from = netip.AddrPortFrom(netip.IPv4Unspecified(), dhcpv4.ClientPort)
 		m.SetBroadcast()

@@ -6,6 +6,7 @@ package dhcp
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"encoding/binary"
 	"fmt"
 	"net"
@@ -15,6 +16,7 @@ import (
 	"github.com/insomniacslk/dhcp/dhcpv4"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/dhcpecho"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/dhcpreply"
 )
 
 // query4 describes a DHCPv4 message that a client sends, and holds what is needed to recognize the reply.
@@ -38,6 +40,27 @@ type query4 struct {
 	mayChangeAddr bool
 	// sent is when the message was first sent.
 	sent time.Time
+	// isUnicast is true if the message goes only to server.
+	isUnicast bool
+	// onReply, if set, is called for each reply to the message, from whichever server.
+	onReply func(dhcpreply.Reply)
+}
+
+// observedBy returns a query that reports its replies to the observers of a context.
+func (q query4) observedBy(ctx context.Context) query4 {
+	q.onReply = func(r dhcpreply.Reply) { dhcpreply.Report(ctx, r) }
+	return q
+}
+
+func (q query4) reportReply(server netip.Addr, m *dhcpv4.DHCPv4) {
+	if q.onReply == nil || !IsHost(server) {
+		return
+	}
+	reply := dhcpreply.Reply{Server: server, AnswersUnicast: q.isUnicast}
+	if addr, _ := netip.AddrFromSlice(m.YourIPAddr); IsHost(addr) && m.MessageType() != dhcpv4.MessageTypeNak {
+		reply.Addr = addr
+	}
+	q.onReply(reply)
 }
 
 // discardReason says why a frame is not an answer. It is worded so that a count can precede it: see SilenceError.
@@ -87,7 +110,7 @@ func (q query4) parseReply(frame []byte) (Lease, error) {
 	case m.OpCode != dhcpv4.OpcodeBootReply:
 		return Lease{}, discardReason("not from a server")
 	case !bytes.Equal(m.ClientHWAddr, q.client.HardwareAddr):
-		return Lease{}, discardReason("for another client")
+		return Lease{}, discardReason(dhcpreply.ForAnotherClient)
 	case m.TransactionID != q.xid:
 		return Lease{}, discardReason("for another transaction")
 	}
@@ -95,6 +118,7 @@ func (q query4) parseReply(frame []byte) (Lease, error) {
 	if !ok { // RFC 2131, table 3 requires the option, but dhclient accepts replies without it
 		server = cmp.Or(q.server, sender)
 	}
+	q.reportReply(server, m)
 	kind := m.MessageType()
 	switch {
 	case !IsHost(server):

@@ -37,15 +37,28 @@ const (
 // The Keeper stores nothing. The result always has the lease's address. replies is the link on which the answers arrive, or nil
 // if that is the same one.
 func (k *Keeper) RenewForGuest(ctx context.Context, key string, cfg Config, lease Lease, replies *Link, how Regain) (Lease, error) {
+	return k.renewOnce(ctx, cfg, lease, how, func(exchange func(conn) error) error {
+		return k.withGuestConn(ctx, key, func(c conn) error {
+			if replies != nil {
+				c = splitConn{conn: c, replies: replies.raw()}
+			}
+			return exchange(c)
+		})
+	})
+}
+
+// RenewAsGuest is like RenewForGuest, but sends on a given link and from the guest's own hardware address.
+func (k *Keeper) RenewAsGuest(ctx context.Context, link *Link, cfg Config, lease Lease, how Regain) (Lease, error) {
+	return k.renewOnce(ctx, cfg, lease, how, func(exchange func(conn) error) error { return exchange(link.raw()) })
+}
+
+func (k *Keeper) renewOnce(ctx context.Context, cfg Config, lease Lease, how Regain, withConn func(func(conn) error) error) (Lease, error) {
 	cfg.RequiredAddr = lease.Addr.Addr()
 	if err := cfg.Check(); err != nil {
 		return Lease{}, fmt.Errorf("check the guest's DHCP client: %w", err)
 	}
 	var renewed Lease
-	err := k.withGuestConn(ctx, key, func(c conn) (err error) {
-		if replies != nil {
-			c = splitConn{conn: c, replies: replies.raw()}
-		}
+	err := withConn(func(c conn) (err error) {
 		if how == RegainInUse {
 			renewed, err = k.renewInUse(ctx, c, cfg, lease, false)
 			return err
@@ -61,7 +74,7 @@ func (k *Keeper) RenewForGuest(ctx context.Context, key string, cfg Config, leas
 		return err
 	})
 	if renewed.Addr.IsValid() && err != nil {
-		k.cfg.Log.Warn("can't clean up after asking for a guest's lease", "key", key, "err", err)
+		k.cfg.Log.Warn("can't clean up after asking for a guest's lease", "addr", renewed.Addr, "err", err)
 		err = nil
 	}
 	if errors.Is(ctx.Err(), context.Canceled) {

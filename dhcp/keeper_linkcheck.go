@@ -46,15 +46,22 @@ func (k *Keeper) Confirm(key string) { k.requestLinkCheck(key, confirm) }
 func (k *Keeper) Refresh(key string) { k.requestLinkCheck(key, renew) }
 
 func (k *Keeper) requestLinkCheck(key string, what jobKind) {
+	k.reschedule(key, func(e *keyState) {
+		if e.requestedCheck.what != confirm {
+			e.requestedCheck = linkCheck{what: what, at: k.Now()}
+		}
+	})
+}
+
+// reschedule records a request for a key, which may be locked, and plans the key's next job again.
+func (k *Keeper) reschedule(key string, request func(*keyState)) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	e, ok := k.entries[key]
 	if !ok {
 		return
 	}
-	if e.requestedCheck.what != confirm {
-		e.requestedCheck = linkCheck{what: what, at: k.Now()}
-	}
+	request(e)
 	if e.holder != nil {
 		return // unlock queues the key's next job
 	}

@@ -26,6 +26,8 @@ type keyState struct {
 	// requestedCheck is the check that Confirm or Refresh has requested since the key was last queued. Its time is
 	// that of the request. Keeper.mu guards it.
 	requestedCheck linkCheck
+	// isRetryRequested says that Retry was called since the key was last queued. Keeper.mu guards it.
+	isRetryRequested bool
 	// notBefore is the end of the pause after a panic.
 	notBefore time.Time
 	// at is when the key's next job, such as a renewal, is due. position is the key's index in queue, or -1.
@@ -47,6 +49,7 @@ func (e *keyState) recordFailure(started time.Time) {
 	}
 	e.retry.lastExchange, e.retry.jitter = started, rand.Float64()
 	e.retry.failures++
+	e.retry.skipsDelay = false
 	e.retry.linkCheck = e.retry.linkCheck.afterTimeout(started)
 }
 
@@ -179,6 +182,10 @@ func (k *Keeper) enqueueNextJob(e *keyState) {
 	}
 	e.retry.scheduleLinkCheck(e.requestedCheck, r)
 	e.requestedCheck = linkCheck{}
+	if e.isRetryRequested && e.retry.failures > 0 {
+		e.retry.skipsDelay = true
+	}
+	e.isRetryRequested = false
 	what, at := k.planNextJob(e, r)
 	if what != idle {
 		e.at, e.queue = at, &k.queues[what.queueID(r.Client.Guest)]

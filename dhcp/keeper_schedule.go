@@ -39,6 +39,8 @@ type retryState struct {
 	// renewSoon is true if the last of them was a renewal that could not be sent, although the interface exists. It ends
 	// with the failures, whereas keyState.unsent outlasts the lease to explain its loss.
 	renewSoon bool
+	// skipsDelay is true if Retry was called after the last of them began.
+	skipsDelay bool
 	// lastCallback is when a callback last failed. callbackFailures is how many callbacks in a row have failed.
 	lastCallback     time.Time
 	callbackFailures int
@@ -77,7 +79,11 @@ const (
 func (k *Keeper) nextJob(now time.Time, r leaseRecord, p retryState) (jobKind, time.Time) {
 	what, at := nextJob(now, r, p, k.cfg.LongestRenewalWait)
 	if what == expire && k.outlastsExpiry(r) {
-		return checkOverdue, r.Lease.overdueCheckTime(p)
+		what = checkOverdue
+		at = r.Lease.overdueCheckTime(p)
+	}
+	if p.skipsDelay && slices.Contains([]jobKind{renew, rebind, rediscover, checkOverdue}, what) {
+		at = duetime.Earliest(at, p.lastExchange.Add(firstDiscoverRetry))
 	}
 	return what, at
 }

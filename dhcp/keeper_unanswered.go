@@ -14,6 +14,8 @@ type Renewals struct {
 	Since      time.Time
 	// UnansweredByAll counts those of them that any server could have answered, as in REBINDING.
 	UnansweredByAll int
+	// Last is when the latest unanswered attempt began.
+	Last time.Time
 	// WasRenewed says that Lease was extended in RENEWING, and WasRebound that this had failed, and it was extended in REBINDING.
 	WasRenewed, WasRebound bool
 }
@@ -59,6 +61,7 @@ func (k *Keeper) noteRenewal(e *keyState, r leaseRecord, started time.Time, resu
 		e.renewals.Since = started
 	}
 	e.renewals.Unanswered++
+	e.renewals.Last = started
 	if r.Client.Guest || !started.Before(r.Lease.Rebind) {
 		e.renewals.UnansweredByAll++
 	}
@@ -68,5 +71,6 @@ func (k *Keeper) noteRenewal(e *keyState, r leaseRecord, started time.Time, resu
 func (k *Keeper) noteRenewed(e *keyState, old, renewed Lease, rebinding bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	e.renewals = Renewals{Lease: renewed, WasRenewed: !rebinding, WasRebound: rebinding && e.renewals.of(old).Unanswered > 0}
+	before := e.renewals.of(old)
+	e.renewals = Renewals{Lease: renewed, WasRenewed: !rebinding, WasRebound: rebinding && (before.Unanswered > 0 || before.WasRebound)}
 }

@@ -7,6 +7,7 @@ import (
 	"bytes"
 	"net"
 	"net/netip"
+	"slices"
 )
 
 // announcementPadding follows the packet in an AnnouncementFrame. Hosts ignore a frame's padding.
@@ -30,3 +31,19 @@ func IsAnnouncementFrame(frame []byte) bool {
 	}
 	return bytes.HasSuffix(frame, []byte(announcementPadding))
 }
+
+// Mark is padding by which the node recognizes a DHCP request that it has sent through a guest's port. Anyone can imitate it too.
+type Mark string
+
+const (
+	// OnBehalf marks the node's own request in the name of a guest.
+	OnBehalf Mark = announcementPadding + " asks"
+	// Replayed marks the copy of a request that the guest has sent earlier.
+	Replayed Mark = announcementPadding + " repeats"
+)
+
+// AddTo returns a copy of a frame with the mark.
+func (m Mark) AddTo(frame []byte) []byte { return slices.Concat(frame, []byte(m)) }
+
+// IsOn reports whether a frame has the mark.
+func (m Mark) IsOn(frame []byte) bool { return bytes.HasSuffix(frame, []byte(m)) }

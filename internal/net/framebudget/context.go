@@ -16,6 +16,7 @@ type Account struct {
 	network    string
 	charged    bool
 	persistent bool
+	once       bool
 	insistent  bool
 	busy       bool
 	background bool
@@ -64,6 +65,13 @@ func Persistent(ctx context.Context) context.Context {
 	return context.WithValue(ctx, accountKey{}, a)
 }
 
+// Once asks senders to skip all retransmissions, because no answer is expected. Persistent takes precedence.
+func Once(ctx context.Context) context.Context {
+	a := From(ctx)
+	a.once = true
+	return context.WithValue(ctx, accountKey{}, a)
+}
+
 // Insistent lets a retransmission count as a first transmission if it gets no turn within longestInsistence.
 func Insistent(ctx context.Context) context.Context {
 	a := From(ctx)
@@ -92,6 +100,9 @@ func Repeated(ctx context.Context) context.Context {
 
 // IsPersistent reports whether the Account is from Persistent.
 func (a Account) IsPersistent() bool { return a.persistent }
+
+// SendsOnce reports whether the Account is from Once.
+func (a Account) SendsOnce() bool { return a.once }
 
 // IsBusy reports whether the Account is from Busy.
 func (a Account) IsBusy() bool { return a.busy }

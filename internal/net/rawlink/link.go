@@ -39,6 +39,8 @@ type Link struct {
 	// timedOut is set when a Receive first times out. rxAtTimeout is the interface's count of received frames then.
 	timedOut    bool
 	rxAtTimeout uint64
+	// prepare is nil, or the function of BeforeSend.
+	prepare func(frame []byte) ([]byte, error)
 }
 
 // Options are the optional settings of Open.
@@ -215,10 +217,19 @@ func (l *Link) Close() error {
 }
 
 // Send sends one Ethernet frame.
-func (l *Link) Send(frame []byte) error {
-	_, err := l.socket.Write(frame)
+func (l *Link) Send(frame []byte) (err error) {
+	if l.prepare != nil {
+		frame, err = l.prepare(frame)
+		if err != nil {
+			return err
+		}
+	}
+	_, err = l.socket.Write(frame)
 	return err
 }
+
+// BeforeSend sets a function that can change each frame before it is sent, or withhold it by returning an error.
+func (l *Link) BeforeSend(prepare func(frame []byte) ([]byte, error)) { l.prepare = prepare }
 
 // Receive returns the next frame that passes the filter. The frame is valid until the next call.
 func (l *Link) Receive(ctx context.Context) ([]byte, error) {

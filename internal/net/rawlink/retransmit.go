@@ -74,6 +74,8 @@ func (r *Retransmitter) awaitFrameBudget(ctx context.Context, c Conn, wait time.
 	switch {
 	case account.IsPersistent():
 		wait = math.MaxInt64
+	case account.SendsOnce():
+		return Await(ctx, c, wait, accept)
 	case r.Insists:
 		account = framebudget.From(framebudget.Insistent(ctx))
 		wait = math.MaxInt64

@@ -1,0 +1,40 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Package dhcpreply lets the caller of package dhcp see every reply to its DHCPv4 requests, also those that an exchange discards.
+// As with net/http/httptrace, the observers travel in the context.
+package dhcpreply
+
+import (
+	"context"
+	"net/netip"
+)
+
+// ForAnotherClient is the key under which dhcp.SilenceError counts the replies to other clients.
+const ForAnotherClient = "for another client"
+
+// Reply is a server's OFFER, ACK or NAK.
+type Reply struct {
+	Server netip.Addr
+	// Addr is the offered or granted address. It is the zero Addr for a NAK.
+	Addr netip.Addr
+	// AnswersUnicast says that the request went directly to the server, and so did not need a relay.
+	AnswersUnicast bool
+}
+
+type observerKey struct{}
+
+// Observe returns a context whose exchanges call observe, in addition to the observers of ctx.
+func Observe(ctx context.Context, observe func(Reply)) context.Context {
+	return context.WithValue(ctx, observerKey{}, func(r Reply) {
+		Report(ctx, r)
+		observe(r)
+	})
+}
+
+// Report passes a reply to the observers of a context.
+func Report(ctx context.Context, r Reply) {
+	if observe, ok := ctx.Value(observerKey{}).(func(Reply)); ok {
+		observe(r)
+	}
+}
