@@ -22,10 +22,12 @@ type Path struct {
 	// SenderIP and SenderMAC are optional. By default, the requests are probes from the interface's MAC address.
 	SenderIP  netip.Addr
 	SenderMAC net.HardwareAddr
+	// clientOf is optional. It returns the MAC address of the DHCP client that has leased an address, or nil.
+	clientOf func(netip.Addr) net.HardwareAddr
 }
 
 // To returns the direct path to an attachment's guest.
-func To(a state.Attachment) Path { return Path{Interface: a.HostIfName} }
+func To(a state.Attachment) Path { return Path{Interface: a.HostIfName, clientOf: a.DHCPClientOf} }
 
 // GuestQuestion asks whether a guest still has some addresses. They and the witnesses must be of one family.
 type GuestQuestion struct {
@@ -58,7 +60,10 @@ func (p *Prober) AskGuest(ctx context.Context, q GuestQuestion) (Answers, error)
 	answers := Answers{}
 	silent := q.Addrs
 	witnesses := q.Witnesses
-	witnessPath := Path{Interface: cmp.Or(q.WitnessInterface, q.Path.Interface)}
+	witnessPath := Path{Interface: q.Path.Interface, clientOf: q.Path.clientOf}
+	if q.WitnessInterface != "" {
+		witnessPath = Path{Interface: q.WitnessInterface}
+	}
 	for range q.Policy.Rounds {
 		replied, err := p.findReplying(ctx, q.Path, silent, q.Policy)
 		if err != nil {

@@ -4,10 +4,12 @@
 package probe
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"net"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/insomniacslk/dhcp/dhcpv4"
@@ -15,6 +17,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/neigh"
@@ -36,6 +39,53 @@ func (p *Prober) AskForRival(ctx context.Context, a state.Attachment, owner net.
 		return p.AskNetwork(ctx, NetworkQuestion{NIC: a, Addr: addr})
 	}
 	return p.askFromNodePort(a.WithFrameBudget(ctx), a.Segment(), podif.HostMAC(a.ContainerID, a.IfName), neigh.Probe{Addr: addr, Owner: owner})
+}
+
+// AskForRivalUnheard is AskForRival for a leased address, whose client must not hear the probes: see unicastFirstConn. It asks on the
+// uplinks, and so finds only hosts outside the node.
+func (p *Prober) AskForRivalUnheard(ctx context.Context, a state.Attachment, owner net.HardwareAddr, addr netip.Addr) Finding {
+	switch {
+	case a.MayLackPortSecurity():
+		return p.AskForRival(ctx, a, owner, addr)
+	case !a.Segment().HasOutsideHosts():
+		return Finding{Answer: No}
+	}
+	ctx = a.WithFrameBudget(ctx)
+	var host net.HardwareAddr
+	err := p.WithCapture(ctx, a.Segment(), []netip.Addr{addr}, func(c *Capture) { host = c.findRival(ctx, owner, addr) })
+	switch {
+	case errors.Is(err, errNoTap):
+		return p.AskForRival(ctx, a, owner, addr)
+	case host != nil:
+		return Finding{Answer: Yes, Host: host}
+	case err != nil:
+		return Finding{Err: err}
+	}
+	return Finding{Answer: No}
+}
+
+// findRival sends only one broadcast probe, since that may come back through another uplink. A host has to answer a unicast too,
+// because a switch may answer for one that is gone.
+func (c *Capture) findRival(ctx context.Context, owner net.HardwareAddr, addr netip.Addr) net.HardwareAddr {
+	const answerTime, maxRivals = 400 * time.Millisecond, 3
+	send := func(sender netip.Addr, to net.HardwareAddr) {
+		if awaitRetransmission(ctx) == nil {
+			c.write(c.AsUplink, sender, Neighbor{Addr: addr, MAC: to}, 0)
+		}
+	}
+	send(netip.IPv4Unspecified(), nil)
+	send(lookupSender(), nil)
+	if backoff.Sleep(ctx, answerTime) != nil {
+		return nil
+	}
+	others := slices.DeleteFunc(c.repliers(c.AsUplink, addr, 0), func(mac string) bool { return mac == owner.String() })
+	for _, other := range others[:min(len(others), maxRivals)] {
+		mac, _ := net.ParseMAC(other) // parseARP has formatted it.
+		if bytes.Equal(mac, c.ask(ctx, lookupPatience, c.AsUplink, addr, func() { send(netip.IPv4Unspecified(), mac) })) {
+			return mac
+		}
+	}
+	return nil
 }
 
 // AskSegment asks from the MAC address sender whether any host answers for an address.

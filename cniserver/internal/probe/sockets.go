@@ -6,10 +6,13 @@ package probe
 import (
 	"context"
 	"net"
+	"net/netip"
+	"slices"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
 )
 
@@ -26,7 +29,7 @@ func (p *Prober) withGuest(path Path, ask func(rawlink.Conn, net.HardwareAddr) e
 		sender = socket.HardwareAddr()
 	}
 	if path.ReplyInterface == "" {
-		return ask(socket, sender)
+		return ask(&unicastFirstConn{Conn: socket, clientOf: path.clientOf}, sender)
 	}
 	replies, err := p.links.ToGuest(path.ReplyInterface, rawlink.Options{})
 	if err != nil {
@@ -34,6 +37,22 @@ func (p *Prober) withGuest(path Path, ask func(rawlink.Conn, net.HardwareAddr) e
 	}
 	defer replies.Close()
 	return ask(splitConn{Conn: replies, sender: socket}, sender)
+}
+
+// unicastFirstConn sends the first ARP request for a leased address only to its client. Even after it is bound, dhcpcd takes a
+// broadcast probe for a conflict, and gives its address up after two of them within ten seconds.
+type unicastFirstConn struct {
+	rawlink.Conn
+	clientOf func(netip.Addr) net.HardwareAddr
+	asked    []netip.Addr
+}
+
+func (c *unicastFirstConn) Send(frame []byte) error {
+	if packet, ok := ether.ParseARP(frame); ok && c.clientOf != nil && !slices.Contains(c.asked, packet.Target) {
+		c.asked = append(c.asked, packet.Target)
+		copy(frame, c.clientOf(packet.Target))
+	}
+	return c.Conn.Send(frame)
 }
 
 // splitConn sends on another interface than it receives on.

@@ -4,6 +4,9 @@
 package state
 
 import (
+	"net"
+	"net/netip"
+
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -62,4 +65,18 @@ func (a Attachment) AwaitsMigration() bool { return a.Watched != nil && a.Watche
 // to one from a lease that the node renews.
 func (a Attachment) UsesObservedGuestAddress() bool {
 	return a.Watched != nil && (!a.OVNAnswersGuest() || a.AwaitsMigration())
+}
+
+// DHCPClientOf returns the MAC address of the guest or station that may have got an address by DHCP, or nil.
+func (a Attachment) DHCPClientOf(addr netip.Addr) net.HardwareAddr {
+	hasLeased := func(s watcher.State) bool { return addr == s.Lease.Addr.Addr() || addr == s.Second.Addr.Addr() }
+	for _, s := range a.Stations {
+		if mac, err := net.ParseMAC(s.MAC); err == nil && hasLeased(s.Port) {
+			return mac
+		}
+	}
+	if a.OVNAnswersGuest() && !a.IsVirtualIP(addr) || a.Watched != nil && hasLeased(a.Watched.State) {
+		return a.HardwareAddr()
+	}
+	return nil
 }
