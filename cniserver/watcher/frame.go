@@ -107,10 +107,14 @@ func (l *frameInterpreter) interpretFrame(now time.Time, frame []byte, toGuest b
 		return nil
 	case d.From == dhcpv4.ServerPort && d.To == dhcpv4.ClientPort:
 		return ServerTraffic{}
-	case d.To == dhcpv4.ServerPort:
-		return l.interpretClientMessage(now, d.Payload, ipv4Source(frame))
+	case d.To != dhcpv4.ServerPort, ether.OnBehalf.IsOn(frame):
+		return nil
 	}
-	return nil
+	seen := l.interpretClientMessage(now, d.Payload, ipv4Source(frame))
+	if ether.Replayed.IsOn(frame) {
+		return nil // Its answer counts, but the client has not started over, and may have its lease by now.
+	}
+	return seen
 }
 
 // fromLinkLocal reports whether a frame has an IPv6 packet with a link-local source.

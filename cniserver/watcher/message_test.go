@@ -11,6 +11,7 @@ import (
 	"github.com/insomniacslk/dhcp/dhcpv4"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 )
 
 // overloadedExchange returns a REQUEST, and a captured ACK of dhcpd with option 52 and without End.
@@ -59,5 +60,27 @@ func TestLateDiscoverHidesNoAck(t *testing.T) {
 	got := l.interpretFrame(start(), fromServer(dhcpv4.MessageTypeAck, 7), true)
 	if _, ok := got.(Ack); !ok {
 		t.Errorf("the ACK shows %+v, want a lease", got)
+	}
+}
+
+func TestRequestsOfTheNodeOpenNoPort(t *testing.T) {
+	l := frameInterpreter{mac: guestMAC()}
+	for _, frame := range [][]byte{
+		ether.Replayed.AddTo(toServer(dhcpv4.MessageTypeDiscover, 1)),
+		ether.Replayed.AddTo(toServer(dhcpv4.MessageTypeRequest, 2)),
+		ether.OnBehalf.AddTo(toServer(dhcpv4.MessageTypeRequest, 3)),
+	} {
+		if got := l.interpretFrame(start(), frame, false); got != nil {
+			t.Errorf("the node's request counts as the guest's %T", got)
+		}
+	}
+	if got := l.interpretFrame(start(), fromServer(dhcpv4.MessageTypeNak, 3), true); got != nil {
+		t.Errorf("the NAK to the node counts as %T", got)
+	}
+	if _, ok := l.interpretFrame(start(), fromServer(dhcpv4.MessageTypeAck, 2), true).(Ack); !ok {
+		t.Error("the ACK to a replayed request doesn't count")
+	}
+	if _, ok := l.interpretFrame(start(), ether.OnBehalf.AddTo(toServer(dhcpv4.MessageTypeRelease, 4)), false).(Release); !ok {
+		t.Error("a guest can hide its RELEASE with the mark")
 	}
 }

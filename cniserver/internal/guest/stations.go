@@ -14,6 +14,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/stations"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -106,7 +107,7 @@ func (g *Tracker) resendRequest(ctx context.Context, a state.Attachment, r stati
 	link, _, err := g.links.AsWorkload(a, rawlink.Options{})
 	if err == nil {
 		defer link.Close()
-		hasLeft, err = rawlink.SendAndWatch(a.WithFrameBudget(ctx), link, r.Frame, resendWait)
+		hasLeft, err = rawlink.SendAndWatch(a.WithFrameBudget(ctx), link, ether.Replayed.AddTo(r.Frame), resendWait)
 	}
 	if err != nil {
 		g.log.Debug("can't send a station's request again; its client will repeat it", "key", a.Key(), "mac", r.MAC, "err", err)
