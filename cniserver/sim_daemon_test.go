@@ -14,6 +14,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/announce"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/guest"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/ipv6"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/portsync"
@@ -61,12 +62,13 @@ func (s *simulation) newDaemon() *Server {
 	})
 	s.must(err)
 	d.pods = podapi.NewWriter(pods, records, d.keeper.WallClock, newServerMetrics().events, s.log)
-	d.leases = leases.NewManager(leases.Config{Keeper: d.keeper, Attachments: records, Pods: d.pods, Log: s.log})
+	d.leases = leases.NewManager(leases.Config{Keeper: d.keeper, Attachments: records, Pods: d.pods, Prober: prober, Log: s.log})
 	ports := state.Ports{Records: records, LeaseOf: d.leases.Get, HasKeeper: d.keeper.Holds}
 	d.syncer = &portsync.Syncer{Ports: ports, Filters: s.datapath, Switch: s.datapath, Interfaces: s.datapath, Pods: d.pods, Reconciler: d.reconciler, Log: s.log}
 	d.guests = guest.NewTracker(guest.Config{
 		Attachments: records, Pods: d.pods, Links: opener, Prober: prober, Switch: s.datapath, Keeper: d.keeper, Leases: d.leases, Releaser: releaser,
 		Sync: d.syncer.Sync, MACChecker: leases.NewMACChecker(pods, opener, prober, d.leases, simNodeName), Log: s.log,
+		IPv6: ipv6.NewTracker(records, d.pods, nil, d.leases, nil, d.syncer.Sync, d.reconciler, s.log).Guests(),
 	})
 	d.announcer = announce.New(records, opener, prober, d.reconciler, d.syncer.ExpectedEntry)
 	d.site = reachability.New(reachability.Config{
@@ -78,7 +80,7 @@ func (s *simulation) newDaemon() *Server {
 		Announce: d.announcer.Repeat,
 		Changed:  func(key string) { d.reconciler.Schedule(checkProblems, key, 0) },
 	})
-	d.leaseWatch = d.newLeaseWatch(prober)
+	d.leaseWatch = d.newLeaseWatch()
 	d.monitor = &attachmentMonitor{
 		attachments: records, pods: d.pods, leases: d.leaseWatch.Problems, measured: d.site.ResultOf, recorded: map[podEntry]findings{},
 		inspect: func(context.Context, state.Attachment) []entryproblem.Problem { return nil },

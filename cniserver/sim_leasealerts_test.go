@@ -102,7 +102,7 @@ func TestAnsweredBroadcastSaysNothingAboutUnicast(t *testing.T) {
 			time.Sleep(time.Until(t2) + time.Minute)
 			u.untilGranted(u.broadcastRequest)
 		}
-		u.checkLeaseProblemsWere(u.vm, "", "note:"+podevent.DHCPRenewalUnanswered, "")
+		u.checkNoRiskSince(0)
 	})
 	simulateGuestAndStation(t, "reboots", func(u leaseUser) {
 		u.useRelayedServer()

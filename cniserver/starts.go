@@ -10,6 +10,7 @@ import (
 	"github.com/containernetworking/cni/pkg/types"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnierr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/starts"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
@@ -54,7 +55,7 @@ func (s *Server) recordStart(c cniCall, began time.Time, result error) {
 		subject.Network = conf.NADName
 		subject.Segment = bynetwork.SegmentName(state.SegmentOf(conf.Link()))
 	}
-	s.starts.Failed(starts.Add{Subject: subject, UID: uid, IfName: c.ifname, Began: began}, result, isInvalidRequest(result))
+	s.starts.Failed(starts.Add{Subject: subject, UID: uid, IfName: c.ifname, Began: began}, result, isInvalidRequest(result) || leases.IsIgnored(result))
 }
 
 // recordLease notes that an attachment's network works, if it has a lease from a DHCP server.

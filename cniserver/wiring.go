@@ -91,7 +91,7 @@ func (s *Server) createComponents() (err error) {
 	s.updater = leases.NewUpdater(s.keeper, s.attachments, s.pods, s.syncer, cfg.NodeName)
 	s.leases = leases.NewManager(leases.Config{
 		Keeper: s.keeper, Keeper6: s.keeper6, Attachments: s.attachments, Pods: s.pods, Sync: s.syncer.Sync,
-		Switch: s.vswitch, Interfaces: s.interfaces, Handoffs: s.handoffs, Prober: prober, Probe: cfg.Probe, Log: cfg.Log,
+		Switch: s.vswitch, Interfaces: s.interfaces, Handoffs: s.handoffs, Prober: prober, Probe: cfg.Probe, NoTests: cfg.NoSiteProbes, Log: cfg.Log,
 		SiteOf: func(a state.Attachment) (sitereport.Verdict, entryproblem.Problem) {
 			r, _ := s.site.ResultOf(a) // Until the first measurement, the verdict is unknown.
 			return r.Verdict, r.Problem
@@ -144,7 +144,7 @@ func (s *Server) createComponents() (err error) {
 		polls: state.Pacer{AtOnce: pollsAtOnce, LongestTurn: longestPollTurn}, isNodeBusy: s.adds.isBusy, announcer: s.announcer,
 	}
 	s.offerer = s.newOfferer(prober)
-	s.leaseWatch = s.newLeaseWatch(prober)
+	s.leaseWatch = s.newLeaseWatch()
 	s.monitor = &attachmentMonitor{attachments: s.attachments, pods: s.pods, inspect: s.inspect, leases: s.leaseProblems, measured: s.site.ResultOf, recorded: map[podEntry]findings{}}
 	s.starts = starts.NewTracker(pods.GetPod)
 	s.retries = &backgroundRetrier{
@@ -160,9 +160,9 @@ func (s *Server) createComponents() (err error) {
 	return nil
 }
 
-func (s *Server) newLeaseWatch(prober *probe.Prober) *leasewatch.Inspector {
+func (s *Server) newLeaseWatch() *leasewatch.Inspector {
 	return leasewatch.New(leasewatch.Config{
-		Keeper: s.keeper, Keeper6: s.keeper6, Guests: s.guests.DHCPClients, AskServer: prober.AskServer, NoTests: s.cfg.NoSiteProbes,
+		Keeper: s.keeper, Keeper6: s.keeper6, Guests: s.guests.DHCPClients, Leases: s.leases,
 		Reconciler: s.reconciler, Changed: func(key string) { s.reconciler.Schedule(checkProblems, key, 0) },
 	})
 }
@@ -189,7 +189,7 @@ func (s *Server) openLeaseKeepers(releaser *leases.Releaser) (err error) {
 		},
 		KeyContext: func(ctx context.Context, key string) context.Context {
 			a, _ := s.attachments.Get(key) // leases without a record share one limit on their frame rate
-			return probe.ForDHCPClient(ctx, a)
+			return s.leases.Servers.Observe(probe.ForDHCPClient(ctx, a), a.Segment())
 		},
 		Successors:       releaser.Successors,
 		SendRelease:      releaser.SendRelease,

@@ -21,4 +21,19 @@ type GuestRenewal struct {
 	// Lapsed is an address that the port has lost. The node asks LapsedServer for it if the guest uses it again.
 	Lapsed       netip.Addr `json:"lapsed,omitzero"`
 	LapsedServer netip.Addr `json:"lapsed_server,omitzero"`
+	// Surplus is the number of seconds by which the lease that the guest was given outlasts the entry's expiry.
+	Surplus uint32 `json:"surplus,omitempty"`
+	// Used says that the guest has used the lease, although its port is open.
+	Used bool `json:"used,omitempty"`
+	// Ending says why the node can't keep a lease for the guest: "guest", "refusal", "silence" or "conflict".
+	Ending string `json:"ending,omitempty"`
+	// Refusal is the zero value unless a server has refused the address since it was last granted.
+	Refusal Refusal `json:"refusal,omitzero"`
+}
+
+// Refusal is the answer of a DHCP server that won't give a client the address that it has.
+type Refusal struct {
+	Server netip.Addr `json:"server,omitzero"`
+	// Offered is the address that the server offers instead, or the zero Addr.
+	Offered netip.Addr `json:"offered,omitzero"`
 }

@@ -29,6 +29,8 @@ type Station struct {
 	Expires  time.Time    `json:"expires,omitzero"`
 	// Identity is as in GuestRenewal.
 	Identity string `json:"identity,omitempty"`
+	// Renewal has the other fields of GuestRenewal.
+	Renewal GuestRenewal `json:"renewal,omitzero"`
 	// Term is that of the Takeover which the node daemon has accepted for the station, or 0.
 	Term int `json:"term,omitempty"`
 }

@@ -77,6 +77,7 @@ func (n *stateTransition) applySighting(seen Sighting) {
 		n.allowAnyAddressForNewExchange()
 		n.forgetSecondLease(e.Addr)
 		if n.hasAddress(e.Addr) {
+			n.Renewal.GivenUntil = n.givenUntil()
 			n.invalidateLease()
 			n.switchToSecondLease()
 		}
@@ -99,6 +100,7 @@ func (n *stateTransition) applySighting(seen Sighting) {
 			n.allowAnyAddressForNewExchange()
 			n.invalidateLease()
 			n.Renewal.Released = n.Renewal.Doubted
+			n.Renewal.GivenUntil = time.Time{}
 			n.switchToSecondLease()
 		}
 	case Ack:
@@ -188,6 +190,7 @@ func (n *stateTransition) dropLease() {
 		n.Probe = dhcp.Lease{}
 	}
 	n.Lease, n.Confirmed, n.Void = dhcp.Lease{}, false, false
+	n.Renewal.GivenUntil = time.Time{}
 }
 
 // invalidateLease records that the server no longer keeps the address for the guest. Unless the caller finds it in use, the

@@ -30,22 +30,32 @@ type Renewal struct {
 	LapsedIdentity string `json:"lapsed_identity,omitempty"`
 	// LapsedServer is the server of that lease, if that is known.
 	LapsedServer netip.Addr `json:"lapsed_server,omitzero"`
+	// GivenUntil is the end of the lease that the guest was given, if a NAK or a short renewal has made State.Lease end earlier.
+	// The guest may not have heard of either.
+	GivenUntil time.Time `json:"given_until,omitzero"`
+	// Refusal is that of the latest Kept or RenewalEnded.
+	Refusal podnet.Refusal `json:"refusal,omitzero"`
 }
 
 type (
 	// Renewed says that the caller has renewed the guest's lease, or has got that of State.Lapsed back.
 	Renewed struct{ Lease dhcp.Lease }
 
-	// Kept says that the guest still uses its address, and that no server has answered the caller.
-	Kept struct{}
+	// Kept says that the guest still uses its address, and that the lease's server has not answered the caller.
+	Kept struct {
+		// Refusal is optional.
+		Refusal podnet.Refusal
+	}
 
 	// RenewalEnded says that the caller no longer keeps a lease for the guest. One that is still in force lasts for as long
-	// as it was granted.
+	// as it was granted, unless the server won't renew it and another host has the address.
 	RenewalEnded struct {
 		// Why is optional. Without it, the lease just expires.
 		Why Ending
 		// Cause says the same for people.
 		Cause string
+		// Refusal is optional.
+		Refusal podnet.Refusal
 	}
 )
 
@@ -63,6 +73,9 @@ const (
 	EndedByConflict Ending = "conflict"
 )
 
+// IsByServer reports whether the server won't give the guest its address.
+func (e Ending) IsByServer() bool { return e == EndedByRefusal || e == EndedBySilence }
+
 func (Renewed) sighting()      {}
 func (Kept) sighting()         {}
 func (RenewalEnded) sighting() {}
@@ -73,7 +86,7 @@ func (n *stateTransition) followRenewal(seen Sighting) {
 	case Renewed:
 		n.onRenewed(e.Lease)
 	case Kept:
-		n.onKept()
+		n.onKept(e)
 	case RenewalEnded:
 		n.onRenewalEnded(e)
 	case Decline:
@@ -91,15 +104,38 @@ func (n *stateTransition) confirmUse() {
 	n.Probe = dhcp.Lease{}
 }
 
-// onKept turns a lease that was released or rejected into an expired one, whose address the guest keeps.
-func (n *stateTransition) onKept() {
+// givenUntil returns the end of the lease on which the guest relies, or the zero Time if it has none that ends.
+func (s State) givenUntil() time.Time {
+	if s.Confirmed && s.Renewal.GivenUntil.IsZero() {
+		return s.Lease.Expires
+	}
+	return s.Renewal.GivenUntil
+}
+
+// restoreGivenLease lets a guest that still uses its address go on with the lease that it was given.
+func (n *stateTransition) restoreGivenLease() {
+	n.Lease.Expires = n.Renewal.GivenUntil
+	n.Renewal.GivenUntil = time.Time{}
+	n.Renewal.Doubted = false
+	n.Renewal.Ended = n.Renewal.Why.IsByServer()
+	n.confirmUse()
+}
+
+// onKept lets the guest keep its address. A lease that it has released counts as expired.
+func (n *stateTransition) onKept(e Kept) {
 	if !n.Lease.Addr.IsValid() || !n.Renewal.Pending {
 		return
 	}
-	if n.Void {
+	switch {
+	case n.now.Before(n.Renewal.GivenUntil):
+		n.restoreGivenLease()
+	case n.Void:
 		n.Lease.Expires = n.now
 	}
-	n.Renewal = Renewal{Pending: true, ByNode: n.Renewal.ByNode}
+	if n.hasExpired(n.Lease) {
+		n.Renewal = Renewal{Pending: true, ByNode: n.Renewal.ByNode}
+	}
+	n.Renewal.Refusal = e.Refusal
 	n.confirmUse()
 }
 
@@ -111,9 +147,12 @@ func (n *stateTransition) onRenewalEnded(e RenewalEnded) {
 	}
 	isNews := e.Why != n.Renewal.Why
 	addr := n.Lease.Addr.Addr()
+	if e.Why.IsByServer() && n.now.Before(n.Renewal.GivenUntil) {
+		n.restoreGivenLease()
+	}
 	switch {
 	case !addr.IsValid() && n.Renewal.Why == EndedByRefusal:
-		return // The refusal has been reported, and stands until a server grants the address.
+		e.Why = EndedByRefusal // The refusal has been reported, and stands until a server grants the address.
 	case !addr.IsValid():
 		if isNews {
 			n.reportEnding(e, "the port doesn't get %s back", n.Lapsed)
@@ -129,15 +168,18 @@ func (n *stateTransition) onRenewalEnded(e RenewalEnded) {
 		}
 		n.noteLapse()
 		n.dropLease()
-	case n.Void || n.hasExpired(n.Lease):
+	case n.Void, n.hasExpired(n.Lease), e.Why == EndedByConflict && n.Renewal.Why.IsByServer():
 		n.Confirmed = n.Confirmed || e.Why != EndedByGuest // The other causes are found only for an address in use.
 		n.Renewal.Ended = false
 		n.endLease("has ended, and " + e.Cause)
-	case isNews, !n.Renewal.Ended:
+	default:
 		n.Renewal.Ended = true
-		n.reportEnding(e, "the port keeps %s only until its lease ends", addr)
+		if isNews {
+			n.reportEnding(e, "the port keeps %s only until its lease ends", addr)
+		}
 	}
 	n.Renewal.Why = e.Why
+	n.Renewal.Refusal = e.Refusal
 }
 
 func (n *stateTransition) reportEnding(e RenewalEnded, format string, addr netip.Addr) {
@@ -157,7 +199,11 @@ func (n *stateTransition) onRenewed(lease dhcp.Lease) {
 	if !n.hasAddress(addr) || !n.Confirmed && !n.Renewal.Pending {
 		return
 	}
+	given := n.givenUntil()
 	n.Renewal = Renewal{Pending: n.Renewal.Pending, ByNode: true, Released: n.Renewal.Released && n.Void}
+	if !lease.Expires.IsZero() && given.After(lease.Expires) {
+		n.Renewal.GivenUntil = given
+	}
 	n.confirmUse()
 	n.Lease.Server = lease.Server
 	n.Lease.ServerHW = lease.ServerHW
@@ -186,13 +232,21 @@ func (s State) expiryTime() time.Time {
 
 // publishedRenewal returns what the node to which the guest migrates needs to go on renewing.
 func (s State) publishedRenewal() podnet.GuestRenewal {
-	if r := s.Renewal; r.LapsedIdentity != "" && !s.Lease.Addr.IsValid() {
-		return podnet.GuestRenewal{Identity: r.LapsedIdentity, Lapsed: s.Lapsed, LapsedServer: r.LapsedServer, Doubted: r.Doubted}
+	r := podnet.GuestRenewal{Doubted: s.Renewal.Doubted, Ending: string(s.Renewal.Why), Refusal: s.Renewal.Refusal}
+	if s.Renewal.LapsedIdentity != "" && !s.Lease.Addr.IsValid() {
+		r.Identity = s.Renewal.LapsedIdentity
+		r.Lapsed = s.Lapsed
+		r.LapsedServer = s.Renewal.LapsedServer
+		return r
 	}
 	if s.Lease.GuestIdentity == "" || s.Lease.Expires.IsZero() {
 		return podnet.GuestRenewal{}
 	}
-	r := podnet.GuestRenewal{Identity: s.Lease.GuestIdentity, ByNode: s.Renewal.ByNode, Doubted: s.Renewal.Doubted, Released: s.Renewal.Released}
+	r.Identity = s.Lease.GuestIdentity
+	r.ByNode = s.Renewal.ByNode
+	r.Released = s.Renewal.Released
+	r.Used = s.Confirmed && s.Phase == podnet.StateOpen
+	r.Surplus = uint32(max(s.Renewal.GivenUntil.Sub(s.Lease.Expires), 0) / time.Second)
 	if !s.Lease.Rebind.IsZero() && s.Lease.Rebind.Before(s.Lease.Expires) {
 		r.Margin = uint32(s.Lease.Expires.Sub(s.Lease.Rebind) / time.Second)
 	}

@@ -4,6 +4,7 @@
 package assess
 
 import (
+	"fmt"
 	"net/netip"
 	"slices"
 
@@ -32,7 +33,8 @@ func (a *attachment) withLeaseCause(f finding.Finding, p entryproblem.Problem) f
 // surveyConfirms reports whether a trace has just found the site answering, but no DHCP server. A server that has answered the
 // recorded test may only be ignoring the survey's unknown client.
 func (a *attachment) surveyConfirms(p entryproblem.Problem) bool {
-	if !a.surveyed() || a.conf == nil || !a.ExpectsServer() || !p.DHCP.Server.Is4() || p.DHCP.ServerTest == entryproblem.ServerAnswers {
+	hasAnswered := p.DHCP.ServerTest == entryproblem.ServerAnswers || p.DHCP.Refusal.Server.IsValid()
+	if !a.surveyed() || a.conf == nil || !a.ExpectsServer() || !p.DHCP.Server.Is4() || hasAnswered {
 		return false
 	}
 	return a.siteAnswers() && a.blockerOfDHCP() == "" && len(a.answeringServers()) == 0
@@ -59,6 +61,8 @@ func (a *attachment) leaseCause(p entryproblem.Problem) Cause {
 	switch blocker := a.blockerOfDHCP(); {
 	case a.entry.DHCP.StaticOnly && !p.DHCP.Address.Is6():
 		return Cause{"static-network", "ipam.ipv4 is static, so no DHCP server is expected", "configure a static address in the guest, or turn off its DHCP client on this NIC"}
+	case p.DHCP.Refusal.Server.IsValid() && p.DHCP.Refusal.Server == p.DHCP.Server:
+		return a.endingCause(p)
 	case blocker != "":
 		return unknownCause("first fix " + blocker + ", which may keep the requests from the server")
 	case p.DHCP.Address.Is6():
@@ -67,6 +71,10 @@ func (a *attachment) leaseCause(p entryproblem.Problem) Cause {
 		return unknownCause(a.checkServerLog(p) + ", and check its reservation, the pool, and DHCP snooping on the switch")
 	case a.serverAnswersNow(p):
 		return unknownCause("if the server was just repaired, wait for the client's next request; otherwise " + a.checkServerLog(p))
+	case p.DHCP.Refusal.Server.IsValid():
+		remedy := fmt.Sprintf("if %s has replaced %s, reserve %s for %s there, or restart the guest's DHCP client; otherwise %s",
+			p.DHCP.Refusal.Server, p.DHCP.Server, p.DHCP.Address, a.clientText(p), ServerDown.Remedy)
+		return Cause{ServerDown.Name, "the lease's DHCP server is down or was replaced, and the one that answers refuses the address", remedy}
 	case p.DHCP.ServerTest == entryproblem.ServerFellSilent && site.Verdict == sitereport.Reachable:
 		return Cause{ServerDown.Name, "the DHCP server or its relay is down, or DHCP doesn't pass between it and this node", ServerDown.Remedy}
 	}
@@ -85,11 +93,26 @@ func (a *attachment) blockerOfDHCP() string {
 	return ""
 }
 
-func (a *attachment) checkServerLog(p entryproblem.Problem) string {
-	if p.Fact.MAC != "" {
-		return "look for the station's MAC address in the DHCP server's log"
+// endingCause is the cause for a server that runs, but won't renew a lease.
+func (a *attachment) endingCause(p entryproblem.Problem) Cause {
+	reserve := fmt.Sprintf("reserve %s for %s on the DHCP server", p.DHCP.Address, a.clientText(p))
+	if offered := p.DHCP.Refusal.Offered; offered.IsValid() {
+		remedy := fmt.Sprintf("to move the guest to %s, restart its DHCP client or change its static configuration; otherwise %s", offered, reserve)
+		return Cause{"other-address", "the DHCP server has another address for this client, as after a change of a reservation or pool", remedy}
 	}
-	return "look for " + a.macText() + " in the DHCP server's log"
+	remedy := reserve + "; if it is reserved, " + a.checkServerLog(p)
+	return Cause{NoAddress.Name, "the DHCP server no longer serves this client, or doesn't get its requests", remedy}
+}
+
+func (a *attachment) checkServerLog(p entryproblem.Problem) string {
+	return "look for " + a.clientText(p) + " in the DHCP server's log"
+}
+
+func (a *attachment) clientText(p entryproblem.Problem) string {
+	if p.Fact.MAC != "" {
+		return "the station's MAC address"
+	}
+	return a.macText()
 }
 
 // afterRepair says how a workload gets a lost address back.

@@ -26,16 +26,14 @@ type DHCPClient struct {
 	// Renewals are the client's own unanswered requests to extend the lease. Rebindings are those, also the node's, that any server
 	// could have answered. Requests are those for a new lease.
 	Renewals, Rebindings, Requests Series
-	// WasRenewed says that the last renewal has worked by unicast, and WasRebound that only rebinding has. For a guest, a grant that
-	// shows neither changes neither.
-	WasRenewed, WasRebound bool
-	// IsRelayed says that the server is outside the client's subnet.
-	IsRelayed bool
-	// wasAtRisk says that the previous daemon has taken the unanswered renewals for a risk.
-	wasAtRisk bool
-	// IsRefused says that the server won't renew the lease, and IsAbandoned that the guest has stopped using its address.
-	IsRefused, IsAbandoned bool
-
+	// WasRebound says that the last renewal has failed by unicast, and has then worked by broadcast.
+	WasRebound bool
+	// IsRefused says that the server refuses the address, and IsIgnored that it answers others, but not this client.
+	IsRefused, IsIgnored bool
+	// IsAbandoned says that the guest has stopped using its address.
+	IsAbandoned bool
+	// Arrived is when the guest has migrated to this daemon, or the zero Time.
+	Arrived time.Time
 	// LastUse is when a guest last sent ARP from the lease's address.
 	LastUse time.Time
 	// LastHeld is about when a guest has lost the address, if this daemon has seen that. It is set only with the standing Lost.
@@ -101,8 +99,8 @@ func (c DHCPClient) hasMovedOn(now time.Time) bool {
 	return c.OtherUse != "" && c.OtherUse != UseOfIPv6 && !slices.ContainsFunc(signs, isRecent)
 }
 
-// Resumed adds what a daemon that has started at some time can know only from the problems that its predecessor has recorded.
-// Otherwise a restart would end a problem until the client has asked again, which can take hours.
+// Resumed adds what a daemon that has followed a client since some time can know only from the problems that its predecessor has
+// recorded. Otherwise a restart or migration would end a problem until the client has asked again, which can take hours.
 func (c DHCPClient) Resumed(started time.Time, recorded []entryproblem.Problem) DHCPClient {
 	for _, p := range recorded {
 		if c.isSubjectOf(p) && p.DHCP.Since.Before(started) {
@@ -117,13 +115,19 @@ func (c *DHCPClient) resume(started time.Time, p entryproblem.Problem) {
 		c.Standing = Lost
 	}
 	if c.History.Granted.IsZero() && !c.hasAddress() {
+		refusal := c.History.Refusal
 		c.History = p.DHCP
+		c.History.Refusal = refusal
 	}
+	c.History.Granted = cmp.Or(c.History.Granted, p.DHCP.Granted)
+	c.History.ServerTest = p.DHCP.ServerTest
 	var series *Series
 	switch {
 	case p.Reason == podevent.DHCPRenewalUnanswered:
 		series = &c.Renewals
-		c.wasAtRisk = !p.Advisory
+	case p.Reason == podevent.DHCPRenewalEnded && p.DHCP.ServerTest == entryproblem.ServerAnswers && !c.IsRefused:
+		series = &c.Renewals
+		c.IsIgnored = true
 	case p.Reason == podevent.DHCPNoLease && !p.Advisory, p.Reason == podevent.DHCPLeaseLost && !p.Advisory && c.Standing == Lost:
 		series = &c.Requests
 	case p.Reason == podevent.PortSecurityDropped && !p.Advisory && c.OtherUse != adoptedUse:

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 const (
@@ -46,7 +47,7 @@ func LeaseProblems(now time.Time, nadKey string, clients []DHCPClient) (problems
 // NeedsServerTest reports whether the client's problem or its cause depends on History.ServerTest.
 func (c DHCPClient) NeedsServerTest(now time.Time) bool {
 	isMissed := c.asksInVain(now) && !c.hasMovedOn(now) && (c.Standing == Lost || !c.doesWithoutLease(now))
-	return c.History.Server.Is4() && !c.IsRefused && (c.renewsInVain(now) || isMissed)
+	return c.History.Server.Is4() && !c.IsRefused && (c.renewsInVain(now) || isMissed || c.IsIgnored || c.Standing == Overdue)
 }
 
 func (c DHCPClient) leaseProblem(now time.Time) []entryproblem.Problem {
@@ -59,7 +60,10 @@ func (c DHCPClient) leaseProblem(now time.Time) []entryproblem.Problem {
 	case c.Standing == Overdue:
 		return c.problem(podevent.DHCPLeaseOverdue, h.Expires, overdueMessage, h.Address)
 	case c.Standing == Leased && c.IsRefused:
-		return c.problem(podevent.DHCPRenewalEnded, now, "the DHCP server refuses to renew the lease of %s: the guest keeps the address only until the lease ends", h.Address)
+		return c.problem(podevent.DHCPRenewalEnded, now, "the DHCP server refuses to renew the lease of %s%s: the guest keeps the address only until the lease ends",
+			h.Address, describeOffer(h.Refusal))
+	case c.Standing == Leased && c.IsIgnored:
+		return c.problem(podevent.DHCPRenewalEnded, now, "the DHCP server answers others, but not the requests to renew %s: the address ends with the lease", h.Address)
 	case c.Standing == Leased && c.renewsInVain(now):
 		return c.renewalProblem()
 	case c.Standing == Unleased && c.asksInVain(now):
@@ -70,6 +74,17 @@ func (c DHCPClient) leaseProblem(now time.Time) []entryproblem.Problem {
 }
 
 const overdueMessage = "the lease of %s has ended, and no DHCP server has renewed it: the guest keeps the address while the node asks"
+
+// describeOffer continues a sentence about a server's refusal.
+func describeOffer(r podnet.Refusal) string {
+	if !r.Offered.IsValid() {
+		return ""
+	}
+	return fmt.Sprintf(", and offers %s instead", r.Offered)
+}
+
+// RebindsInVain reports whether several of the client's broadcasts are unanswered.
+func (c DHCPClient) RebindsInVain() bool { return c.Rebindings.Count >= renewalsInVain }
 
 func (c DHCPClient) renewsInVain(now time.Time) bool {
 	return max(c.Renewals.unanswered(now), c.Rebindings.Count) >= renewalsInVain
@@ -119,27 +134,14 @@ func (c DHCPClient) lossProblem(now time.Time) []entryproblem.Problem {
 func (c DHCPClient) renewalProblem() []entryproblem.Problem {
 	since := cmp.Or(c.Renewals.Since, c.Rebindings.Since)
 	message := fmt.Sprintf("the requests to renew the lease of %s get no answer", c.History.Address)
+	isServerSilent := c.History.ServerTest != "" && c.History.ServerTest != entryproblem.ServerAnswers
 	switch {
-	case c.Rebindings.Count >= renewalsInVain, c.serverSeemsAway():
+	case c.RebindsInVain(), isServerSilent, c.History.Address.Is6() && !c.WasRebound:
 		return c.problem(podevent.DHCPRenewalUnanswered, since, "%s", message)
 	case c.WasRebound:
 		return nil // A note would cost two writes for each lease and term.
 	}
 	return asAdvice(c.problem(podevent.DHCPRenewalUnanswered, since, "%s, but rebinding by broadcast may still succeed", message))
-}
-
-// serverSeemsAway reports whether the server of unanswered renewals is unlikely to answer a broadcast either. Some servers always
-// ignore the node's test, such as Kea behind a relay.
-func (c DHCPClient) serverSeemsAway() bool {
-	switch {
-	case c.History.ServerTest == entryproblem.ServerAnswers:
-		return false
-	case c.History.ServerTest == entryproblem.ServerFellSilent, c.WasRenewed, c.wasAtRisk:
-		return true
-	case c.WasRebound:
-		return false
-	}
-	return c.History.Address.Is6() || c.History.ServerTest == entryproblem.ServerSilent && !c.IsRelayed
 }
 
 // claimProblem is about a guest whose only IPv4 address is one that it may not use. It is cut off even while it sends nothing.

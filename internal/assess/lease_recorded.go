@@ -110,7 +110,8 @@ func (a *attachment) dhcpClientFinding(p entryproblem.Problem) finding.Finding {
 		f.Remedies = []finding.Remedy{{Text: "let the guest adopt its address (docs/guides/import-vms.md), or configure it for DHCP"}}
 		return f
 	case p.Reason == podevent.DHCPRenewalEnded:
-		return f
+		f.Remedies = nil
+		return withCauses(f, a.endingCause(p))
 	}
 	for _, e := range a.record.Events { // The Event of a loss also says what has ended the lease.
 		if e.Reason == p.Reason && e.isAbout(a.NADKey) && p.Fact.MAC == "" && !p.DHCP.Address.Is6() {
@@ -131,14 +132,19 @@ func (a *attachment) serverObservations(p entryproblem.Problem) (all []finding.O
 	}
 	text := fmt.Sprintf("DHCP server %s has served this client before", h.Server)
 	switch {
+	case h.Refusal.Server == h.Server:
+		text += ", but now refuses the address" + describeOffer(h.Refusal)
 	case a.serverAnswersNow(p):
 		text += ", and answers the node now"
 	case h.ServerTest == entryproblem.ServerAnswers:
-		text += ", and answers a test from the node"
+		text += ", and answers other requests from the node"
 	case h.ServerTest == entryproblem.ServerFellSilent:
 		text += ", and has stopped answering the node's test"
 	case h.ServerTest == entryproblem.ServerSilent:
 		text += ", and doesn't answer a test from the node"
+	}
+	if other := h.Refusal.Server; other.IsValid() && other != h.Server {
+		text += fmt.Sprintf("; another server, %s, refuses %s%s", other, h.Address, describeOffer(h.Refusal))
 	}
 	return append(all, finding.Observation{Text: text})
 }

@@ -4,14 +4,20 @@
 package assess
 
 import (
+	"net/netip"
+
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// UnansweredAdd is what a node knows, without sending anything more, when no DHCP server has replied to an ADD.
+// UnansweredAdd is what a node knows when no DHCP server has replied to an ADD.
 type UnansweredAdd struct {
 	Conf *podnet.NetConf
+	MAC  string
+	IsVM bool
+	// AnsweringServer has answered another client on the node meanwhile. It is the zero Addr if none has.
+	AnsweringServer netip.Addr
 	// WasServed says that the workload has had a lease on the network before.
 	WasServed bool
 	// SiteAnswers says that the site answers another workload on the node and segment. CutOff is the node's message about
@@ -22,7 +28,8 @@ type UnansweredAdd struct {
 
 // OfUnansweredAdd returns the finding for the error or Event of an ADD.
 func OfUnansweredAdd(add UnansweredAdd) finding.Finding {
-	f := serverFacts{conf: add.Conf, siteAnswers: add.SiteAnswers, client: dhcpClient{need: needsLease, isStarting: true, isAskedFor: true, wasServed: add.WasServed}}
+	client := dhcpClient{need: needsLease, macText: add.MAC, isVM: add.IsVM, isStarting: true, isAskedFor: true, wasServed: add.WasServed}
+	f := serverFacts{conf: add.Conf, siteAnswers: add.SiteAnswers, holdersServer: add.AnsweringServer, client: client}
 	if add.CutOff != "" && !add.SiteAnswers {
 		f.cutOff = new(failed("", "other workloads on the node don't reach the site either: %s", add.CutOff).as(podevent.SiteUnreachable))
 	}

@@ -30,6 +30,9 @@ func (f serverFacts) explainMissingOffer() (seen string, causes []Cause) {
 		answered = "another pod on the node"
 		ignored = f.client.macText
 	}
+	if f.client.isStarting && !f.hasSurveyed { // An ADD may know the server from the node's own test.
+		answered = "other requests from the node"
+	}
 	server := f.holdersServer
 	if !server.IsValid() {
 		server = f.others.holder.holdersServer()

@@ -21,7 +21,8 @@ type FailedStart struct {
 	Error   string
 	// Since is when its first ADD failed, and Time when the last one did.
 	Since, Time time.Time
-	// InvalidRequest says that the ADD failed because of what the pod or its NAD asks for.
+	// InvalidRequest says that the ADD failed because of what the pod or its NAD asks for, or because a DHCP server that
+	// answers others doesn't serve this client.
 	InvalidRequest bool
 	// Overtaken says that another ADD on the segment has begun since then, and has succeeded.
 	Overtaken bool

@@ -65,14 +65,14 @@ func (u *guestTraffic) migrate(g *lab.Guest, v *vm, from, to worldNode, name str
 	return target
 }
 
-// stopAndAssertLeaseKept stops the traffic, and checks that the guest has kept its lease and has not needed the DHCP
-// server.
+// stopAndAssertLeaseKept stops the traffic, and checks that the guest has kept its lease. On a busy machine, the target's
+// node may have extended it, because the announcement was slow.
 func (u *guestTraffic) stopAndAssertLeaseKept() {
 	u.t.Helper()
 	u.waitForPingReplies("to the guest, after its migrations", u.to, 100)
 	u.waitForPingReplies("from the guest, after its migrations", u.from, 100)
 	u.must(errors.Join(u.to.Stop(), u.from.Stop(), u.stream.Close()))
-	if now := u.world.lease(u.vm.mac.String()); now == nil || now.Addr != u.lease.Addr || !now.Expiry.Equal(u.lease.Expiry) {
+	if now := u.world.lease(u.vm.mac.String()); now == nil || now.Addr != u.lease.Addr || now.Expiry.Before(u.lease.Expiry) {
 		u.t.Errorf("lease %+v, before %+v", now, u.lease)
 	}
 	// The check of a migration's target provokes a NAK on purpose, but for another MAC address than the guest's.

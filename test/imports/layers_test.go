@@ -36,7 +36,7 @@ var layers = []layer{
 	{node + "hostaddr", node + "podif", node + "portlimit"},
 	{node + "links"},
 	{node + "filter", node + "probe"},
-	{node + "portsync"},
+	{node + "dhcpservers", node + "portsync"},
 	{node + "leases"},
 	{node + "announce", node + "auditing", node + "capturing", node + "ipv6", node + "leasewatch", node + "offering", node + "reachability", node + "static"},
 	{node + "diag", node + "guest"},

@@ -24,7 +24,7 @@ type activity struct {
 	// lease is the latest one that the client has used. It stays when it ends.
 	lease                                  dhcp.Lease
 	renewals, rebindings, requests, claims assess.Series
-	wasRenewed, wasRebound                 bool
+	wasRebound                             bool
 	claimed                                netip.Addr
 	lastUse, lastHeld                      time.Time
 	// isUnicast says that the client's latest request was not broadcast.
@@ -55,13 +55,11 @@ func (p *guestPort) activityOf(now time.Time, client string, s *watcher.State) *
 // broadcast after renewals in vain.
 func (c *activity) afterGrant(lease dhcp.Lease, isByNode bool) activity {
 	const fuzz = 5 * time.Second
-	next := activity{lease: lease}
+	next := activity{lease: lease, isUnicast: c.isUnicast}
 	if c.isUnicast && !isByNode {
-		next.wasRenewed = true
 		return next
 	}
 	if lease.Server == c.lease.Server && lease.Addr == c.lease.Addr {
-		next.wasRenewed = c.wasRenewed
 		next.wasRebound = c.wasRebound
 	}
 	wasServerAway := c.rebindings.Count > 0
@@ -70,7 +68,6 @@ func (c *activity) afterGrant(lease dhcp.Lease, isByNode bool) activity {
 	}
 	// A guest's broadcast before T2 may come from a reboot, at any time after the server has returned.
 	isLate := !c.lease.Acquired.IsZero() && lease.Acquired.Add(fuzz).After(rebindingTime(watcher.State{Lease: c.lease}))
-	next.wasRenewed = false
 	next.wasRebound = next.wasRebound || isLate || isByNode
 	return next
 }
@@ -129,11 +126,11 @@ func (c *activity) noteSender(now time.Time, sender netip.Addr, s *watcher.State
 	}
 }
 
-// noteUnansweredCheck records that no server has answered the node's request in the name of a client.
-func (p *guestPort) noteUnansweredCheck(now time.Time, client string) {
+// noteUnansweredCheck records that no server has answered a check in the name of a client, which began at some time.
+func (p *guestPort) noteUnansweredCheck(now, began time.Time, client string) {
 	if s := p.clients()[client]; s != nil {
 		c := p.activityOf(now, client, s)
-		c.rebindings = c.rebindings.With(now)
+		c.rebindings = c.rebindings.With(began)
 	}
 }
 
@@ -146,13 +143,13 @@ func (p *guestPort) describeClient(now time.Time, client string, s *watcher.Stat
 		lease = c.lease
 	}
 	facts := assess.DHCPClient{
-		Station: client, Standing: standingOf(now, s), HasUsedLease: c.lease.Addr.IsValid(),
+		Station: client, Standing: standingOf(now, s), HasUsedLease: c.lease.Addr.IsValid() || s.Lapsed.IsValid(),
 		History: entryproblem.DHCPHistory{
 			Address: cmp.Or(lease.Addr.Addr(), s.Lapsed), Server: cmp.Or(lease.Server, s.Renewal.LapsedServer),
-			Granted: lease.Acquired, Expires: lease.Expires,
+			Granted: lease.Acquired, Expires: latest(lease.Expires, s.Renewal.GivenUntil), Refusal: s.Renewal.Refusal,
 		},
-		Renewals: c.renewals, Rebindings: c.rebindings, Requests: c.requests, WasRenewed: c.wasRenewed, WasRebound: c.wasRebound,
-		IsRelayed: !lease.Addr.Contains(lease.Server),
+		Renewals: c.renewals, Rebindings: c.rebindings, Requests: c.requests, WasRebound: c.wasRebound,
+		IsIgnored: s.Renewal.Why == watcher.EndedBySilence, Arrived: p.arrived,
 		IsRefused: s.Renewal.Why == watcher.EndedByRefusal, IsAbandoned: s.Renewal.Why == watcher.EndedByGuest,
 		LastUse: c.lastUse, IsAudited: p.isAudited,
 	}
@@ -175,6 +172,8 @@ func standingOf(now time.Time, s *watcher.State) assess.LeaseStanding {
 	hasLease := s.Confirmed && s.Lease.Addr.IsValid()
 	wasGivenBack := s.Renewal.Doubted && s.Renewal.Why == watcher.EndedByGuest
 	switch {
+	case now.Before(s.Renewal.GivenUntil):
+		return assess.Leased
 	case hasLease && s.Renewal.Pending && isDue(now, s.Lease.Expires):
 		return assess.Overdue
 	case hasLease:

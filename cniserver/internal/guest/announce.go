@@ -33,6 +33,8 @@ const (
 	// minutes, the switches have forgotten the guest's previous location.
 	longestAnnouncePause = 15 * time.Second
 	maxRounds            = 20
+	// roundsWithRequest is how many rounds may include a DHCP request.
+	roundsWithRequest = 3
 )
 
 // errLeaseUnknown reports that a guest from another cluster or plugin has no network, because its lease has not been found.
@@ -167,7 +169,14 @@ func (g *Tracker) announce(ctx context.Context, a state.Attachment, round announ
 	errs := make([]error, len(pending))
 	var sending panics.Group
 	for i, n := range pending {
-		sending.Go(func() { errs[i] = g.prober.Announce(ctx, a, n) })
+		done := make(chan struct{})
+		sending.Go(func() {
+			defer close(done)
+			errs[i] = g.prober.Announce(ctx, a, n)
+		})
+		if round.rounds < roundsWithRequest && !n.Unanswered && canAskAsGuest(a) {
+			sending.Go(func() { g.moveBinding(ctx, a, n.MAC, done) })
+		}
 	}
 	// This node doesn't know the lease of a guest from another cluster, nor that of one from another plugin if no server has
 	// answered the ADD.

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -20,6 +21,8 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/neigh"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -60,6 +63,7 @@ func (p *guestPort) resumeAfterMigration(now time.Time, own watcher.State, other
 		p.cancelSwitchover()
 	}
 	p.migration = migration{enabling: true, announcing: &announcing{due: now}}
+	p.arrived = now
 	own.Chooses = p.state.Chooses
 	p.follow(now, own, others)
 }
@@ -92,7 +96,11 @@ func (g *Tracker) takeOverGuest(ctx context.Context, a state.Attachment) error {
 		}
 		entry.Migration = cmp.Or(entry.Migration, &podnet.Migration{})
 		if hasSource && !entry.Migration.Arrived {
-			entry.FollowLease(source)
+			entry.FollowLease(source.Entry)
+			old, err = withLeaseProblems(old, a.NADKey, source.Problems)
+			if err != nil {
+				return "", err
+			}
 		}
 		entry.Migration.Arrived = true
 		return g.pods.Annotation().WithEntry(old, a.NADKey, entry)
@@ -120,6 +128,21 @@ func (g *Tracker) takeOverGuest(ctx context.Context, a state.Attachment) error {
 	g.ipv6.InheritAddresses(a, entry)
 	g.ports.update(a.Key(), func(p *guestPort, now time.Time) { p.resumeAfterMigration(now, own, others) })
 	return nil
+}
+
+// withLeaseProblems adds a source's problems with leases to an entry. This node would need up to hours to find them again.
+func withLeaseProblems(annotation, nadKey string, ofSource []entryproblem.Problem) (string, error) {
+	if !slices.ContainsFunc(ofSource, assess.IsAboutDHCPClient) {
+		return annotation, nil
+	}
+	problems := slices.DeleteFunc(entryproblem.Node.Read(annotation)[nadKey].Problems, assess.IsAboutDHCPClient)
+	for _, p := range ofSource {
+		if assess.IsAboutDHCPClient(p) {
+			p.Fact.Attachment = nadKey
+			problems = append(problems, p)
+		}
+	}
+	return entryproblem.Node.Write(annotation, nadKey, entryproblem.Report{Problems: entryproblem.Trim(problems)})
 }
 
 // guestHostName returns the guest's host name. If the pod can't be read, it returns the default that follows from the VM's

@@ -41,6 +41,8 @@ type guestPort struct {
 	// otherUse and isAudited are as in assess.DHCPClient, according to the last update of the pod.
 	otherUse  string
 	isAudited bool
+	// arrived is when the guest has migrated to the port, if this daemon has seen that.
+	arrived time.Time
 	// hadLease is state.GuestPort.HadLease.
 	hadLease bool
 	// provisional is the address of a lease that only the ADD has held, or the zero Addr.

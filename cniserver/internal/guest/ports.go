@@ -16,6 +16,7 @@ import (
 	"k8s.io/client-go/util/workqueue"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/adoption"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/dhcpservers"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/links"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
@@ -64,6 +65,7 @@ type guestPorts struct {
 	leaseOf state.LeaseFunc
 	// askGuest is Prober.AskGuest. Only jobs call it.
 	askGuest func(context.Context, probe.GuestQuestion) (probe.Answers, error)
+	servers  *dhcpservers.Table
 	// restart is Config.RestartPort.
 	restart func(key string)
 	// queue holds the keys of the ports that may have work to do.
@@ -77,7 +79,7 @@ type guestPorts struct {
 func newGuestPorts(runner jobRunner, opener links.Opener, attachments *state.Store, now func() time.Time, neighbor func(watcher.Observation), log *slog.Logger) *guestPorts {
 	g := &guestPorts{
 		runner: runner, attachments: attachments, now: now, neighbor: neighbor, log: log,
-		queue: workqueue.NewTypedDelayingQueue[string](), ports: map[string]*guestPort{},
+		queue: workqueue.NewTypedDelayingQueue[string](), ports: map[string]*guestPort{}, servers: dhcpservers.NewTable(now),
 	}
 	g.watcher = opener.NewWatcher(watcher.Config{Report: g.handleObservation, Now: now, Log: log})
 	return g
@@ -162,6 +164,7 @@ func (g *guestPorts) handleObservation(o watcher.Observation) {
 			p.noteActivity(o.At, station, o.Seen)
 			p.stations.OnSighting(o.At, station, o.Seen)
 		}
+		g.noteGrant(p, station, o.Seen)
 	})
 }
 

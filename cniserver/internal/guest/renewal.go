@@ -12,6 +12,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/dhcpservers"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
@@ -19,6 +22,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/duetime"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -49,6 +53,12 @@ type renewalProgress struct {
 	settled time.Time
 	// atRisk is since when the entry has reported the unanswered renewals of this term as a risk, or the zero Time.
 	atRisk time.Time
+	// silentServer is the server for whose return the client waits, or nil.
+	silentServer *dhcpservers.Server
+	// lastRefusal is the latest one that a check has got.
+	lastRefusal podnet.Refusal
+	// hasDuplicate says that the entry reports another host with the address, and suspectsRival that no check has followed that up.
+	hasDuplicate, suspectsRival bool
 }
 
 // clients returns the states of the guest's own lease and of its stations' leases.
@@ -93,6 +103,7 @@ func (r *renewalProgress) follow(plan renewalPlan) {
 	}
 	if isNew || plan.isVoid != r.isVoid {
 		r.attempts = 0
+		r.silentServer = nil
 		r.retry = r.began.Add(renewalInterval)
 	}
 	r.renewalPlan = plan
@@ -114,6 +125,10 @@ func (p *guestPort) noteARP(client string, o watcher.Observation) {
 // onRecordedProblems makes a client's check due while the entry reports its unanswered renewals as a risk. Only a grant ends that
 // risk, and the client's own next request can be hours away. The problems' times are by the Keeper's clock.
 func (p *guestPort) onRecordedProblems(now time.Time, problems []entryproblem.Problem) {
+	own := p.renewals[ownClient]
+	hasDuplicate := slices.ContainsFunc(problems, func(found entryproblem.Problem) bool { return found.Reason == podevent.DuplicateAddress })
+	own.suspectsRival = hasDuplicate && (own.suspectsRival || !own.hasDuplicate)
+	own.hasDuplicate = hasDuplicate
 	for client, s := range p.clients() {
 		r := p.renewals[client]
 		switch {
@@ -126,8 +141,8 @@ func (p *guestPort) onRecordedProblems(now time.Time, problems []entryproblem.Pr
 	}
 }
 
-// nextCheckTime returns when the next check is to begin, or the zero Time. A client can't put it off for long.
-func (r *renewalProgress) nextCheckTime() time.Time {
+// nextCheckTime returns when the next check is to begin, or the zero Time. The client's ARP probes delay it by at most ownClientTime.
+func (r *renewalProgress) nextCheckTime(retry time.Time) time.Time {
 	awaitsUse := r.hasLapsed && !r.wasRefused && !r.isUsed && r.attempts > 0
 	if !r.lease.Addr.IsValid() || r.cancel != nil || awaitsUse {
 		return time.Time{}
@@ -136,8 +151,10 @@ func (r *renewalProgress) nextCheckTime() time.Time {
 	if r.isRoutine {
 		due = duetime.Earliest(due, r.atRisk)
 	}
-	at := latest(due, r.retry)
+	at := latest(due, retry)
 	switch again := r.began.Add(refusedInterval); {
+	case r.suspectsRival && !r.hasLapsed:
+		at = latest(due, r.began.Add(renewalInterval))
 	case r.wasRefused && r.hasLapsed:
 		at = latest(at, again)
 	case r.wasRefused:
@@ -146,13 +163,28 @@ func (r *renewalProgress) nextCheckTime() time.Time {
 	return duetime.Earliest(latest(at, r.settled), at.Add(ownClientTime))
 }
 
+// retryTime returns when a client may repeat its check. The next turn at a silent server, or that server's return, makes it earlier.
+func (g *guestPorts) retryTime(p *guestPort, client string) time.Time {
+	r := p.renewals[client]
+	if r.silentServer == nil {
+		return r.retry
+	}
+	turn := g.servers.NextTurn(*r.silentServer, p.macOf(client).String())
+	return duetime.Earliest(r.retry, latest(turn, r.began.Add(time.Second)))
+}
+
+func (p *guestPort) macOf(client string) net.HardwareAddr {
+	mac, _ := net.ParseMAC(cmp.Or(client, p.record.MAC)) // Both were checked when they were recorded.
+	return mac
+}
+
 // advanceRenewal starts the checks of leases that are due.
 func (g *guestPorts) advanceRenewal(p *guestPort, now time.Time) (next time.Time) {
 	if p.awaited {
 		return next
 	}
 	for client, s := range p.clients() {
-		if at := p.renewals[client].nextCheckTime(); isDue(now, at) {
+		if at := p.renewals[client].nextCheckTime(g.retryTime(p, client)); isDue(now, at) {
 			g.startLeaseCheck(p, now, client, *s)
 		} else {
 			next = duetime.Earliest(next, at)
@@ -166,25 +198,58 @@ func (g *guestPorts) startLeaseCheck(p *guestPort, now time.Time, client string,
 	r.began = now
 	r.isUsed = false
 	plan := r.renewalPlan
-	isFirst := r.attempts == 0
 	c := &leaseCheck{leaseFacts: factsOf(now, s, r.attempts), lease: plan.lease, others: p.otherAddresses(plan.lease.Addr.Addr())}
 	asked := p.activityOf(now, client, &s)
 	c.hasAsked = asked.renewals.Count+asked.requests.Count > 0
-	c.mac, _ = net.ParseMAC(cmp.Or(client, p.record.MAC)) // Both were checked when they were recorded.
+	c.mac = p.macOf(client)
+	c.isFirst = r.attempts == 0
+	c.suspectsRival = r.hasDuplicate
+	r.suspectsRival = false
 	r.cancel = g.start(p, func(ctx context.Context, a state.Attachment) {
-		result := g.runLeaseCheck(ctx, a, c, isFirst)
+		result := g.runLeaseCheck(ctx, a, c)
 		g.finish(p, func(now time.Time) {
 			r.cancel = nil
 			p.updateRenewal()
-			if !plan.isSameAs(r.renewalPlan) {
+			_, isKept := result.(watcher.Kept)
+			isOutdated := isKept && r.isVoid && !plan.isVoid // The guest has not been asked since its RELEASE or NAK.
+			if !plan.isSameAs(r.renewalPlan) || isOutdated {
 				return
 			}
 			if slices.Contains(c.requests, unanswered) {
-				p.noteUnansweredCheck(now, client)
+				p.noteUnansweredCheck(now, r.began, client)
 			}
-			p.finishLeaseCheck(now, client, result)
+			r.silentServer = nil
+			if slices.Contains(c.tests, probe.No) {
+				r.silentServer = &dhcpservers.Server{Segment: a.Segment(), Addr: c.lease.Server}
+			}
+			p.finishLeaseCheck(now, client, withRefusal(result, r.steadyRefusal(s.Renewal.Refusal, c.refusal())))
 		})
 	})
+}
+
+// steadyRefusal returns the refusal to record. A server may offer another address each time, and each change costs a write of the pod.
+// So a new offer counts only when it is repeated.
+func (r *renewalProgress) steadyRefusal(recorded, got podnet.Refusal) podnet.Refusal {
+	if !got.Server.IsValid() {
+		return recorded
+	}
+	isRepeated := got == r.lastRefusal
+	r.lastRefusal = got
+	if isRepeated || got.Server != recorded.Server || !recorded.Offered.IsValid() {
+		return got
+	}
+	return recorded
+}
+
+func withRefusal(result watcher.Sighting, refusal podnet.Refusal) watcher.Sighting {
+	switch result := result.(type) {
+	case watcher.Kept:
+		return watcher.Kept{Refusal: refusal}
+	case watcher.RenewalEnded:
+		result.Refusal = refusal
+		return result
+	}
+	return result
 }
 
 // otherAddresses returns the IPv4 addresses that the guest may have besides a leased one, or in its place.
@@ -200,21 +265,21 @@ func (p *guestPort) otherAddresses(leased netip.Addr) []netip.Addr {
 }
 
 // runLeaseCheck returns what a check means for the lease's state, or nil.
-func (g *guestPorts) runLeaseCheck(ctx context.Context, a state.Attachment, c *leaseCheck, isFirst bool) watcher.Sighting {
+func (g *guestPorts) runLeaseCheck(ctx context.Context, a state.Attachment, c *leaseCheck) watcher.Sighting {
 	var renewed dhcp.Lease
 	c.renew = func(ctx context.Context) (err error) {
 		ctx = framebudget.Urgent(ctx)
-		if !isFirst {
+		if !c.isFirst {
 			ctx = framebudget.Repeated(ctx)
 		}
-		renewed, err = g.runner.renewLease(ctx, a, c.mac, c.lease)
+		renewed, err = g.runner.renewLease(ctx, a, leases.GuestRequest{MAC: c.mac, Lease: c.lease, Regain: dhcp.RegainInUse})
 		return err
 	}
 	step, ended := g.checkLease(a.WithFrameBudget(ctx), a, c)
 	if errors.Is(ctx.Err(), context.Canceled) {
 		return nil
 	}
-	if isFirst && c.err != nil {
+	if c.isFirst && c.err != nil {
 		g.log.Warn("can't renew a guest's lease", "pod", a.Namespace+"/"+a.Pod, "address", c.lease.Addr.Addr(), "err", c.err)
 	}
 	switch step {
@@ -236,6 +301,10 @@ func (p *guestPort) finishLeaseCheck(now time.Time, client string, result watche
 		r.retry = duetime.Earliest(r.retry, r.lease.Expires)
 	}
 	r.attempts++
+	p.applyRenewal(now, client, result)
+}
+
+func (p *guestPort) applyRenewal(now time.Time, client string, result watcher.Sighting) {
 	switch {
 	case result == nil:
 	case client == ownClient:

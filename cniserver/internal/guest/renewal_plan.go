@@ -26,7 +26,7 @@ type renewalPlan struct {
 	lease dhcp.Lease
 	// hasLapsed says that the port has lost the address. The check then waits until the guest uses it.
 	hasLapsed bool
-	// wasRefused says that the server has refused the address. The checks then come every refusedInterval, also for a quiet guest.
+	// wasRefused says that the server won't grant the address. The checks then come every refusedInterval, also for a quiet guest.
 	wasRefused bool
 	isVoid     bool
 	// isRoutine says that the check only waits for T2, so that it can as well come earlier.
@@ -46,7 +46,7 @@ func planRenewal(s watcher.State) renewalPlan {
 		return renewalPlan{} // The guest's DHCP bypasses the node, and a request under another identity could delete its name.
 	}
 	due := rebindingTime(s)
-	wasRefused := !s.Void && s.Renewal.Ended && s.Renewal.Why == watcher.EndedByRefusal
+	wasRefused := !s.Void && s.Renewal.Ended && s.Renewal.Why.IsByServer()
 	switch {
 	case s.Void:
 		due = s.StartedOver.Add(ownClientTime)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/dhcpservers"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -20,14 +21,17 @@ type leaseFacts struct {
 	needsReply bool
 	// isLastCall says that the guest has had all its time to reply.
 	isLastCall bool
-	// wasRefused says that the server has refused the address in an earlier check.
-	wasRefused bool
+	// ending is the result of an earlier check, if that has found an end.
+	ending watcher.Ending
+	// suspectsRival says that the node's other probes have found another host with the address.
+	suspectsRival bool
 
 	// The other fields hold the answers so far, and are empty until their question is asked.
 	guest     guestAnswer
+	turn      dhcpservers.Turn
 	otherHost *probe.Finding
 	requests  []serverAnswer
-	witnesses []probe.Answer
+	tests     []probe.Answer
 }
 
 // leaseStanding says how far a lease covers its address.
@@ -68,7 +72,7 @@ const (
 	askGuest leaseStep = iota
 	askOtherHosts
 	askServer
-	askAsStranger // Does the server answer anybody?
+	testServer // Does the server answer anybody?
 
 	checkLater
 	takeLease
@@ -77,8 +81,9 @@ const (
 )
 
 // decideLease is the rule by which use outweighs a message. While a guest uses the address that was leased to it, the node asks
-// for a lease, and lets it keep the address while no server answers. That ends when the guest stops using it, the server won't
-// give it to this client, or another host has it. Only a server's grant returns an address that the port has lost.
+// for a lease. The address ends when the guest stops using it, or when another host has it and the server no longer backs the guest.
+// A server that refuses the address, or ignores just this client, ends it only together with the lease that the guest was given,
+// which watcher.State sees to. Only a server's grant returns an address that the port has lost.
 func decideLease(f leaseFacts) (leaseStep, watcher.Ending) {
 	switch {
 	case f.guest == 0:
@@ -92,24 +97,39 @@ func decideLease(f leaseFacts) (leaseStep, watcher.Ending) {
 	switch {
 	case slices.Contains(f.requests, granted):
 		return takeLease, ""
-	case slices.Contains(f.requests, refused):
-		return endUse, watcher.EndedByRefusal
 	case len(f.requests) == 0 && (f.standing == inForce || f.standing == expired):
 		return askServer, "" // The server probably still has the lease.
-	case f.standing == inForce:
-		return checkLater, ""
-	case f.otherHost == nil:
+	case f.otherHost == nil && f.looksForRival():
 		return askOtherHosts, ""
-	case f.otherHost.Answer == probe.Yes:
+	case f.otherHost != nil && f.otherHost.Answer == probe.Yes:
 		return endUse, watcher.EndedByConflict
 	case len(f.requests) == 0:
 		return askServer, ""
-	case f.standing == lapsed:
-		return checkLater, ""
-	case f.wasRefused:
+	case slices.Contains(f.requests, refused), f.isEndOfRefusedLease():
 		return endUse, watcher.EndedByRefusal
 	}
 	return f.decideSilence()
+}
+
+// looksForRival reports whether a check has to ask for another host with the address.
+func (f leaseFacts) looksForRival() bool {
+	switch {
+	case f.turn == dhcpservers.Wait && !f.suspectsRival:
+		return false
+	case f.standing == inForce:
+		return f.ending.IsByServer()
+	}
+	return !slices.Contains(f.requests, refused)
+}
+
+// isEndOfRefusedLease reports whether an earlier refusal takes effect unless the server grants the address now.
+func (f leaseFacts) isEndOfRefusedLease() bool {
+	return f.ending == watcher.EndedByRefusal && (f.standing == expired || f.standing == voided)
+}
+
+// awaitsOnlyGrant reports whether it would change nothing to find that the server ignores this client.
+func (f leaseFacts) awaitsOnlyGrant() bool {
+	return f.standing == lapsed || f.standing == inForce && f.ending.IsByServer()
 }
 
 func (f leaseFacts) isInUse() bool {
@@ -123,13 +143,15 @@ func (f leaseFacts) isInUse() bool {
 }
 
 // decideSilence tells a server that is away from one that ignores this client. It may just have returned, or be about to stop,
-// so it must answer a stranger both before and after an unanswered request.
+// so it must answer others both before and after an unanswered request.
 func (f leaseFacts) decideSilence() (leaseStep, watcher.Ending) {
 	switch {
-	case slices.Contains(f.requests, unfinished), slices.ContainsFunc(f.witnesses, func(a probe.Answer) bool { return a != probe.Yes }):
+	case slices.Contains(f.requests, unfinished), slices.ContainsFunc(f.tests, func(a probe.Answer) bool { return a != probe.Yes }):
 		return keepAddress, ""
-	case len(f.witnesses) < len(f.requests):
-		return askAsStranger, ""
+	case len(f.tests) < len(f.requests):
+		return testServer, ""
+	case f.awaitsOnlyGrant():
+		return keepAddress, ""
 	case len(f.requests) == 1:
 		return askServer, ""
 	}
@@ -143,7 +165,7 @@ func factsOf(now time.Time, s watcher.State, attempts int) leaseFacts {
 	f := leaseFacts{
 		needsReply: !s.Confirmed || s.Renewal.Released || isOver && s.Phase != podnet.StateBound || s.Renewal.Why == watcher.EndedByGuest,
 		isLastCall: isOver || s.Renewal.Released && !s.Void && attempts+1 >= callsAfterRelease,
-		wasRefused: s.Renewal.Why == watcher.EndedByRefusal,
+		ending:     s.Renewal.Why,
 	}
 	switch {
 	case !s.Lease.Addr.IsValid():

@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnitest"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
@@ -32,11 +33,11 @@ func guestLease(addr string) dhcp.Lease {
 	return lease
 }
 
-func (f *followed) renewLease(_ context.Context, _ state.Attachment, _ net.HardwareAddr, lease dhcp.Lease) (dhcp.Lease, error) {
+func (f *followed) renewLease(_ context.Context, _ state.Attachment, r leases.GuestRequest) (dhcp.Lease, error) {
 	f.noting.Lock()
 	defer f.noting.Unlock()
 	f.renewals = append(f.renewals, time.Since(f.began))
-	return guestLease(lease.Addr.Addr().String()), f.renewalErr
+	return guestLease(r.Lease.Addr.Addr().String()), f.renewalErr
 }
 
 func (*followed) isGuestGone(state.Attachment) bool { return false }

@@ -94,6 +94,8 @@ func NewTracker(cfg Config) *Tracker {
 	g.ports = newGuestPorts(g, cfg.Links, cfg.Attachments, cfg.Keeper.Now, cfg.IPv6.Observe, cfg.Log)
 	g.ports.leaseOf = cfg.Leases.Get
 	g.ports.askGuest = g.prober.AskGuest
+	g.ports.servers = cfg.Leases.Servers
+	g.ports.servers.AddOwner(g.ports)
 	g.ports.restart = cfg.RestartPort
 	return g
 }

@@ -21,13 +21,31 @@ const (
 	longestRenewalTurn = time.Second
 )
 
-// RenewForGuest tries once to renew the lease of a guest or station, as dhcp.Keeper.RenewForGuest does. The request comes from the
-// node's own port, so it can't divert the frames of a guest that is just migrating.
-func (m *Manager) RenewForGuest(ctx context.Context, a state.Attachment, mac net.HardwareAddr, lease dhcp.Lease) (dhcp.Lease, error) {
+// GuestRequest is a request for the lease of a guest or station.
+type GuestRequest struct {
+	MAC    net.HardwareAddr
+	Lease  dhcp.Lease
+	Regain dhcp.Regain
+}
+
+// RenewForGuest tries once to renew a lease, as dhcp.Keeper.RenewForGuest does. The request goes through guestsPort, or else comes
+// from the node's own port, where it can't divert the frames of a guest that is just migrating.
+func (m *Manager) RenewForGuest(ctx context.Context, a state.Attachment, r GuestRequest, guestsPort *dhcp.Link) (renewed dhcp.Lease, err error) {
+	ctx = m.Servers.Observe(ctx, a.Segment())
+	identity := cmp.Or(r.Lease.GuestIdentity, identityOf(r.Lease, nil)) // The records of v0.5.0 and earlier have none.
+	client := adaptToSegment(a, clientWithIdentity(r.MAC, identity))
+	if guestsPort != nil {
+		renewed, err = m.keeper.RenewAsGuest(ctx, guestsPort, client, r.Lease, r.Regain)
+	} else {
+		renewed, err = m.renewFromNodePort(ctx, a, client, r)
+	}
+	renewed.GuestIdentity = identity
+	return renewed, err
+}
+
+func (m *Manager) renewFromNodePort(ctx context.Context, a state.Attachment, client dhcp.Config, r GuestRequest) (dhcp.Lease, error) {
 	done := m.renewals.Wait(ctx, a.Segment())
 	defer done()
-	identity := cmp.Or(lease.GuestIdentity, identityOf(lease, nil)) // The records of v0.5.0 and earlier have none.
-	client := adaptToSegment(a, clientWithIdentity(mac, identity))
 	var replies *dhcp.Link
 	if client.OVNRelay { // OVN's relay sends every answer to the guest's MAC address.
 		link, err := podif.OpenPodEnd(a)
@@ -37,9 +55,7 @@ func (m *Manager) RenewForGuest(ctx context.Context, a state.Attachment, mac net
 		defer link.Close()
 		replies = link
 	}
-	renewed, err := m.keeper.RenewForGuest(ctx, a.Key(), client, lease, replies, dhcp.RegainInUse)
-	renewed.GuestIdentity = identity
-	return renewed, err
+	return m.keeper.RenewForGuest(ctx, a.Key(), client, r.Lease, replies, r.Regain)
 }
 
 // identityOf returns the identity of a lease's client, which has sent further options.

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/dhcpservers"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/portsync"
@@ -25,6 +26,9 @@ import (
 
 // Manager gets, keeps and releases the leases of attachments.
 type Manager struct {
+	// Servers says which DHCP servers answer the node.
+	Servers *dhcpservers.Table
+
 	keeper *dhcp.Keeper
 	// keeper6 holds the DHCPv6 leases. It is separate so that a DHCPv6 server that doesn't answer can't delay DHCPv4.
 	// Its records also have a folder of their own, where an older daemon without IPv6 doesn't look.
@@ -38,8 +42,9 @@ type Manager struct {
 	prober      *probe.Prober
 	siteOf      SiteOf
 	// probe enables an ARP probe before a pod uses its address: see Config.Probe.
-	probe bool
-	log   *slog.Logger
+	probe   bool
+	noTests bool
+	log     *slog.Logger
 	// exchanges paces the DHCP exchanges of pods' ADDs.
 	exchanges state.Pacer
 	// renewals paces the renewals for guests, each of which needs a port in Open vSwitch.
@@ -61,12 +66,16 @@ type Config struct {
 	SiteOf SiteOf
 	// Probe makes the DHCP client check by ARP that an address is free before a pod uses it.
 	Probe bool
-	Log   *slog.Logger
+	// NoTests keeps TestServer from posing as an unknown client.
+	NoTests bool
+	Log     *slog.Logger
 }
 
 // NewManager returns a Manager of the leases in cfg's keepers.
 func NewManager(cfg Config) *Manager {
-	return &Manager{
+	m := &Manager{
+		Servers:     dhcpservers.NewTable(cfg.Keeper.Now),
+		noTests:     cfg.NoTests,
 		keeper:      cfg.Keeper,
 		keeper6:     cfg.Keeper6,
 		attachments: cfg.Attachments,
@@ -82,6 +91,8 @@ func NewManager(cfg Config) *Manager {
 		exchanges:   state.Pacer{AtOnce: exchangesAtOnce, LongestTurn: longestExchangeTurn},
 		renewals:    state.Pacer{AtOnce: renewalsAtOnce, LongestTurn: longestRenewalTurn},
 	}
+	m.Servers.AddOwner(m)
+	return m
 }
 
 // Acquire gets the IPv4 address of an ADD, by the method of its state.AddressKind.
@@ -90,6 +101,9 @@ func (m *Manager) Acquire(ctx context.Context, a *state.Add) error {
 	if !a.LeasesIPv4() {
 		return source.acquire(ctx, a)
 	}
+	ctx = m.Servers.Observe(ctx, a.Segment())
+	stopTest := m.testServerIfSlow(ctx, a)
+	defer stopTest()
 	if a.RequiredAddr.IsValid() {
 		return m.explainSilence(a, m.acquireRequiredAddr(ctx, a, source))
 	}

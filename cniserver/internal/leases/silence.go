@@ -6,6 +6,7 @@ package leases
 import (
 	"errors"
 	"fmt"
+	"maps"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
@@ -13,6 +14,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/dhcpreply"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
@@ -23,6 +25,8 @@ type SiteOf func(state.Attachment) (sitereport.Verdict, entryproblem.Problem)
 type unansweredError struct {
 	exchange error
 	finding  finding.Finding
+	// isIgnored says that a server has answered other clients meanwhile.
+	isIgnored bool
 }
 
 func (e *unansweredError) Unwrap() error { return e.exchange }
@@ -43,10 +47,21 @@ func WithoutConclusion(err error) error {
 	return err
 }
 
+// IsIgnored reports whether an ADD has failed because a DHCP server that answers others has not answered it.
+func IsIgnored(err error) bool {
+	unanswered, ok := errors.AsType[*unansweredError](err)
+	return ok && unanswered.isIgnored
+}
+
 // isUnanswered reports whether an exchange has sent requests, and got no DHCP message back. Other errors name their own cause.
 func isUnanswered(err error) bool {
 	s, ok := errors.AsType[*dhcp.SilenceError](err)
-	return ok && s.Discovers > 0 && s.Requests == 0 && s.NAKs == 0 && len(s.Discarded) == 0 && s.SendErr == nil
+	if !ok {
+		return false
+	}
+	unusable := maps.Clone(s.Discarded)
+	delete(unusable, dhcpreply.ForAnotherClient)
+	return s.Discovers > 0 && s.Requests == 0 && s.NAKs == 0 && len(unusable) == 0 && s.SendErr == nil
 }
 
 // explainSilence adds the node's conclusion to the error of an ADD, if no server has replied.
@@ -54,7 +69,7 @@ func (m *Manager) explainSilence(a *state.Add, err error) error {
 	if !isUnanswered(err) {
 		return err
 	}
-	facts := assess.UnansweredAdd{Conf: a.Conf, WasServed: a.Preferred.IsValid()}
+	facts := assess.UnansweredAdd{Conf: a.Conf, MAC: a.MAC, IsVM: a.IsVM(), WasServed: a.Preferred.IsValid(), AnsweringServer: m.answeringServer(a)}
 	for _, other := range m.attachments.All() {
 		if m.siteOf == nil || !other.IsLive() || other.Segment() != a.Segment() {
 			continue
@@ -65,5 +80,5 @@ func (m *Manager) explainSilence(a *state.Add, err error) error {
 			facts.CutOff = problem.Message
 		}
 	}
-	return &unansweredError{err, assess.OfUnansweredAdd(facts)}
+	return &unansweredError{err, assess.OfUnansweredAdd(facts), facts.AnsweringServer.IsValid()}
 }

@@ -27,6 +27,7 @@ func (i *Inspector) clientsOf(a state.Attachment) (clients []assess.DHCPClient) 
 		clients = append(clients, guest)
 	case a.NeedsLeaseKeeper() && !a.LeaseUnused:
 		c := i.keptClient(i.cfg.Keeper, a)
+		c.Arrived = guest.Arrived
 		if c.Standing == assess.Lost && !c.History.Address.IsValid() {
 			c = guest // No lease is known, so only a guest's own requests show that one is missing.
 		}
@@ -58,9 +59,12 @@ func (i *Inspector) keptClient(keeper *dhcp.Keeper, a state.Attachment) assess.D
 	c := assess.DHCPClient{
 		History:      entryproblem.DHCPHistory{Address: lease.Addr.Addr(), Server: lease.Server, Granted: convert(lease.Acquired), Expires: convert(lease.Expires)},
 		Standing:     assess.Leased,
-		HasUsedLease: true, WasRenewed: r.WasRenewed, WasRebound: r.WasRebound, IsRelayed: !lease.Addr.Contains(lease.Server),
+		HasUsedLease: true, WasRebound: r.WasRebound,
 		Renewals:   assess.Series{Count: r.Unanswered, Since: convert(r.Since)},
 		Rebindings: assess.Series{Count: r.UnansweredByAll},
+	}
+	if r.UnansweredByAll > 0 {
+		c.Rebindings.Last = convert(r.Last)
 	}
 	switch current, ok := keeper.Lease(a.Key()); {
 	case !ok:

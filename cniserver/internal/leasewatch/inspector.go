@@ -2,17 +2,17 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package leasewatch collects the facts about an attachment's DHCP clients, from which package assess concludes the problems of its
-// entry. The facts come from the Keepers, from the watched ports of guests, and from a test of servers that leave requests unanswered.
+// entry. The facts come from the Keepers, from the watched ports of guests, and from the records of package dhcpservers.
 package leasewatch
 
 import (
-	"context"
-	"net/netip"
+	"cmp"
 	"slices"
 	"sync"
 	"time"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/dhcpservers"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/reconcile"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
@@ -30,9 +30,7 @@ type Config struct {
 	Keeper, Keeper6 *dhcp.Keeper
 	// Guests is guest.Tracker.DHCPClients.
 	Guests func(state.Attachment) []assess.DHCPClient
-	// AskServer is probe.Prober.AskServer. It isn't called with NoTests.
-	AskServer func(context.Context, state.Attachment, netip.Addr) probe.Answer
-	NoTests   bool
+	Leases *leases.Manager
 	// Reconciler must have the Inspector's Check.
 	Reconciler *reconcile.Reconciler
 	// Changed is called for an attachment that has been waiting for a test. It must not block.
@@ -44,26 +42,30 @@ type Inspector struct {
 	cfg     Config
 	started time.Time
 
-	mu    sync.Mutex
-	tests map[server]*serverTest
+	mu  sync.Mutex
+	due map[dhcpservers.Server]dueTest
+	// waiting holds the keys of the attachments that have requested a test.
+	waiting map[string]bool
 }
 
 // New returns an Inspector that has tested no server yet.
 func New(cfg Config) *Inspector {
-	return &Inspector{cfg: cfg, started: cfg.Keeper.Now(), tests: map[server]*serverTest{}}
+	return &Inspector{cfg: cfg, started: cfg.Keeper.Now(), due: map[dhcpservers.Server]dueTest{}, waiting: map[string]bool{}}
 }
 
 // Problems returns the problems with an attachment's leases, without waiting. recorded is its earlier result, as the entry has it.
 func (i *Inspector) Problems(a state.Attachment, recorded []entryproblem.Problem) []entryproblem.Problem {
+	if a.AwaitsMigration() {
+		return recorded // The guest brings its problems along when it arrives.
+	}
 	keeper := i.cfg.Keeper
 	now := keeper.Now()
 	earlier := withTimes(recorded, keeper.FromWallClock)
 	clients := i.clientsOf(a)
 	for n := range clients {
 		c := &clients[n]
-		*c = c.Resumed(i.started, earlier)
-		c.History.ServerTest = ""
-		if !i.cfg.NoTests && c.NeedsServerTest(now) && !i.addServerTest(a, c) {
+		*c = c.Resumed(cmp.Or(c.Arrived, i.started), earlier)
+		if c.NeedsServerTest(now) && !i.addServerStatus(now, a, c) {
 			return recorded
 		}
 	}

@@ -6,126 +6,107 @@ package leasewatch
 import (
 	"context"
 	"maps"
-	"net/netip"
+	"slices"
 	"time"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/dhcpservers"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/reconcile"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 )
-
-const checkServer reconcile.Name = "test DHCP server"
 
 const (
-	// The time between two tests of a server doubles while the result stays the same, however many clients it leaves unanswered.
-	firstTestInterval, longestTestInterval = 30 * time.Second, 10 * time.Minute
-	testTimeout                            = 15 * time.Second
-	// A result that no client has needed for incidentGap belongs to an earlier incident.
-	incidentGap = 3 * time.Minute
-	// serverLifetime is how long an untested server is remembered.
-	serverLifetime = 8 * 24 * time.Hour
+	checkServer reconcile.Name = "test DHCP server"
+	testTimeout                = 25 * time.Second
 )
-
-// server is a DHCP server as the clients of one segment reach it.
-type server struct {
-	segment state.Segment
-	addr    netip.Addr
-}
-
-// serverTest is the state of the tests of one server.
-type serverTest struct {
-	result      entryproblem.ServerTest
-	hasAnswered bool
-	// results counts the equal results in a row in this incident.
-	results int
-	// requested is when the last test became due, and needed when a client last needed the result.
-	requested, needed time.Time
-	// tester is the key of the attachment whose check is to make the test. It is empty if none is due.
-	tester string
-	// waiting has the keys of the attachments that have found no result.
-	waiting map[string]bool
-}
 
 // Check returns the work that tests the servers of an attachment's clients.
 func (i *Inspector) Check() reconcile.Check {
-	return reconcile.Check{Name: checkServer, Run: reconcile.Once(i.testServers), Unlocked: true, Failure: "can't test a DHCP server; will retry"}
+	return reconcile.Check{
+		Name: checkServer, Run: reconcile.Once(i.testServers), Unlocked: true, Timeout: testTimeout, Failure: "can't test a DHCP server; will retry",
+	}
 }
 
-// addServerTest adds the latest test of a client's server to its facts, and has it repeated if that is due. It returns false if
-// there is no result yet.
-func (i *Inspector) addServerTest(a state.Attachment, c *assess.DHCPClient) bool {
+// dueTest is a test that the check of the attachment with the key tester is to make.
+type dueTest struct {
+	tester    string
+	requested time.Time
+}
+
+// addServerStatus adds what the node knows about a client's server to its facts, and has the server tested if that is due. It
+// returns false if the client has to wait for the result.
+func (i *Inspector) addServerStatus(now time.Time, a state.Attachment, c *assess.DHCPClient) bool {
+	servers := i.cfg.Leases.Servers
+	s := dhcpservers.Server{Segment: a.Segment(), Addr: c.History.Server}
+	status := servers.StatusOf(s)
+	since := doubtedSince(now, *c)
+	if status.HasAnsweredSince(since) {
+		c.History.ServerTest = status.Verdict
+		c.IsIgnored = c.IsIgnored || c.RebindsInVain() && status.HasAnsweredAround(c.Rebindings.Last)
+		return true
+	}
+	if !now.Before(status.NextTest) {
+		i.requestTest(s, dueTest{a.Key(), now})
+	}
+	if !status.IsSilent() {
+		return status.Tested.After(since) // The node could not send that test.
+	}
+	if c.Standing == assess.Lost && c.Station == "" && a.NeedsLeaseKeeper() && servers.TakeTurn(s, a.MAC) == dhcpservers.AskForAll {
+		i.cfg.Keeper.Retry(a.Key()) // Its own attempts are minutes apart.
+	}
+	if c.History.ServerTest != entryproblem.ServerFellSilent { // An earlier daemon may have known the server better.
+		c.History.ServerTest = status.Verdict
+	}
+	c.IsIgnored = false
+	return now.Sub(status.NextTest) < dhcpservers.LongestTestGap // An older result belongs to an earlier incident.
+}
+
+// doubtedSince returns the time after which a server must have answered, for a client's unanswered requests not to be its fault.
+func doubtedSince(now time.Time, c assess.DHCPClient) time.Time {
+	doubts := []time.Time{now.Add(-dhcpservers.LongestTestGap), c.Requests.Since}
+	if !c.IsIgnored {
+		doubts = append(doubts, c.Rebindings.Last)
+	}
+	if !c.WasRebound { // Otherwise its unicasts never get through.
+		doubts = append(doubts, c.Renewals.Since)
+	}
+	return slices.MaxFunc(doubts, time.Time.Compare)
+}
+
+func (i *Inspector) requestTest(s dhcpservers.Server, test dueTest) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	s := server{a.Segment(), c.History.Server}
-	if i.tests[s] == nil {
-		maps.DeleteFunc(i.tests, func(_ server, t *serverTest) bool { return time.Since(t.requested) > serverLifetime })
-		i.tests[s] = &serverTest{waiting: map[string]bool{}}
+	i.waiting[test.tester] = true
+	maps.DeleteFunc(i.due, func(_ dhcpservers.Server, old dueTest) bool { return test.requested.Sub(old.requested) > testTimeout })
+	if _, isDue := i.due[s]; !isDue {
+		i.due[s] = test
+		i.cfg.Reconciler.Schedule(checkServer, test.tester, 0)
 	}
-	t := i.tests[s]
-	if time.Since(t.needed) > incidentGap {
-		t.results = 0
-	}
-	t.needed = time.Now()
-	if time.Since(t.requested) >= backoff.Delay(firstTestInterval, longestTestInterval, max(t.results-1, 0)) {
-		t.requested = time.Now()
-		t.tester = a.Key()
-		i.cfg.Reconciler.Schedule(checkServer, a.Key(), 0)
-	}
-	if t.results == 0 {
-		t.waiting[a.Key()] = true
-		return false
-	}
-	c.History.ServerTest = t.result
-	return true
 }
 
 func (i *Inspector) testServers(ctx context.Context, a state.Attachment) error {
-	ctx, cancel := context.WithTimeout(ctx, testTimeout)
-	defer cancel()
-	for addr, t := range i.takeDueTests(a.Key()) {
-		i.finishTest(t, i.cfg.AskServer(ctx, a, addr))
+	for s, test := range i.dueTests() {
+		if test.tester == a.Key() {
+			i.cfg.Leases.TestServer(ctx, a, s, test.requested)
+			i.finishTest(s)
+		}
 	}
 	return nil
 }
 
-func (i *Inspector) takeDueTests(key string) map[netip.Addr]*serverTest {
+func (i *Inspector) dueTests() map[dhcpservers.Server]dueTest {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	due := map[netip.Addr]*serverTest{}
-	for s, t := range i.tests {
-		if t.tester == key {
-			t.tester = ""
-			due[s.addr] = t
-		}
-	}
-	return due
+	return maps.Clone(i.due)
 }
 
-func (i *Inspector) finishTest(t *serverTest, answer probe.Answer) {
+func (i *Inspector) finishTest(s dhcpservers.Server) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	var result entryproblem.ServerTest
-	switch {
-	case answer == probe.Yes:
-		result = entryproblem.ServerAnswers
-		t.hasAnswered = true
-	case answer == probe.No && t.hasAnswered:
-		result = entryproblem.ServerFellSilent
-	case answer == probe.No:
-		result = entryproblem.ServerSilent
-	case t.results > 0:
-		return // A test that the node could not make is not worth a write to every entry.
-	}
-	if result != t.result {
-		t.results = 0
-	}
-	t.result = result
-	t.results++
-	for key := range t.waiting {
+	delete(i.due, s)
+	for key := range i.waiting {
 		i.cfg.Changed(key)
 	}
-	clear(t.waiting)
+	clear(i.waiting)
 }

@@ -179,13 +179,18 @@ func withInheritedRenewal(port watcher.State, r podnet.GuestRenewal) watcher.Sta
 		port.Renewal = watcher.Renewal{LapsedIdentity: r.Identity, LapsedServer: r.LapsedServer, Doubted: r.Doubted}
 	case !port.Lease.Expires.IsZero():
 		port.Lease.GuestIdentity = r.Identity
-		port.Renewal = watcher.Renewal{ByNode: r.ByNode, Doubted: r.Doubted, Released: r.Released}
+		port.Renewal = watcher.Renewal{ByNode: r.ByNode, Doubted: r.Doubted, Released: r.Released, Ended: r.Ending != "" && !r.Doubted}
 		port.Void = r.Doubted
-		port.Confirmed = port.Confirmed && !r.Doubted
+		port.Confirmed = (port.Confirmed || r.Used) && !r.Doubted
+		if r.Surplus > 0 {
+			port.Renewal.GivenUntil = port.Lease.Expires.Add(time.Duration(r.Surplus) * time.Second)
+		}
 		if r.Margin > 0 {
 			port.Lease.Rebind = port.Lease.Expires.Add(-time.Duration(r.Margin) * time.Second)
 		}
 	}
+	port.Renewal.Why = watcher.Ending(r.Ending)
+	port.Renewal.Refusal = r.Refusal
 	port.Published = port.Publication()
 	return port
 }

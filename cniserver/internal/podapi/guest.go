@@ -13,8 +13,10 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/podnic"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podend"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -108,8 +110,15 @@ func (r *Reader) previousMAC(pod *corev1.Pod, pods []*corev1.Pod, ifname string,
 	return nil
 }
 
-// SourceEntry returns a NIC's present entry in the pod from which its guest migrates. ok is false if there is none.
-func (r *Reader) SourceEntry(ctx context.Context, a state.Attachment) (e podnet.Entry, ok bool, err error) {
+// SourceEntry is a NIC's entry in the pod from which its guest migrates.
+type SourceEntry struct {
+	podnet.Entry
+	// Problems are those that the source's node has recorded.
+	Problems []entryproblem.Problem
+}
+
+// SourceEntry returns a NIC's present SourceEntry. ok is false if there is none.
+func (r *Reader) SourceEntry(ctx context.Context, a state.Attachment) (e SourceEntry, ok bool, err error) {
 	if a.Watched == nil || a.Watched.SourcePod == "" {
 		return e, false, nil
 	}
@@ -118,6 +127,25 @@ func (r *Reader) SourceEntry(ctx context.Context, a state.Attachment) (e podnet.
 	if err != nil {
 		return e, false, ignoreNotFound(err)
 	}
-	e, _, err = r.annotation.Entry(pod, a.Watched.SourceNADKey)
+	e.Entry, _, err = r.annotation.Entry(pod, a.Watched.SourceNADKey)
+	e.Problems = entryproblem.Node.Read(r.annotation.Value(pod))[a.Watched.SourceNADKey].Problems
 	return e, err == nil && podnet.VMName(pod) == vm && e.MAC.String() == a.MAC && e.DHCP.State != "", err
+}
+
+// MayBeMigrating reports whether the VM of an attachment may have a further pod to which its guest migrates. In doubt it returns true.
+func (r *Reader) MayBeMigrating(ctx context.Context, a state.Attachment) bool {
+	own, err := r.PodOf(ctx, a)
+	if err != nil || own == nil {
+		return true
+	}
+	pods, err := r.api.ListPods(ctx, own.Namespace, podnet.VMLabels(own))
+	isTarget := func(p *corev1.Pod) bool {
+		return podnet.SameVM(p, own) && !podend.Completed(p) && !p.CreationTimestamp.Before(&own.CreationTimestamp)
+	}
+	if err != nil || slices.ContainsFunc(pods, isTarget) {
+		return true
+	}
+	// Only KubeVirt knows of a target in another namespace or cluster. Without KubeVirt there is no instance.
+	instance, _ := r.getKubeVirtObject(ctx, kindInstance, a.Namespace, a.VM)
+	return instance.migrationStateField("sourceState", "pod") == a.Pod && instance.stringField("status", "migrationState", "endTimestamp") == ""
 }

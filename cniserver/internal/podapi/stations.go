@@ -37,7 +37,9 @@ func MigratedStations(now time.Time, e podnet.Entry, limit int, toLeaseClock fun
 			lease.Expires = toLeaseClock(s.Expires)
 		}
 		admitted := s.Addr.IsValid() || e.Admission.Admits(s.MAC) // the source lists an address only for an admitted station
-		stations = append(stations, state.Station{MAC: s.MAC, Admitted: admitted, Term: s.Term, Port: watcher.Migrated(now, s.State, lease)})
+		s.Renewal.Identity = s.Identity
+		port := withInheritedRenewal(watcher.Migrated(now, s.State, lease), s.Renewal)
+		stations = append(stations, state.Station{MAC: s.MAC, Admitted: admitted, Term: s.Term, Port: port})
 	}
 	return stations
 }

@@ -192,3 +192,9 @@ func (h *Host) broadcastDHCP(m *dhcpv4.DHCPv4, err error) {
 	}
 	h.send(ether.UDPFrame(h.MAC, ether.Broadcast(), from, to, m.ToBytes()))
 }
+
+// StartOver makes a host remove its addresses, and ask for a new lease.
+func (h *Host) StartOver() {
+	h.segment.locked(func() { h.addrs = nil })
+	h.StartDHCP()
+}

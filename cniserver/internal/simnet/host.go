@@ -139,3 +139,10 @@ func echoFrame(kind ipv4.ICMPType, fromMAC, toMAC net.HardwareAddr, from, to net
 	binary.BigEndian.PutUint16(message[2:], ether.PlainChecksum(message))
 	return ether.Encapsulate(fromMAC, toMAC, from, to, unix.IPPROTO_ICMP, hopLimit, message)
 }
+
+// SendRARP announces a guest as QEMU does at the end of a migration, even if the guest is paused.
+func (h *Host) SendRARP() {
+	frame := ether.ARPRequest(h.MAC, netip.IPv4Unspecified(), netip.IPv4Unspecified())
+	copy(frame[12:], []byte{0x80, 0x35})
+	h.segment.locked(func() { h.nic.send(frame, nil) })
+}

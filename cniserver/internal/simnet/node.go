@@ -6,6 +6,7 @@ package simnet
 import (
 	"net"
 	"net/netip"
+	"sync/atomic"
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/keylock"
@@ -29,7 +30,8 @@ type Node struct {
 	// standby is the second member of a bond, or nil.
 	standby *netInterface
 	// ownPorts makes the users of one MAC address of the node wait for each other.
-	ownPorts keylock.Locks
+	ownPorts      keylock.Locks
+	ownPortsAdded atomic.Int64
 
 	bridge bridge
 	ports  map[string]*Port
@@ -104,3 +106,17 @@ func (p *Port) AddHost(mac net.HardwareAddr, addrs ...netip.Addr) *Host {
 	defer p.podEnd.segment.mu.Unlock()
 	return newHost(p.podEnd, mac, addrs)
 }
+
+// TakeOver moves a guest and its stations here, and leaves their previous port without any host.
+func (p *Port) TakeOver(hosts ...*Host) {
+	p.podEnd.segment.mu.Lock()
+	defer p.podEnd.segment.mu.Unlock()
+	for _, h := range hosts {
+		h.nic.receivers = nil
+		h.nic = p.podEnd
+		h.nic.receivers = append(h.nic.receivers, h.receive)
+	}
+}
+
+// CountOwnPorts returns how many ports the daemon has added to the bridge. On a real node, each costs two OVSDB transactions.
+func (n *Node) CountOwnPorts() int { return int(n.ownPortsAdded.Load()) }

@@ -101,6 +101,7 @@ func (o opener) WithLink(ctx context.Context, mac net.HardwareAddr, do func(*dhc
 		return err
 	}
 	defer unlock()
+	o.ownPortsAdded.Add(1)
 	own, atBridge := o.segment.newCable()
 	o.segment.locked(func() { o.bridge.add(atBridge) })
 	defer o.segment.locked(func() { o.bridge.remove(atBridge) })

@@ -58,6 +58,8 @@ type Add struct {
 	RequiredPrefix netip.Prefix
 	// Offline says that no server has given Lease to this ADD: it is the VM's previous lease, or has no address.
 	Offline bool
+	// AskedSince is when the ADD began to ask for a lease, by the Keeper's clock.
+	AskedSince time.Time
 	// FirstLease says that a server has given Lease to this ADD, and that the VM is not known to have had it before.
 	FirstLease bool
 	// GuestAddressInUse says that the ADD has probed for the address that was leased for a VM, and another host has answered.

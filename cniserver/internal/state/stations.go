@@ -39,6 +39,8 @@ func (s Station) Entry() podnet.Station {
 	if len(p.Renewal.Identity) <= longestStationIdentity {
 		e.Identity = p.Renewal.Identity
 	}
+	e.Renewal = p.Renewal
+	e.Renewal.Identity = ""
 	return e
 }
 

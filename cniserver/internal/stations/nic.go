@@ -234,7 +234,9 @@ func (n *NIC) OnEntry(now time.Time, e podnet.Entry) {
 // sameExceptExpiry compares two stations whose times may be by different clocks.
 func sameExceptExpiry(a, b podnet.Station) bool {
 	a.Expires, b.Expires = time.Time{}, time.Time{}
-	a.Identity = b.Identity // An older controller drops it whenever it writes.
+	// An older controller drops these whenever it writes.
+	a.Identity = b.Identity
+	a.Renewal = b.Renewal
 	return a == b
 }
 

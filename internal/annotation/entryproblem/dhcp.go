@@ -6,6 +6,8 @@ package entryproblem
 import (
 	"net/netip"
 	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // DHCPHistory is what the node knows about the past of a DHCP client that has a problem. Fields that it doesn't know are zero.
@@ -18,11 +20,13 @@ type DHCPHistory struct {
 	Server  netip.Addr `json:"server,omitzero"`
 	Granted time.Time  `json:"granted,omitzero"`
 	Expires time.Time  `json:"expires,omitzero"`
-	// ServerTest is the result of the node's own request to Server.
+	// ServerTest says whether Server answers the node's other requests.
 	ServerTest ServerTest `json:"server_test,omitempty"`
+	// Refusal may also come from another server than Server.
+	Refusal podnet.Refusal `json:"refusal,omitzero"`
 }
 
-// ServerTest says whether a DHCP server answers a broadcast from the node's own port. It is empty if that is not known.
+// ServerTest says whether a DHCP server answers the broadcasts from a node. It is empty if that is not known.
 type ServerTest string
 
 // These are the results of a test.

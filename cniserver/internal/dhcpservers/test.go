@@ -1,0 +1,149 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package dhcpservers
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/dhcpreply"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
+)
+
+const (
+	// shortestTestGap is the time between two routine tests of a server that answers.
+	shortestTestGap = 10 * time.Second
+	// The time between two tests of a silent server doubles from firstTestGap to LongestTestGap.
+	firstTestGap = 30 * time.Second
+	// LongestTestGap is also how long an answer speaks for a server if nothing new casts doubt on it.
+	LongestTestGap = 10 * time.Minute
+	// witnessTimeout bounds the renewal for a witness, which may have to wait for other work on its lease.
+	witnessTimeout = 8 * time.Second
+)
+
+// Question sends a request to a server. It returns probe.Unknown if it could not be sent.
+type Question func(context.Context) probe.Answer
+
+// Witness is a client whose lease the node can renew early, to test a server that ignores unknown clients.
+type Witness struct {
+	Granted time.Time
+	// Unanswered counts the client's requests since then.
+	Unanswered int
+	// Renew asks by broadcast, and records the new lease.
+	Renew func(context.Context) error
+}
+
+// Test returns whether a server answers. It sends nothing if the server has answered since a time, or has recently failed a test.
+// asStranger asks as an unknown client, and may be nil.
+func (t *Table) Test(ctx context.Context, s Server, since time.Time, asStranger Question) probe.Answer {
+	unlock, err := t.tests.Lock(ctx, fmt.Sprint(s), nil)
+	if err != nil {
+		return probe.Unknown
+	}
+	defer unlock()
+	switch status := t.StatusOf(s); {
+	case status.HasAnsweredSince(since):
+		return probe.Yes
+	case status.IsSilent() && t.now().Before(status.NextTest):
+		return probe.No
+	}
+	result := probe.Unknown
+	for _, ask := range t.questionsFor(s, asStranger) {
+		if ask(ctx) != probe.Unknown {
+			result = probe.No
+		}
+		if t.StatusOf(s).HasAnsweredSince(since) {
+			break
+		}
+		if errors.Is(ctx.Err(), context.Canceled) {
+			return probe.Unknown
+		}
+		if ctx.Err() != nil {
+			result = probe.Unknown
+			break
+		}
+	}
+	t.update(s, func(r *record, now time.Time) {
+		if r.HasAnsweredSince(since) {
+			result = probe.Yes
+		}
+		r.finishTest(now, result)
+	})
+	return result
+}
+
+func (r *record) finishTest(now time.Time, result probe.Answer) {
+	r.Tested = now
+	r.NextTest = now.Add(shortestTestGap)
+	if result != probe.No {
+		return
+	}
+	r.NextTest = now.Add(backoff.Delay(firstTestGap, LongestTestGap, r.failedTests))
+	r.failedTests++
+	r.Verdict = entryproblem.ServerSilent
+	if r.hasAnsweredStranger {
+		r.Verdict = entryproblem.ServerFellSilent
+	}
+}
+
+// questionsFor returns the questions of a test. That of a stranger changes no lease, so it comes first unless the server ignores it.
+func (t *Table) questionsFor(s Server, asStranger Question) (questions []Question) {
+	var known record
+	t.update(s, func(r *record, _ time.Time) { known = *r })
+	var witnesses []Witness
+	for _, o := range t.owners {
+		witnesses = append(witnesses, o.Witnesses(s)...)
+	}
+	for _, w := range chooseWitnesses(witnesses, known.failedTests) {
+		questions = append(questions, func(ctx context.Context) probe.Answer { return t.askWitness(ctx, s, w) })
+	}
+	if asStranger == nil {
+		return questions
+	}
+	position := 0
+	if known.ignoresStranger {
+		position = len(questions)
+	}
+	return slices.Insert(questions, position, func(ctx context.Context) probe.Answer { return t.askStranger(ctx, s, asStranger) })
+}
+
+// chooseWitnesses returns the client that the server most probably still serves, and one of the others in turn.
+func chooseWitnesses(all []Witness, failedTests int) []Witness {
+	if len(all) < 2 {
+		return all
+	}
+	slices.SortFunc(all, func(a, b Witness) int { return cmp.Or(a.Unanswered-b.Unanswered, b.Granted.Compare(a.Granted)) })
+	others := all[1:]
+	return []Witness{all[0], others[failedTests%len(others)]}
+}
+
+func (t *Table) askStranger(ctx context.Context, s Server, ask Question) probe.Answer {
+	answer := ask(ctx)
+	if answer != probe.Yes {
+		return answer
+	}
+	t.update(s, func(r *record, _ time.Time) { r.hasAnsweredStranger = true })
+	t.NoteReply(s.Segment, dhcpreply.Reply{Server: s.Addr})
+	return answer
+}
+
+func (t *Table) askWitness(ctx context.Context, s Server, w Witness) probe.Answer {
+	ctx, cancel := context.WithTimeout(t.Observe(ctx, s.Segment), witnessTimeout)
+	defer cancel()
+	switch err := w.Renew(ctx); {
+	case err == nil:
+		t.update(s, func(r *record, _ time.Time) { r.ignoresStranger = !r.hasAnsweredStranger })
+		return probe.Yes
+	case errors.Is(err, rawlink.ErrNoAnswer):
+		return probe.No
+	}
+	return probe.Unknown
+}

@@ -1,0 +1,252 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cniserver
+
+import (
+	"bytes"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/insomniacslk/dhcp/dhcpv4"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnitest"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/simnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+)
+
+// In these tests the administrator of the DHCP server or of the switch acts, while leases are long.
+
+func (u leaseUser) takeLongLease() {
+	u.DHCP.SetLeaseTime(longLeaseTime)
+	u.untilGranted(u.broadcastRequest)
+}
+
+// missNAK has the client renew, and go on with its address whatever the answer is, as systemd-networkd 252 does after a broadcast NAK.
+func (u leaseUser) missNAK() {
+	for range 3 {
+		u.unicastRequest()
+		time.Sleep(usualNoise.FrameGap)
+	}
+}
+
+// reserveOther reserves a new address for the client, and returns it.
+func (u leaseUser) reserveOther() netip.Addr {
+	addr := u.NewAddr()
+	u.DHCP.Reserve(u.host.MAC, addr)
+	return addr
+}
+
+// leaseFindings returns what status says about the leases of a workload.
+func (s *simulation) leaseFindings(w *simWorkload) string {
+	var texts []string
+	for _, f := range assess.Recorded(assess.RecordOf(s.podOf(w), simNADKey, s.entryOf(w))) {
+		if strings.HasPrefix(f.Reason, "DHCP") {
+			texts = append(texts, fmt.Sprintf("%s %s: %s", f.Impact, f.Reason, f.Message()))
+		}
+	}
+	return strings.Join(texts, "\n")
+}
+
+func (u leaseUser) awaitFinding(limit time.Duration, text string) {
+	u.t.Helper()
+	u.within(limit, "a finding with "+text, func() bool { return strings.Contains(u.leaseFindings(u.vm), text) })
+}
+
+// dhcpIn returns the DHCP message in a frame, or nil.
+func dhcpIn(f simnet.Frame) *dhcpv4.DHCPv4 {
+	d, _ := ether.ParseDatagram(f.Bytes)
+	m, _ := dhcpv4.FromBytes(d.Payload)
+	return m
+}
+
+func isBroadcast(f simnet.Frame) bool {
+	return f.IsOutgoing && bytes.HasPrefix(f.Bytes, ether.Broadcast())
+}
+
+// serveOnly imitates a server that drops the requests of all clients without a reservation.
+func (s *simulation) serveOnly(known ...*simWorkload) {
+	s.node.Drop(func(f simnet.Frame) bool {
+		m := dhcpIn(f)
+		return m != nil && !slices.ContainsFunc(known, func(w *simWorkload) bool { return bytes.Equal(w.MAC, m.ClientHWAddr) })
+	})
+}
+
+func TestRefusedGuestKeepsItsLease(t *testing.T) {
+	for name, earlier := range map[string]func(leaseUser){
+		"new reservation": func(leaseUser) {},
+		"after a shorter lease that only the node has seen": func(u leaseUser) {
+			u.DHCP.SetLeaseTime(simLeaseTime)
+			u.DHCP.LoseLeases()
+			u.missNAK()
+			time.Sleep(2 * simLeaseTime)
+		},
+	} {
+		simulateGuestAndStation(t, name, func(u leaseUser) {
+			u.takeLongLease()
+			end := u.leaseEnd()
+			leased := u.host.Addr()
+			u.host.Discard(func(frame []byte) bool {
+				packet, ok := ether.ParseARP(frame)
+				if ok && frame[0] == 0xff && packet.Sender.IsUnspecified() && packet.Target == leased && time.Now().Before(end) {
+					u.t.Error("the client has heard a broadcast probe, which dhcpcd takes for a conflict")
+				}
+				return false
+			})
+			earlier(u)
+			offered := u.reserveOther()
+			for range 3 {
+				u.missNAK()
+				time.Sleep(5 * time.Minute)
+			}
+			time.Sleep(time.Until(end) - 5*time.Second)
+			u.checkNeverCutOff()
+			u.checkLeaseProblemsWere(u.vm, "", podevent.DHCPRenewalEnded)
+			u.awaitFinding(time.Second, "offers "+offered.String())
+			u.within(time.Minute, "the end of the address", func() bool { return !u.hasAddress() })
+		})
+	}
+}
+
+func TestRefusedLeaseEndsEarly(t *testing.T) {
+	for name, act := range map[string]func(leaseUser){
+		"the guest takes the offer": func(u leaseUser) { u.host.StartOver() },
+		"the guest releases it":     leaseUser.release,
+		"another host uses it":      func(u leaseUser) { u.AddHost(u.NewMAC()).AddAddr(u.host.Addr()) },
+	} {
+		simulateGuestAndStation(t, name, func(u leaseUser) {
+			u.takeLongLease()
+			old := u.host.Addr()
+			u.reserveOther()
+			u.missNAK()
+			u.awaitLeaseProblems(u.vm, time.Minute, podevent.DHCPRenewalEnded)
+			act(u)
+			u.within(4*time.Minute, "the end of the address", func() bool { return u.hasAddress() == (u.host.Addr() != old) })
+		})
+	}
+}
+
+func TestDeletedReservationBlamesNoServer(t *testing.T) {
+	simulateLeaseUser(t, false, func(u leaseUser) {
+		u.useRelayedServer()
+		u.node.Drop(nil)
+		u.DHCP.SetLeaseTime(12 * longLeaseTime)
+		neighbor := u.addGuest()
+		u.serveOnly(neighbor)
+		time.Sleep(time.Until(u.leaseEnd()) - 5*time.Second)
+		u.checkNeverCutOff()
+		u.checkLeaseProblemsWere(u.vm, "", podevent.DHCPRenewalEnded)
+		u.within(time.Minute, "the end of the address", func() bool { return !u.hasAddress() })
+		u.checkEvent("answers others")
+		u.checkLeaseProblemsWere(neighbor, "")
+	})
+}
+
+// TestStoppedRelayEndsNoAddress has a server that answers a neighbor's unicasts, but gets none of the node's broadcasts.
+func TestStoppedRelayEndsNoAddress(t *testing.T) {
+	simulateLeaseUser(t, false, func(u leaseUser) {
+		neighbor := u.addGuest()
+		u.node.Drop(func(f simnet.Frame) bool { return isBroadcast(f) && dhcpIn(f) != nil })
+		for range 300 {
+			neighbor.SendRenewal(u.DHCP)
+			time.Sleep(3 * time.Second)
+		}
+		u.checkNeverCutOff()
+		u.checkLeaseProblemsWere(u.vm, "", podevent.DHCPRenewalUnanswered, podevent.DHCPLeaseOverdue)
+	})
+}
+
+func (s *simulation) replaceServer() { s.DHCP.PretendRelay(netip.MustParseAddr("198.51.100.68")) }
+
+func TestNewServersRefusalIsReported(t *testing.T) {
+	simulateLeaseUser(t, false, func(u leaseUser) {
+		u.replaceServer()
+		offered := u.reserveOther()
+		time.Sleep(3 * simLeaseTime)
+		u.checkNeverCutOff()
+		u.awaitFinding(time.Second, fmt.Sprintf("198.51.100.68, refuses %s, and offers %s", u.host.Addr(), offered))
+	})
+}
+
+// outageCost returns the broadcasts and the Open vSwitch ports that overdue guests cause in 20 minutes.
+func outageCost(t *testing.T, guests int, repair func(*simulation)) (broadcasts, ports int) {
+	simulate(t, 1, usualNoise, func(s *simulation) {
+		s.DHCP.SetLeaseTime(simLeaseTime)
+		for range guests {
+			s.addGuest()
+		}
+		s.DHCP.SetPaused(true)
+		time.Sleep(simLeaseTime + time.Minute)
+		s.node.TakeFrames()
+		before := s.node.CountOwnPorts()
+		time.Sleep(20 * time.Minute)
+		ports = s.node.CountOwnPorts() - before
+		broadcasts = len(slices.DeleteFunc(s.node.TakeFrames(), func(f simnet.Frame) bool { return !isBroadcast(f) }))
+		s.t.Logf("%d guests have caused %d broadcasts and %d ports", guests, broadcasts, ports)
+
+		s.waitUpTo(time.Minute)
+		s.DHCP.Ignore(s.workloads[0].MAC) // This guest must not hold up the others.
+		repair(s)
+		s.DHCP.SetPaused(false)
+		s.within(2*time.Minute, "all leases", func() bool {
+			return !slices.ContainsFunc(s.workloads[1:], func(w *simWorkload) bool { return s.entryOf(w).DHCP.Expires.Before(time.Now()) })
+		})
+		for _, w := range s.workloads[1:] {
+			s.checkStayedBound(w)
+		}
+	})
+	return broadcasts, ports
+}
+
+func TestOutageCostsTheSameForManyGuests(t *testing.T) {
+	fewBroadcasts, fewPorts := outageCost(t, 4, (*simulation).replaceServer)
+	broadcasts, ports := outageCost(t, 60, func(s *simulation) { s.DHCP.LoseLeases() })
+	if broadcasts > 2*fewBroadcasts || ports > 2*fewPorts {
+		t.Error("60 guests cost more than twice as much as 4")
+	}
+}
+
+// verifyMACs makes the switch drop DHCP requests whose chaddr is not the frame's source.
+func (s *simulation) verifyMACs() {
+	s.node.Drop(func(f simnet.Frame) bool {
+		m := dhcpIn(f)
+		return f.IsOutgoing && m != nil && !bytes.Equal(m.ClientHWAddr, f.Bytes[6:12])
+	})
+}
+
+func TestSwitchThatVerifiesMACs(t *testing.T) {
+	for name, act := range map[string]func(leaseUser){
+		"running":     func(leaseUser) {},
+		"paused":      func(u leaseUser) { u.vm.SetPaused(true) },
+		"lost leases": func(u leaseUser) { u.DHCP.LoseLeases() },
+	} {
+		simulateGuestAndStation(t, name, func(u leaseUser) {
+			u.verifyMACs()
+			act(u)
+			time.Sleep(3 * simLeaseTime)
+			u.checkNeverCutOff()
+			u.checkStayedBound(u.vm)
+			u.checkLeaseProblemsWere(u.vm, "")
+		})
+	}
+}
+
+func TestNoRequestDrawsTrafficOfMigratingGuest(t *testing.T) {
+	simulateLeaseUser(t, false, func(u leaseUser) {
+		u.verifyMACs()
+		u.api.Put(cnitest.Launcher("target", -1, ""))
+		u.host.SetPaused(true)
+		u.node.TakeFrames()
+		time.Sleep(2 * simLeaseTime)
+		if slices.ContainsFunc(u.node.TakeFrames(), func(f simnet.Frame) bool { return bytes.Equal(f.Bytes[6:12], u.host.MAC) }) {
+			u.t.Error("the node has sent a frame from the guest's MAC address")
+		}
+		u.checkNeverCutOff()
+	})
+}
