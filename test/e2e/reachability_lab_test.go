@@ -207,13 +207,13 @@ func TestPrinterInThePool(t *testing.T) {
 	w.waitForReport(0, w.problemsArgs(), podevent.DuplicateAddress, second)
 }
 
-// TestServerKnowsOnlySomeMACs starts a pod that isn't registered with the DHCP server, beside one that is.
+// TestServerKnowsOnlySomeMACs starts pods that aren't registered with the DHCP server, beside one that is.
 func TestServerKnowsOnlySomeMACs(t *testing.T) {
 	t.Parallel()
 	const known, unknown = "02:6b:00:00:00:01", "02:6b:00:00:00:02"
 	w := newWorld(t, site.Options{
 		Lab:      lab.Options{DNSMasqArgs: []string{"--dhcp-ignore=tag:!known", "--dhcp-host=" + known + ",10.1.192.150"}},
-		NodeArgs: []string{"--add-timeout", "20s", "--install-timeout", "15s"},
+		NodeArgs: append([]string{"--add-timeout", "30s", "--install-timeout", "15s"}, metricsArgs...),
 	})
 	add := func(name, mac string) site.Call {
 		pod := w.Pod("default", name, 0, name)
@@ -222,7 +222,11 @@ func TestServerKnowsOnlySomeMACs(t *testing.T) {
 		return w.Attach("ADD", pod, w.lan, w.addNetns(name))
 	}
 	w.callCNI(0, add("known", known))
-	w.assertCallFails(0, add("unknown", unknown), types.ErrTryAgainLater)
+	w.assertCallFails(0, add("second", "02:6b:00:00:00:03"), types.ErrTryAgainLater)
+	w.assertCallFails(0, add("unknown", unknown), types.ErrTryAgainLater, "answers other requests from the node, but ignores "+unknown)
+	if metrics := w.getFromNodeDaemon("/metrics"); strings.Contains(metrics, assess.NoWorkloadStarts) || !strings.Contains(metrics, podevent.FailedCreatePodSandBox) {
+		t.Errorf("the failures don't count as those of single workloads:\n%s", metrics)
+	}
 	w.waitForReport(0, w.traceArgsOn(0, "unknown", 0), "answers another pod on the node", assess.NoAddress.Text, unknown)
 }
 

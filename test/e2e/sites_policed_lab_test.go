@@ -7,9 +7,6 @@ package e2e
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
@@ -27,7 +24,8 @@ func TestSitePolicedStart(t *testing.T) {
 	w.callAtOnce("ADD", w.preparePods(4))
 }
 
-// TestSitePolicedMigration migrates a guest to a port without a binding for it, so that no announcement is answered.
+// TestSitePolicedMigration migrates a guest to a port without a binding for it, so that no announcement is answered until
+// the node has renewed the lease there.
 func TestSitePolicedMigration(t *testing.T) {
 	testenv.Declare(t, testenv.Long)
 	t.Parallel()
@@ -44,14 +42,9 @@ func TestSitePolicedMigration(t *testing.T) {
 	announced, err := m.Move()
 	w.must(err)
 	<-announced
-	w.eventually(func() string {
-		log, err := os.ReadFile(filepath.Join(w.Lab.Nodes[1].Dir, "node.log"))
-		w.must(err)
-		if !strings.Contains(string(log), "a migrated guest's new location") {
-			return "the node still announces the guest"
-		}
-		return ""
-	})
+	w.runIn(g.Netns, "ip", "neigh", "flush", "all")
+	w.waitForPing(g.Netns, w.Lab.Phys.Gateway.String())
+	w.waitForRenewer(target, "node")
 	if port.Counters().DroppedARP == 0 {
 		t.Error("no announcement has reached the port")
 	}

@@ -92,6 +92,25 @@ func TestStaticGuestKeepsLease(t *testing.T) {
 	w.waitForReport(0, w.traceArgs(v.pod, 0), "the node renews the lease")
 }
 
+// TestStaticGuestBehindMACVerification has the switch drop a guest's requests unless they come from its MAC address.
+func TestStaticGuestBehindMACVerification(t *testing.T) {
+	t.Parallel()
+	w, _ := newBriefLeaseWorld(t)
+	v := w.newVM("vm1", 0)
+	w.runInPhys(fmt.Sprintf(`nft 'table bridge snooping {
+		chain c {
+			type filter hook prerouting priority 0
+			udp dport 67 @th,288,48 %#x ether saddr != %s drop
+		}
+	}'`, []byte(v.mac), v.mac))
+	g := w.bootStaticGuest(v)
+	w.waitForGuestReachable(g, v.addr)
+	w.outliveLeases(v)
+	w.outliveLeases(v)
+	w.waitForGuestReachable(g, v.addr)
+	w.waitForRenewer(v, "node")
+}
+
 func TestStaticGuestKeepsLeaseOnLayer2(t *testing.T) {
 	t.Parallel()
 	w := newOverlay(t, site.Options{Lab: lab.Options{Nodes: 2, OverlayGateways: 1}})
