@@ -251,7 +251,7 @@ const (
 	// Remedy: Check that the guest runs a DHCP client. See also [PortSecurityOpen](#portsecurityopen).
 	DHCPProbeExpired = "DHCPProbeExpired"
 
-	// The server won't give a guest or a station its address any more, or another host has it. The message says which.
+	// The server won't give a pod, guest or station its address any more, or another host has it. The message says which.
 	//
 	// Type: Warning
 	// Object: Pod
@@ -679,7 +679,7 @@ const (
 	//
 	// Type: Warning
 	// Object: Pod
-	// Remedy: Check the DHCP server and the path to it, and that no switch verifies MAC addresses in DHCP snooping.
+	// Remedy: Check the DHCP server and the path to it.
 	DHCPLeaseOverdue = "DHCPLeaseOverdue"
 
 	// The pod's node has no bridge for the network's physical network.
