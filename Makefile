@@ -153,15 +153,16 @@ RUN_TESTS = $(STATIC) $(LESS_GC) go build -o $(BIN)/run-tests ./test/run && $(ST
 unexport RUN
 
 # test/run/suites.go says which tests each of these targets runs.
-.PHONY: test check test-system test-long needs-kube needs-system
+.PHONY: test check test-scenarios test-system test-long needs-kube needs-system
 needs-kube: root packages-lab ovn25 ovn26 kube-tools
 needs-system: needs-kube packages qemu tools
 test: root packages-test ## run all unit tests, and the main scenarios on the distribution's OVN and dnsmasq; needs root (PKG=./FOLDER, RUN=PATTERN)
-test-system: needs-system $(if $(narrowed),,size) ## run CI's second stage: the race detector, older versions of OVN, upgrades, a cluster and emulators (PKG, RUN)
-test test-system:
+test-scenarios: needs-kube ## run CI's second stage: the tests with real parts on the current OVN that check leaves out (PKG, RUN)
+test-system: needs-system $(if $(narrowed),,size) ## run CI's third stage: the race detector, older versions of OVN, upgrades, a cluster and emulators (PKG, RUN)
+test test-scenarios test-system:
 	@$(RUN_TESTS) $@ $(call took,testing)
 
-check: needs-kube ## run CI's first stage, before you submit a change: lint, docs, unit tests, and the scenarios on the current OVN (PKG, RUN)
+check: needs-kube ## run CI's first stage, before you submit a change: lint, docs, unit tests, and the core scenarios (PKG and RUN also find the other scenarios)
 	@$(if $(narrowed),,$(MAKE) --no-print-directory lint docs $(call took,checking the code and the manual))
 	@$(RUN_TESTS) $@ $(call took,testing)
 
@@ -170,7 +171,7 @@ test-long: needs-system ## run all the scenarios and cases that CI leaves out, a
 	@$(if $(narrowed),,$(MAKE) --no-print-directory test-kernel KERNEL=6.12)
 
 .PHONY: test-summary
-test-summary: ## count the scenarios in the latest runs of test, check and test-system, and name those that they leave out
+test-summary: ## count the scenarios in the latest runs of test, check, test-scenarios and test-system, and name those that they leave out
 	@$(RUN_TESTS) summary
 
 # The fuzz targets aren't compiled for coverage here, so that they share the compiled packages of test-system.
@@ -179,9 +180,9 @@ test-fuzz: packages-race ## run all fuzz targets for ten seconds, with the race 
 	@$(RACE) $(MAKE) --no-print-directory fuzz FUZZTIME=10s FUZZFLAGS="-race -vet off" $(call took,fuzzing)
 
 .PHONY: test-all
-test-all: ## run test, check, test-system, test-long and test-fuzz
-	@$(if $(narrowed),$(error PKG and RUN narrow test, check, test-system and test-long, but not test-all))
-	@for target in test check test-system test-long test-fuzz; do $(MAKE) --no-print-directory $$target || exit; done
+test-all: ## run test, check, test-scenarios, test-system, test-long and test-fuzz
+	@$(if $(narrowed),$(error PKG and RUN narrow test, check, test-scenarios, test-system and test-long, but not test-all))
+	@for target in test check test-scenarios test-system test-long test-fuzz; do $(MAKE) --no-print-directory $$target || exit; done
 
 .PHONY: test-busy
 test-busy: root ## run test without Go's result cache, beside two loops that only take processor time (TARGET=test-all for another)

@@ -29,7 +29,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [test, check, test-system, test-fuzz, demo, shellcheck, govulncheck]
+        target: [test, check, test-scenarios, test-system, test-fuzz, demo, shellcheck, govulncheck]
     steps:
     - uses: actions/checkout@v4
       with: {fetch-depth: 0}

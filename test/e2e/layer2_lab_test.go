@@ -13,7 +13,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
-// quickOverlayCases run in "make check".
+// quickOverlayCases run in CI.
 var quickOverlayCases = []overlayCase{
 	{"lease, renewal and RELEASE", overlayWorld.testLeaseAndRelease},
 	{"rebinding", overlayWorld.testRebinding},

@@ -78,6 +78,9 @@ func (r request) selects(p pass, t test) bool {
 	if !r.matches(t) {
 		return false
 	}
+	if r.pkg != "" && p.inPackage != nil && p.inPackage(t) {
+		return true
+	}
 	return p.includes(t) || r.run != "" && p.onRequest != nil && p.onRequest(t)
 }
 

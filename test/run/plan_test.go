@@ -29,6 +29,7 @@ var someSource = fstest.MapFS{
 		func TestPlain(t *testing.T) { go f() }
 		func TestPath(t *testing.T) { testenv.Declare(t, testenv.MainJob) }
 		func TestPathOnOldOVN(t *testing.T) { testenv.Declare(t, testenv.OlderOVN) }
+		func TestZones(t *testing.T) { testenv.Declare(t, testenv.Interconnect) }
 		func TestChaos(t *testing.T) { testenv.Declare(t, testenv.Race, testenv.MoreCases) }
 		func TestQEMU(t *testing.T) { testenv.Declare(t, testenv.System) }
 		func TestLimit(t *testing.T) { testenv.Declare(t, testenv.Long, testenv.OlderOVN) }`)},
@@ -84,11 +85,12 @@ func TestTraitsDecideWhereTestsRun(t *testing.T) {
 		"TestDiagnose":     {"test/unit", "check/unit", "test-unit/unit"},
 		"FuzzReply":        {"test/unit", "check/unit", "test-system/race-packages", "test-unit/unit"},
 		"TestProperty":     {"test/unit", "check/unit", "test-unit/unit", "test-long/race-packages"},
-		"TestKea":          {"check/lab", "test-system/race-packages"},
+		"TestKea":          {"test-scenarios/lab", "test-system/race-packages"},
 		"TestMain":         nil,
-		"TestPlain":        {"check/lab"},
+		"TestPlain":        {"test-scenarios/lab"},
 		"TestPath":         {"test/main-job", "check/lab", "test-system/race-ovn-25.03"},
-		"TestPathOnOldOVN": {"check/lab", "test-system/distribution-ovn", "test-system/race-ovn-25.03"},
+		"TestPathOnOldOVN": {"test-scenarios/lab", "test-system/distribution-ovn", "test-system/race-ovn-25.03"},
+		"TestZones":        {"check/lab"},
 		"TestChaos":        {"test-system/race-scenarios", "test-long/long"},
 		"TestQEMU":         {"test-system/system"},
 		"TestLimit":        {"test-long/long", "test-long/ovn-25.03", "test-long/distribution-ovn"},
@@ -100,7 +102,9 @@ func TestTraitsDecideWhereTestsRun(t *testing.T) {
 }
 
 func TestOnlyTheTraitLongTakesATestOutOfCI(t *testing.T) {
-	all := []testenv.Trait{testenv.MainJob, testenv.OlderOVN, testenv.System, testenv.Race, testenv.SlowWithRace, testenv.Long, testenv.MoreCases}
+	all := []testenv.Trait{
+		testenv.MainJob, testenv.Interconnect, testenv.OlderOVN, testenv.System, testenv.Race, testenv.SlowWithRace, testenv.Long, testenv.MoreCases,
+	}
 	for combination := range 1 << len(all) {
 		scenario := test{pkg: &testPackage{module: ".", folder: e2e}, lab: true}
 		for i, trait := range all {
@@ -121,7 +125,9 @@ func TestNarrowedRequests(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, c := range []struct{ pkg, run, want string }{
-		{e2e, "", "TestPlain TestPath TestPathOnOldOVN"},
+		{e2e, "", "TestPlain TestPath TestPathOnOldOVN TestZones"},
+		{"./dhcp", "", "FuzzReply TestProperty TestKea"},
+		{"", "^TestPlain$", "TestPlain"},
 		{"", "^TestLimit$", "TestLimit"},
 		{e2e, "^TestPath$/(a|b)|Chaos/c", "TestPath TestChaos"},
 		{e2e, "QEMU", "./test/e2e TestQEMU is not part of this target; use make test-system"},

@@ -32,8 +32,9 @@ type pass struct {
 	unit bool   // it is built without the tag lab, and several packages share a job
 	race bool
 	env  []string
-	// includes selects the tests. onRequest, if it is set, selects further ones that run only if RUN matches them.
-	includes, onRequest func(test) bool
+	// includes selects the tests. The others are optional, and select further tests: inPackage those that run if PKG names
+	// their package, and onRequest those that run if RUN matches them.
+	includes, inPackage, onRequest func(test) bool
 }
 
 // The settings of passes.
@@ -62,8 +63,16 @@ var suites = []suite{
 		{
 			name:      "lab",
 			env:       []string{currentOVN, withZones},
-			includes:  func(t test) bool { return !t.isUnitTest() && !t.has(testenv.System, testenv.Race, testenv.Long) },
+			includes:  func(t test) bool { return t.isOrdinaryLab() && t.isCoreScenario() },
+			inPackage: test.isOrdinaryLab,
 			onRequest: func(t test) bool { return !t.isUnitTest() && !t.has(testenv.System) },
+		},
+	}},
+	{target: "test-scenarios", modules: modules, hasTools: true, inCI: true, passes: []pass{
+		{
+			name:     "lab",
+			env:      []string{currentOVN, withZones},
+			includes: func(t test) bool { return t.isOrdinaryLab() && !t.isCoreScenario() },
 		},
 	}},
 	{target: "test-system", modules: modules, hasTools: true, inCI: true, passes: []pass{
@@ -93,7 +102,7 @@ var suites = []suite{
 			},
 		},
 		{
-			// "make check" has run these packages' labs on the current OVN.
+			// "make test-scenarios" has run these packages' labs on the current OVN.
 			name:     "race-packages",
 			race:     true,
 			env:      []string{systemOVN},
@@ -135,6 +144,14 @@ func fabricPass(kind string) pass {
 // isUnitTest reports whether a test needs nothing but Go. The tests of the other modules don't count, since their own
 // dependencies take minutes to compile.
 func (t test) isUnitTest() bool { return !t.lab && t.pkg.module == modules[0] }
+
+// isOrdinaryLab reports whether a test is no unit test, and has no trait that moves it to "make test-system" or "make test-long".
+func (t test) isOrdinaryLab() bool {
+	return !t.isUnitTest() && !t.has(testenv.System, testenv.Race, testenv.Long)
+}
+
+// isCoreScenario reports whether an ordinary lab runs in "make check" rather than in "make test-scenarios".
+func (t test) isCoreScenario() bool { return t.has(testenv.MainJob, testenv.Interconnect) }
 
 // isOfConcurrentCode reports whether a test belongs to a package of the product that has goroutines or locks.
 func (t test) isOfConcurrentCode() bool {

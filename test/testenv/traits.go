@@ -12,20 +12,21 @@ import (
 )
 
 // A Trait says what a test needs, or when it runs. Its value is the name of its constant, which the runner reads in the
-// test's source. A test without traits runs in "make check", and unless it has the build tag lab also in "make test".
+// test's source. A test without traits runs in "make test-scenarios" if it has the build tag lab, and otherwise in
+// "make test" and "make check".
 type Trait string
 
 const (
 	// MainJob marks the scenarios of "make test", which runs them on the distribution's OVN and without Kubernetes.
-	// "make test-system" repeats them on OVN 25.03 with the race detector.
+	// "make check" repeats them on the current OVN, and "make test-system" on OVN 25.03 with the race detector.
 	MainJob Trait = "MainJob"
 	// OlderOVN marks a scenario whose course depends on the version of OVN. It is repeated on OVN 25.03 and on the
 	// distribution's.
 	OlderOVN Trait = "OlderOVN"
 	// OVN25 is like OlderOVN for a scenario with a layer2 network, for which the distribution's OVN may be too old.
 	OVN25 Trait = "OVN25"
-	// Interconnect gives a scenario the form interconnect. Those with several nodes or an API server have it anyway, unless
-	// they name another form.
+	// Interconnect gives a scenario the form interconnect, and moves it from "make test-scenarios" to "make check".
+	// Those with several nodes or an API server have that form anyway, unless they name another form.
 	Interconnect Trait = "Interconnect"
 	// System moves a test to "make test-system", because it needs a cluster, an emulator or the data of earlier releases.
 	System Trait = "System"
