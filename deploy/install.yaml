@@ -428,7 +428,7 @@ spec:
               key: OVN_SB_DB
               name: ovn-databases
               optional: true
-        image: ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:v0.7.0-dev
+        image: ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:v0.8.0-dev
         livenessProbe:
           failureThreshold: 6
           httpGet:
@@ -716,7 +716,7 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: spec.nodeName
-        image: ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:v0.7.0-dev
+        image: ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:v0.8.0-dev
         name: node
         readinessProbe:
           httpGet:
@@ -780,7 +780,7 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: spec.nodeName
-        image: ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:v0.7.0-dev
+        image: ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:v0.8.0-dev
         name: install
         securityContext:
           allowPrivilegeEscalation: false

@@ -18,8 +18,8 @@ import (
 	"time"
 )
 
-// lastRelease is the commit of v0.6.0.
-const lastRelease = "025d0162"
+// lastRelease is the commit of v0.7.0.
+const lastRelease = "14b56ea7"
 
 const (
 	helmUpgrade  = "helm upgrade --namespace ovn-dhcp-ipam ovn-dhcp-ipam "

@@ -85,7 +85,7 @@ func (s testSite) restoreAPIObjects(files recording) {
 func (s testSite) restoreObject(kind apiKind, recorded *unstructured.Unstructured) *unstructured.Unstructured {
 	ctx := s.t.Context()
 	if kind == apiNodes {
-		return s.restoreNodeAnnotations(recorded)
+		return s.restoreNodeObject(recorded)
 	}
 	object := recorded.DeepCopy()
 	object.SetResourceVersion("")
@@ -99,10 +99,13 @@ func (s testSite) restoreObject(kind apiKind, recorded *unstructured.Unstructure
 	return created
 }
 
-// restoreNodeAnnotations keeps the site's Node, because the daemons' tokens are bound to it.
-func (s testSite) restoreNodeAnnotations(recorded *unstructured.Unstructured) *unstructured.Unstructured {
-	patch := encodeAll(s.t, []any{map[string]any{"metadata": map[string]any{"annotations": recorded.GetAnnotations()}}})
-	node, err := s.resource(apiNodes).Patch(s.t.Context(), recorded.GetName(), types.MergePatchType, patch, metav1.PatchOptions{})
+// restoreNodeObject keeps the site's Node, because the daemons' tokens are bound to it.
+func (s testSite) restoreNodeObject(recorded *unstructured.Unstructured) *unstructured.Unstructured {
+	patch := encodeAll(s.t, []any{map[string]any{
+		"metadata": map[string]any{"annotations": recorded.GetAnnotations(), "labels": recorded.GetLabels()},
+		"status":   recorded.Object["status"],
+	}})
+	node, err := s.resource(apiNodes).Patch(s.t.Context(), recorded.GetName(), types.MergePatchType, patch, metav1.PatchOptions{}, "status")
 	must(s.t, err)
 	return node
 }

@@ -12,7 +12,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -67,8 +66,12 @@ func TestStoredDataOfGuests(t *testing.T) {
 		vlan := decodeAll[taggedVLAN](t, parseRecording(archive)["vlan"])[0]
 		gateway := s.restoreVLAN(vlan, sandboxOf(sandboxes, trunkVM), guests[trunkVM])
 		stored := s.facts(sandboxes)
+		storedAudit := s.auditReport(audited)
 
 		s.upgrade(sandboxes)
+		if name != withoutAuditFindings {
+			s.checkAuditContinues(audited, storedAudit)
+		}
 		s.checkRenewalForGuest(sandboxOf(sandboxes, quietVM))
 		s.awaitRenewalsRecorded()
 		s.checkKept(stored, s.facts(sandboxes), migrated[name]...)
@@ -87,7 +90,6 @@ func TestStoredDataOfGuests(t *testing.T) {
 
 func recordGuests(t *testing.T, source string) []byte {
 	s := setup{}.start(t, source)
-	must(t, s.PutNetwork(s.network("lan")))
 	sandboxes := []sandbox{s.bootQuietVM(), s.bootAuditedVM()}
 	box, vlan := s.bootTrunkVM()
 	files := slices.Concat(
@@ -103,11 +105,7 @@ func recordGuests(t *testing.T, source string) []byte {
 func (s testSite) bootQuietVM() sandbox {
 	kea, err := s.Lab.StartKea(s.t.Context(), 24*time.Second)
 	must(s.t, err)
-	box := s.launch(kubevirt.New("default", quietVM, "default/lan").Start(s.Lab.Nodes[s.node].Name), quietVM)
-	box.GuestRenews = false
-	must(s.t, s.ChangePod("default", quietVM, kubevirt.MarkRunning))
-	guest := s.addRunningGuest(box, quietVM)
-	s.inPod(guest.Netns, "busybox", "udhcpc", "-fqn", "-t60", "-T1", "-s", "/bin/true", "-x", "hostname:chosen-by-guest")
+	box := s.bootVMThatLeasesOnce(quietVM, "lan")
 	must(s.t, kea.Stop())
 	must(s.t, s.Lab.DHCP.Start(s.t.Context()))
 	s.awaitEntry(box, "a renewal by the node", func(e podnet.Entry) bool { return e.DHCP.Renewal.ByNode })
@@ -157,7 +155,8 @@ func (s testSite) bootAuditedVM() sandbox {
 	box, guest := s.bootVM(kubevirt.New("default", auditedVM, "default/lan"), auditedVM)
 	s.addAuditedHost(guest)
 	poll.Eventually(s.t, poll.True("findings in the annotation of pod "+box.Pod, func() bool {
-		return strings.Contains(fmt.Sprint(s.annotationFacts([]sandbox{box})), ".audit_report.would_drop")
+		report := s.auditReport(box)
+		return len(report.Findings) > 0 && !report.Watch.Since.IsZero()
 	}))
 	return box
 }

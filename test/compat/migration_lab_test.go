@@ -17,6 +17,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
 // A migration is that of a VM from the first node to the second, which KubeVirt has not marked as completed.
@@ -29,8 +30,12 @@ type migration struct {
 
 // launch attaches a VM's pod. Its name must be short, since the name of the node's interface begins with it.
 func (s testSite) launch(pod *corev1.Pod, name string) sandbox {
+	return s.launchOn(s.network("lan"), pod, name)
+}
+
+func (s testSite) launchOn(network site.Network, pod *corev1.Pod, name string) sandbox {
 	pod.Name = name
-	box := s.attach(pod, s.network("lan"))
+	box := s.attach(pod, network)
 	box.podInterface = s.readInterface(box.Call)
 	box.HasGuest = true
 	box.GuestRenews = true

@@ -142,7 +142,7 @@ func TestStoredDataWithoutStateDirectory(t *testing.T) {
 	t.Parallel()
 	for _, file := range []string{
 		"b0298c7/stored", "82dac3d/stored", "82dac3d/stored-layer2", "85ba8c5a/stored", "85ba8c5a/stored-layer2",
-		"1ce64497/stored", "1ce64497/stored-layer2", "025d0162/stored", "025d0162/stored-layer2",
+		"1ce64497/stored", "1ce64497/stored-layer2", "025d0162/stored", "025d0162/stored-layer2", "14b56ea7/stored", "14b56ea7/stored-layer2",
 	} {
 		t.Run(file, func(t *testing.T) {
 			t.Parallel()
@@ -410,8 +410,22 @@ func (s testSite) checkRelease(sandboxes []sandbox) {
 	for _, box := range sandboxes {
 		must(s.t, s.call("DEL", box))
 	}
-	s.checkKept(stored, recordFacts(s.t, kept))
+	s.checkKept(stored, recordFacts(s.t, kept), statesOfFullRecords(s.t, kept)...)
 	s.awaitNothingLeft(sandboxes)
+}
+
+// statesOfFullRecords matches the state in each record whose file may have no room for another version. The daemon replaces
+// such a file, so a hard link to it misses the DEL.
+func statesOfFullRecords(t *testing.T, dir string) []*regexp.Regexp {
+	const maxFile = 16 << 10 // This is the limit of package store.
+	var states []*regexp.Regexp
+	for _, file := range readTree(t, "state", dir) {
+		versions := lines(file.Data)
+		if len(file.Data)+2*len(versions[len(versions)-1]) > maxFile {
+			states = append(states, regexp.MustCompile("^"+regexp.QuoteMeta(file.Name+" .state: ")))
+		}
+	}
+	return states
 }
 
 // awaitNothingLeft waits until neither the node nor the DHCP server keeps anything of deleted sandboxes, except guests' leases.

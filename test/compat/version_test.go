@@ -18,7 +18,7 @@ var (
 	// releaseRow matches a version and its commit in the table "Find your version".
 	releaseRow = regexp.MustCompile(`(?m)^\| (v\d+\.\d+\.\d+) \| ([0-9a-f]{7,}) \|`)
 	// ownVersion matches the texts that deploy/set-version.sh changes.
-	ownVersion = regexp.MustCompile(`(?m)(?:ovn-dhcp-ipam:v|^appVersion: v|^  tag: v|# or v|sourceVersion = "v)(\d+\.\d+\.\d+(?:-[a-z0-9.]+)?)`)
+	ownVersion = regexp.MustCompile(`(?m)(?:ovn-dhcp-ipam:v|^appVersion: v|^  tag: v|# or v|sourceVersion = "v|^Versions: +v| pods\), v)(\d+\.\d+\.\d+(?:-[a-z0-9.]+)?)`)
 )
 
 // TestVersionFollowsRecordings checks that users can look up each recorded release, and that the checkout calls itself by
@@ -48,7 +48,7 @@ func TestVersionFollowsRecordings(t *testing.T) {
 	if !version.MustParseGeneric(current).GreaterThan(version.MustParseGeneric(newest[1])) {
 		t.Errorf("the chart has the version %s, but %s is released: run deploy/set-version.sh", current, newest[1])
 	}
-	for _, root := range []string{"Makefile", "README.md", "cmd", "deploy", "docs", "test/cluster"} {
+	for _, root := range []string{"Makefile", "README.md", "cmd", "deploy", "docs", "test/cluster", "test/e2e"} {
 		must(t, fs.WalkDir(os.DirFS(checkout), root, func(path string, entry fs.DirEntry, err error) error {
 			if err == nil && entry.Type().IsRegular() {
 				checkOwnVersion(t, path, current)

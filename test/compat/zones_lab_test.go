@@ -40,6 +40,8 @@ const nodeAddress = "10.1.192.12"
 var transient = []*regexp.Regexp{
 	// A node's interfaces after the first one, br-ex, have random MAC addresses.
 	regexp.MustCompile(`^Node \S+ \S+/node-addresses\.[1-9]`),
+	// The quantity of a resource depends on the version of OVN. checkOffersKept checks that there is one.
+	regexp.MustCompile(`^Node \S+ \.status\.(capacity|allocatable)\.ovn-dhcp-ipam\.io/`),
 	// The subnet by which nodes reach the API depends on how many other API servers are running.
 	regexp.MustCompile(`^Address_Set \S+ addresses: 172\.30\.`),
 	// A zone that starts doesn't report the conditions that are in a status already. TestStoredConditions reads these reports.
@@ -62,10 +64,14 @@ func TestStoredDataInZones(t *testing.T) {
 			guests = append(guests, s.restoreGuest(m, sandboxes))
 		}
 		stored := slices.Concat(s.facts(sandboxes), s.apiFacts(apiKinds...))
+		storedOffers := s.offers()
 
 		s.upgrade(sandboxes)
 		s.checkNodeAddressIsProtected() // while the second node's annotation is still the release's
 		s.on(1).upgradeNode(sandboxes)
+		if !slices.Contains(withoutResources, name) {
+			s.checkOffersKept(storedOffers)
+		}
 		s.checkKept(stored, slices.Concat(s.facts(sandboxes), s.apiFacts(apiKinds...)), slices.Concat(transient, migrated[name])...)
 		s.awaitGateway(sandboxes)
 
@@ -99,6 +105,7 @@ func recordZones(t *testing.T, source string) []byte {
 	for _, m := range migrations {
 		sandboxes = append(sandboxes, s.beginMigration(m)...)
 	}
+	s.addResources()
 	s.awaitAPIFact(apiNodes, nodeAddress+"/")
 	s.awaitAPIFact(apiPolicies, "Ready-In-Zone-node1 .*Ready-In-Zone-node2 ")
 	for _, grant := range []string{"static", "imported", "vrrp"} {
