@@ -116,16 +116,30 @@ func elements(value any) []any {
 	return []any{value}
 }
 
-// rowFacts returns a line for each element of each column. All times are alike, since renewals move them.
+// rowFacts returns a line for each element of each column, and for each field of a stored lease. All times are alike,
+// since renewals move them.
 func rowFacts(rows []row) []string {
 	var facts []string
 	for _, r := range rows {
 		for name, value := range r.Columns {
 			for _, element := range elements(value) {
+				if lease := storedLeaseIn(element); lease != nil {
+					facts = append(facts, jsonFacts(r.Table+" "+r.UUID+" lease ", lease)...)
+					continue
+				}
 				fact := fmt.Sprintf("%s %s %s: %v", r.Table, r.UUID, name, element)
 				facts = append(facts, timestamp.ReplaceAllString(fact, "a time"))
 			}
 		}
 	}
 	return facts
+}
+
+// storedLeaseIn returns the decoded value if an element is the external ID with a stored lease, and otherwise nil.
+func storedLeaseIn(element any) any {
+	pair, ok := element.([]any)
+	if !ok || len(pair) != 2 || pair[0] != "ovn-dhcp-ipam/lease" {
+		return nil
+	}
+	return decodeAnnotation(fmt.Sprint(pair[1]))
 }
