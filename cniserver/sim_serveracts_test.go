@@ -6,6 +6,7 @@ package cniserver
 import (
 	"bytes"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -112,6 +113,51 @@ func TestRefusedGuestKeepsItsLease(t *testing.T) {
 			u.within(time.Minute, "the end of the address", func() bool { return !u.hasAddress() })
 		})
 	}
+}
+
+func TestPauseAfterNAKEndsNothing(t *testing.T) {
+	simulateLeaseUser(t, false, func(u leaseUser) {
+		u.takeLongLease()
+		u.reserveOther()
+		u.missNAK()
+		u.host.SetPaused(true)
+		time.Sleep(10 * time.Minute)
+		u.checkNeverCutOff()
+	})
+}
+
+func TestRefusingServerGetsFewHarmlessDISCOVERs(t *testing.T) {
+	simulateLeaseUser(t, false, func(u leaseUser) {
+		u.takeLongLease()
+		u.reserveOther()
+		u.node.TakeFrames()
+		for range 60 {
+			u.missNAK()
+			time.Sleep(time.Minute)
+		}
+		discovers := map[dhcpv4.TransactionID]bool{}
+		for _, f := range u.node.TakeFrames() {
+			if m := dhcpIn(f); m != nil && m.MessageType() == dhcpv4.MessageTypeDiscover {
+				discovers[m.TransactionID] = m.RequestedIPAddress() != nil
+			}
+		}
+		if len(discovers) > 5 || slices.Contains(slices.Collect(maps.Values(discovers)), true) {
+			u.t.Errorf("got the DISCOVERs %v in an hour, want at most five, and none that names the address", discovers)
+		}
+	})
+}
+
+// TestRecoveringServerEndsNoAddress has a server return that rejects a wrong address, but serves no client.
+func TestRecoveringServerEndsNoAddress(t *testing.T) {
+	simulateLeaseUser(t, false, func(u leaseUser) {
+		u.DHCP.SetPaused(true)
+		time.Sleep(2 * simLeaseTime)
+		u.DHCP.Ignore(u.host.MAC)
+		u.DHCP.SetPaused(false)
+		time.Sleep(time.Hour)
+		u.checkNeverCutOff()
+		u.within(15*time.Minute, "the end of an address that stays ignored", func() bool { return !u.hasAddress() })
+	})
 }
 
 func TestRefusedLeaseEndsEarly(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"net/netip"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/dhcpreply"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
 )
@@ -46,8 +47,11 @@ func regainInUse(ctx context.Context, c conn, cfg Config, opts keeperOptions, le
 			err = again
 		}
 	}
-	if !isRefusalOf(lease, err) {
+	switch next := dhcpreply.OnRefusalOf(ctx); {
+	case !isRefusalOf(lease, err), next == dhcpreply.GiveUp:
 		return renewed, err
+	case next == dhcpreply.AskForOffer:
+		return x.askForOffer(framebudget.Persistent(ctx), lease.Server, err)
 	}
 	renewed, failure := regainByDiscover(framebudget.Persistent(ctx), c, cfg, opts, err)
 	switch {
@@ -57,6 +61,22 @@ func regainInUse(ctx context.Context, c conn, cfg Config, opts keeperOptions, le
 		return Lease{}, ctx.Err() // The server may not have had the time to make an offer.
 	}
 	return Lease{}, err
+}
+
+// askForOffer finds out what a server offers in place of the address that it has refused. Without an offer it returns that refusal.
+func (x *exchange) askForOffer(ctx context.Context, server netip.Addr, refusal error) (Lease, error) {
+	offer, err := x.broadcast(ctx, query4{}, requestTries)
+	switch {
+	case err == nil && x.cfg.acceptsAddr(offer.Addr):
+		return x.requestRequiredAddr(ctx, offer.Server, rebootTries)
+	case err == nil && offer.Server == server:
+		return Lease{}, x.rejectionBy(offer)
+	}
+	return Lease{}, refusal
+}
+
+func (x *exchange) rejectionBy(offer Lease) error {
+	return &rejectionError{server: offer.Server, text: x.otherAddressError(offer).Error(), offered: offer.Addr.Addr()}
 }
 
 // requestRequiredAddr sends the REQUEST of a client that has selected a server's offer of Config.RequiredAddr.
@@ -89,5 +109,5 @@ func (x *exchange) discoverOnce(ctx context.Context, own netip.Addr) (Lease, err
 	if err == nil || ctx.Err() != nil || x.cfg.acceptsAddr(best.Addr) {
 		return lease, err
 	}
-	return Lease{}, &rejectionError{server: best.Server, text: x.otherAddressError(best).Error(), offered: best.Addr.Addr()}
+	return Lease{}, x.rejectionBy(best)
 }

@@ -27,7 +27,7 @@ func (f serverFacts) serverDown() Cause {
 func (f serverFacts) noAddress() Cause {
 	cause := NoAddress
 	if !f.client.wasServed {
-		cause.Remedy = "register " + f.client.macText + " with the server, or enlarge its pool"
+		cause.Remedy = "register " + f.client.macText + " with the server, or enlarge its pool" + f.classAdvice()
 		return cause
 	}
 	cause.Text = "the DHCP server's pool is full, or this workload's reservation is gone"
@@ -36,6 +36,14 @@ func (f serverFacts) noAddress() Cause {
 		cause.Remedy += "; " + HiddenLeaseAdvice
 	}
 	return cause
+}
+
+// classAdvice continues a remedy for a VM's first start, at which the node doesn't know the guest's classes yet.
+func (f serverFacts) classAdvice() string {
+	if !f.client.isVM || !f.client.isStarting || f.client.wasServed || len(f.conf.DHCP.Provide) > 0 {
+		return ""
+	}
+	return "; if the server serves only certain vendor or user classes, send the guest's with ipam.provide"
 }
 
 func (f serverFacts) switchPort() Cause { return missingVLAN(f.conf.VLANID) }
@@ -81,9 +89,9 @@ func (f serverFacts) withVLANPatch(r Result, vlan int) Result {
 func (f serverFacts) nextSteps() string {
 	const server = "check that the DHCP server is running, and look for the requests in its log"
 	if f.siteAnswers {
-		return server
+		return server + f.classAdvice()
 	}
-	return server + "; if there are none, " + checkVLAN
+	return server + "; if there are none, " + checkVLAN + f.classAdvice()
 }
 
 // checkVLAN says what to look at if nothing answers on a VLAN.

@@ -26,6 +26,9 @@ import (
 // maxServers limits the records of a segment, whose hosts can reply under any number of server identifiers.
 const maxServers = 32
 
+// longestRecovery is the MCLT that the manual of dhcpd.conf suggests. A server that has lost its leases waits for that long.
+const longestRecovery = time.Hour
+
 // Server is a DHCP server as the clients of one segment reach it.
 type Server struct {
 	Segment state.Segment
@@ -38,6 +41,9 @@ type Status struct {
 	Verdict entryproblem.ServerTest
 	// FirstAnswer and LastAnswer enclose the answers since the server was last silent.
 	FirstAnswer, LastAnswer time.Time
+	// MayBeRecovering says that the server has returned, but has only answered an unknown client. ISC dhcpd does that while it
+	// waits for its failover partner, and serves nobody. Its clients go on taking turns.
+	MayBeRecovering bool
 	// Tested is when the latest test has ended, even if the node could not send it. NextTest is the earliest time for a routine one.
 	Tested, NextTest time.Time
 }
@@ -52,10 +58,13 @@ func (s Status) HasAnsweredSince(t time.Time) bool {
 	return s.Verdict == entryproblem.ServerAnswers && !s.LastAnswer.Before(t)
 }
 
-// HasAnsweredAround reports whether the server has answered both before and after a time.
+// HasAnsweredAround reports whether the server has been at work both before and after a time.
 func (s Status) HasAnsweredAround(t time.Time) bool {
-	return s.HasAnsweredSince(t) && s.FirstAnswer.Before(t)
+	return s.HasAnsweredSince(t) && s.FirstAnswer.Before(t) && !s.MayBeRecovering
 }
+
+// needsTurns reports whether the server's clients take turns.
+func (s Status) needsTurns() bool { return s.IsSilent() || s.MayBeRecovering }
 
 type record struct {
 	Status
@@ -109,6 +118,10 @@ func (t *Table) update(s Server, change func(r *record, now time.Time)) {
 	}
 	r := records[s.Addr]
 	r.used = t.now()
+	if r.MayBeRecovering && r.used.Sub(r.FirstAnswer) > longestRecovery {
+		r.MayBeRecovering = false
+		r.outage = outage{}
+	}
 	change(r, r.used)
 }
 
@@ -131,8 +144,8 @@ func (t *Table) NoteReply(on state.Segment, reply dhcpreply.Reply) {
 			mayBeBack = r.noteUnicastAnswer(now)
 			return
 		}
-		mayBeBack = r.IsSilent()
-		if r.Verdict != entryproblem.ServerAnswers {
+		mayBeBack = r.needsTurns()
+		if r.Verdict == "" || mayBeBack {
 			r.Status = Status{Verdict: entryproblem.ServerAnswers, FirstAnswer: now}
 			r.outage = outage{}
 		}
@@ -145,7 +158,7 @@ func (t *Table) NoteReply(on state.Segment, reply dhcpreply.Reply) {
 
 // NoteTakeover records that another server has granted a lease of s. All clients of s may then ask, since it may grant theirs too.
 func (t *Table) NoteTakeover(s Server) {
-	if !t.StatusOf(s).IsSilent() {
+	if !t.StatusOf(s).needsTurns() {
 		return
 	}
 	t.update(s, func(r *record, _ time.Time) {

@@ -14,7 +14,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/dhcpreply"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
 )
 
@@ -41,7 +40,7 @@ type Witness struct {
 	Renew func(context.Context) error
 }
 
-// Test returns whether a server answers. It sends nothing if the server has answered since a time, or has recently failed a test.
+// Test returns whether a server is at work. It sends nothing if the server has answered since a time, or has recently failed a test.
 // asStranger asks as an unknown client, and may be nil.
 func (t *Table) Test(ctx context.Context, s Server, since time.Time, asStranger Question) probe.Answer {
 	unlock, err := t.tests.Lock(ctx, fmt.Sprint(s), nil)
@@ -50,9 +49,9 @@ func (t *Table) Test(ctx context.Context, s Server, since time.Time, asStranger 
 	}
 	defer unlock()
 	switch status := t.StatusOf(s); {
-	case status.HasAnsweredSince(since):
+	case status.isAtWorkSince(since):
 		return probe.Yes
-	case status.IsSilent() && t.now().Before(status.NextTest):
+	case status.needsTurns() && t.now().Before(status.NextTest):
 		return probe.No
 	}
 	result := probe.Unknown
@@ -60,7 +59,7 @@ func (t *Table) Test(ctx context.Context, s Server, since time.Time, asStranger 
 		if ask(ctx) != probe.Unknown {
 			result = probe.No
 		}
-		if t.StatusOf(s).HasAnsweredSince(since) {
+		if t.StatusOf(s).isAtWorkSince(since) {
 			break
 		}
 		if errors.Is(ctx.Err(), context.Canceled) {
@@ -76,9 +75,14 @@ func (t *Table) Test(ctx context.Context, s Server, since time.Time, asStranger 
 			result = probe.Yes
 		}
 		r.finishTest(now, result)
+		if r.MayBeRecovering {
+			result = probe.No
+		}
 	})
 	return result
 }
+
+func (s Status) isAtWorkSince(t time.Time) bool { return s.HasAnsweredSince(t) && !s.MayBeRecovering }
 
 func (r *record) finishTest(now time.Time, result probe.Answer) {
 	r.Tested = now
@@ -88,6 +92,7 @@ func (r *record) finishTest(now time.Time, result probe.Answer) {
 	}
 	r.NextTest = now.Add(backoff.Delay(firstTestGap, LongestTestGap, r.failedTests))
 	r.failedTests++
+	r.MayBeRecovering = false
 	r.Verdict = entryproblem.ServerSilent
 	if r.hasAnsweredStranger {
 		r.Verdict = entryproblem.ServerFellSilent
@@ -130,8 +135,19 @@ func (t *Table) askStranger(ctx context.Context, s Server, ask Question) probe.A
 	if answer != probe.Yes {
 		return answer
 	}
-	t.update(s, func(r *record, _ time.Time) { r.hasAnsweredStranger = true })
-	t.NoteReply(s.Segment, dhcpreply.Reply{Server: s.Addr})
+	wasSilent := false
+	t.update(s, func(r *record, now time.Time) {
+		wasSilent = r.IsSilent()
+		if r.Verdict != entryproblem.ServerAnswers {
+			r.Status = Status{Verdict: entryproblem.ServerAnswers, FirstAnswer: now, MayBeRecovering: wasSilent}
+			r.outage = outage{}
+		}
+		r.LastAnswer = now
+		r.hasAnsweredStranger = true
+	})
+	if wasSilent {
+		t.notifyOwners(s.Segment)
+	}
 	return answer
 }
 

@@ -51,7 +51,7 @@ func (t *Table) NextTurn(s Server, client string) (at time.Time) {
 }
 
 func (r *record) takeTurn(now time.Time, client string) Turn {
-	if !r.IsSilent() {
+	if !r.needsTurns() {
 		return AskFreely
 	}
 	if now.Before(r.nextTurnOf(client)) {
@@ -76,7 +76,7 @@ func (r *record) nextTurnOf(client string) time.Time {
 // noteUnicastAnswer makes a turn and a test of a silent server due, and reports whether it has. It does so once in an outage,
 // because such answers go on while only the relay is down.
 func (r *record) noteUnicastAnswer(now time.Time) bool {
-	if !r.IsSilent() || r.hasAnsweredUnicast {
+	if !r.needsTurns() || r.hasAnsweredUnicast {
 		return false
 	}
 	r.hasAnsweredUnicast = true

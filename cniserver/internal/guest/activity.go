@@ -27,6 +27,8 @@ type activity struct {
 	wasRebound                             bool
 	claimed                                netip.Addr
 	lastUse, lastHeld                      time.Time
+	// hasStartedOver says that the client has sent a DISCOVER since it last tried to renew.
+	hasStartedOver bool
 	// isUnicast says that the client's latest request was not broadcast.
 	isUnicast bool
 }
@@ -91,17 +93,22 @@ func (p *guestPort) noteActivity(now time.Time, client string, seen watcher.Sigh
 	c := p.activityOf(now, client, s)
 	switch seen := seen.(type) {
 	case watcher.Discover:
+		c.hasStartedOver = true
 		c.isUnicast = false
 		c.requests = c.requests.With(now)
 	case watcher.Request:
 		c.isUnicast = false
-		if s.Phase == podnet.StateBound && seen.Addr == s.Lease.Addr.Addr() {
+		hasMissedNAK := s.Void && now.Before(s.Renewal.GivenUntil) && !c.hasStartedOver
+		if (s.Phase == podnet.StateBound || hasMissedNAK) && seen.Addr == s.Lease.Addr.Addr() {
+			c.hasStartedOver = false
 			c.renewals = c.renewals.With(now)
 		} else {
 			c.requests = c.requests.With(now)
 		}
 	case watcher.Ack, watcher.UnprovenAck:
 		c.requests = assess.Series{}
+	case watcher.Nak:
+		c.renewals = assess.Series{} // They were answered.
 	case watcher.ARP:
 		c.noteSender(now, seen.Sender, s)
 	}

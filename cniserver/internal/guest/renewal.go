@@ -55,8 +55,9 @@ type renewalProgress struct {
 	atRisk time.Time
 	// silentServer is the server for whose return the client waits, or nil.
 	silentServer *dhcpservers.Server
-	// lastRefusal is the latest one that a check has got.
-	lastRefusal podnet.Refusal
+	// offerOutdated is when to ask again what a refusing server offers, and offers counts those questions.
+	offerOutdated time.Time
+	offers        int
 	// hasDuplicate says that the entry reports another host with the address, and suspectsRival that no check has followed that up.
 	hasDuplicate, suspectsRival bool
 }
@@ -100,6 +101,8 @@ func (r *renewalProgress) follow(plan renewalPlan) {
 	}
 	if isNew {
 		r.atRisk = time.Time{}
+		r.offerOutdated = time.Time{}
+		r.offers = 0
 	}
 	if isNew || plan.isVoid != r.isVoid {
 		r.attempts = 0
@@ -198,10 +201,11 @@ func (g *guestPorts) startLeaseCheck(p *guestPort, now time.Time, client string,
 	r.began = now
 	r.isUsed = false
 	plan := r.renewalPlan
-	c := &leaseCheck{leaseFacts: factsOf(now, s, r.attempts), lease: plan.lease, others: p.otherAddresses(plan.lease.Addr.Addr())}
 	asked := p.activityOf(now, client, &s)
+	c := &leaseCheck{leaseFacts: factsOf(now, s, r.attempts, asked.hasStartedOver), lease: plan.lease, others: p.otherAddresses(plan.lease.Addr.Addr())}
 	c.hasAsked = asked.renewals.Count+asked.requests.Count > 0
 	c.mac = p.macOf(client)
+	c.knowsOffer = now.Before(r.offerOutdated)
 	c.isFirst = r.attempts == 0
 	c.suspectsRival = r.hasDuplicate
 	r.suspectsRival = false
@@ -222,23 +226,24 @@ func (g *guestPorts) startLeaseCheck(p *guestPort, now time.Time, client string,
 			if slices.Contains(c.tests, probe.No) {
 				r.silentServer = &dhcpservers.Server{Segment: a.Segment(), Addr: c.lease.Server}
 			}
-			p.finishLeaseCheck(now, client, withRefusal(result, r.steadyRefusal(s.Renewal.Refusal, c.refusal())))
+			p.finishLeaseCheck(now, client, withRefusal(result, r.refusalAfter(c, s.Renewal.Refusal)))
 		})
 	})
 }
 
-// steadyRefusal returns the refusal to record. A server may offer another address each time, and each change costs a write of the pod.
-// So a new offer counts only when it is repeated.
-func (r *renewalProgress) steadyRefusal(recorded, got podnet.Refusal) podnet.Refusal {
-	if !got.Server.IsValid() {
+// refusalAfter returns the refusal to record after a check. It changes less and less often, because a server may offer another
+// address each time, and each change costs a write of the pod.
+func (r *renewalProgress) refusalAfter(c *leaseCheck, recorded podnet.Refusal) podnet.Refusal {
+	got := c.refusal()
+	if !got.Server.IsValid() || c.knowsOffer && got.Server == recorded.Server {
 		return recorded
 	}
-	isRepeated := got == r.lastRefusal
-	r.lastRefusal = got
-	if isRepeated || got.Server != recorded.Server || !recorded.Offered.IsValid() {
-		return got
+	if got.Server == recorded.Server && !got.Offered.IsValid() && c.turn == dhcpservers.AskForAll {
+		return recorded // The single DISCOVER may have been lost.
 	}
-	return recorded
+	r.offerOutdated = r.began.Add(backoff.Delay(refusedInterval, time.Hour, r.offers))
+	r.offers++
+	return got
 }
 
 func withRefusal(result watcher.Sighting, refusal podnet.Refusal) watcher.Sighting {

@@ -40,6 +40,8 @@ type leaseCheck struct {
 	hasAsked bool
 	// isFirst says that this is the first check of the lease's term.
 	isFirst bool
+	// knowsOffer says that a recent check has found what the server offers in place of the address.
+	knowsOffer bool
 	// replies holds the latest reply of each server to the check's requests.
 	replies map[netip.Addr]dhcpreply.Reply
 	// renew asks the server, and err is its latest result.
@@ -99,7 +101,7 @@ func (g *guestPorts) takeTurn(server dhcpservers.Server, c *leaseCheck) dhcpserv
 }
 
 func (g *guestPorts) testServer(ctx context.Context, a state.Attachment, server dhcpservers.Server, c *leaseCheck) probe.Answer {
-	if c.turn == dhcpservers.Wait {
+	if c.turn == dhcpservers.Wait || g.servers.StatusOf(server).MayBeRecovering {
 		return probe.No
 	}
 	since := g.now()
@@ -141,6 +143,12 @@ func (c *leaseCheck) request(ctx context.Context, a state.Attachment) serverAnsw
 		ctx = framebudget.Persistent(ctx) // A skipped retransmission must not count as the server's silence.
 	case c.turn == dhcpservers.AskForAll, c.awaitsOnlyGrant():
 		ctx = framebudget.Once(ctx)
+	}
+	switch {
+	case c.awaitsOnlyGrant() && c.knowsOffer:
+		ctx = dhcpreply.GiveUp.In(ctx)
+	case c.isCovered():
+		ctx = dhcpreply.AskForOffer.In(ctx)
 	}
 	c.replies = map[netip.Addr]dhcpreply.Reply{}
 	c.err = c.renew(dhcpreply.Observe(ctx, c.noteReply))

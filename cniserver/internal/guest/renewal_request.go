@@ -23,6 +23,10 @@ import (
 // A switch with DHCP snooping may drop a request whose chaddr is not the frame's source, and it binds an address to the port on
 // which it has seen the request. So the node sometimes has to ask through the guest's own port.
 
+// longestReprieve is how long after the expiry an ignored guest keeps its address because the node can't ask through its port.
+// The VM's owner can feign a migration.
+const longestReprieve = time.Hour
+
 var errMayBeMigrating = errors.New("the guest may be migrating to another node")
 
 // renewLease asks from the node's port, and then through the guest's if no server has answered.
@@ -41,7 +45,7 @@ func (g *Tracker) renewLease(ctx context.Context, a state.Attachment, r leases.G
 	switch {
 	case errors.Is(err, dhcp.ErrRefused):
 		return g.renewAsGuest(ctx, a, r)
-	case err == nil, isDecisive:
+	case err == nil, isDecisive && g.keeper.Now().Sub(r.Lease.Expires) < longestReprieve:
 		return lease, err
 	}
 	return dhcp.Lease{}, silence

@@ -16,9 +16,11 @@ import (
 // leaseFacts is what one check knows about a lease that its guest or station hasn't renewed.
 type leaseFacts struct {
 	standing leaseStanding
-	// needsReply says that silence doesn't count as a pause: the guest has never used the address, has released it, was
-	// refused it, or looks for another.
+	// needsReply says that silence doesn't count as a pause: the guest has never used the address, has released it,
+	// or looks for another.
 	needsReply bool
+	// hasGivenLease says that the lease which the guest was given still runs, although the standing is voided or expired.
+	hasGivenLease bool
 	// isLastCall says that the guest has had all its time to reply.
 	isLastCall bool
 	// ending is the result of an earlier check, if that has found an end.
@@ -111,6 +113,9 @@ func decideLease(f leaseFacts) (leaseStep, watcher.Ending) {
 	return f.decideSilence()
 }
 
+// isCovered reports whether the guest has a lease that no server can end.
+func (f leaseFacts) isCovered() bool { return f.standing == inForce || f.hasGivenLease }
+
 // looksForRival reports whether a check has to ask for another host with the address.
 func (f leaseFacts) looksForRival() bool {
 	switch {
@@ -124,12 +129,12 @@ func (f leaseFacts) looksForRival() bool {
 
 // isEndOfRefusedLease reports whether an earlier refusal takes effect unless the server grants the address now.
 func (f leaseFacts) isEndOfRefusedLease() bool {
-	return f.ending == watcher.EndedByRefusal && (f.standing == expired || f.standing == voided)
+	return f.ending == watcher.EndedByRefusal && f.standing != lapsed && !f.isCovered()
 }
 
 // awaitsOnlyGrant reports whether it would change nothing to find that the server ignores this client.
 func (f leaseFacts) awaitsOnlyGrant() bool {
-	return f.standing == lapsed || f.standing == inForce && f.ending.IsByServer()
+	return f.standing == lapsed || f.isCovered() && f.ending.IsByServer()
 }
 
 func (f leaseFacts) isInUse() bool {
@@ -159,13 +164,18 @@ func (f leaseFacts) decideSilence() (leaseStep, watcher.Ending) {
 }
 
 // factsOf returns what a port's state says about its lease. attempts counts the earlier checks of the lease's term.
-func factsOf(now time.Time, s watcher.State, attempts int) leaseFacts {
+// hasStartedOver says that the client has sent a DISCOVER in that term, as one does that has heard a NAK.
+func factsOf(now time.Time, s watcher.State, attempts int, hasStartedOver bool) leaseFacts {
 	const callsAfterRelease = 3
 	isOver := isDue(now, s.Lease.Expires)
 	f := leaseFacts{
 		needsReply: !s.Confirmed || s.Renewal.Released || isOver && s.Phase != podnet.StateBound || s.Renewal.Why == watcher.EndedByGuest,
 		isLastCall: isOver || s.Renewal.Released && !s.Void && attempts+1 >= callsAfterRelease,
 		ending:     s.Renewal.Why,
+	}
+	f.hasGivenLease = now.Before(s.Renewal.GivenUntil)
+	if f.hasGivenLease && !hasStartedOver {
+		f.needsReply = false
 	}
 	switch {
 	case !s.Lease.Addr.IsValid():

@@ -84,7 +84,11 @@ func TestWhenTheNodeRenews(t *testing.T) {
 		"silent guest":       {sees(watcher.Tick{}), hourly},
 		"guest renews once":  {renews, []time.Duration{100 * time.Minute}},
 		"server refuses":     {func(f *followed) { f.failRenewals(dhcp.ErrRefused) }, untilExpiry},
-		"NAK to the guest":   {sees(watcher.Nak{Addr: own}), nil},
+		"guest misses a NAK": {sees(watcher.Nak{Addr: own}), []time.Duration{40*time.Minute + ownClientTime, 100*time.Minute + ownClientTime}},
+		"guest hears a NAK": {func(f *followed) {
+			f.handleSighting(watcher.Nak{Addr: own})
+			f.handleSighting(watcher.Discover{})
+		}, nil},
 		"release":            {sees(watcher.Release{Addr: own}), nil},
 		"decline":            {sees(watcher.Decline{Addr: own}), nil},
 		"another address":    {sees(watcher.ARP{Sender: own.Next()}), nil},

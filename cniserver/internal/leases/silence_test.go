@@ -15,6 +15,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/dhcpreply"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -29,6 +30,8 @@ func TestExplainSilence(t *testing.T) {
 	}
 	fresh := &state.Add{Conf: &podnet.NetConf{}}
 	restarted := &state.Add{Conf: &podnet.NetConf{}, Preferred: netip.MustParseAddr("192.0.2.9")}
+	vm := &state.Add{Conf: &podnet.NetConf{}}
+	vm.VM = "vm1"
 	for want, test := range map[string]struct {
 		add     *state.Add
 		verdict sitereport.Verdict
@@ -36,13 +39,14 @@ func TestExplainSilence(t *testing.T) {
 	}{
 		"cause unknown; first check that the DHCP server is running": {fresh, sitereport.Unknown, ""},
 		"(1) " + assess.ServerDown.Text:                              {restarted, sitereport.Reachable, ""},
+		"ipam.provide":                                               {vm, sitereport.Unknown, ""},
 		"don't reach the site either":                                {restarted, sitereport.Unreachable, podevent.SiteUnreachable},
 		"no offer comes from 10.2.0.2 through the relay":             {relayedAdd(), sitereport.Unknown, ""},
 	} {
 		m := &Manager{attachments: attachments, siteOf: func(state.Attachment) (sitereport.Verdict, entryproblem.Problem) {
 			return test.verdict, entryproblem.Problem{Reason: test.reason, Message: "any wording"}
 		}}
-		var silence error = &dhcp.SilenceError{Discovers: 9}
+		var silence error = &dhcp.SilenceError{Discovers: 9, Discarded: map[string]int{dhcpreply.ForAnotherClient: 16}}
 		err := m.explainSilence(test.add, silence)
 		if !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "pool") || !errors.Is(err, silence) || WithoutConclusion(err) != silence {
 			t.Errorf("got %q, want %q", err, want)

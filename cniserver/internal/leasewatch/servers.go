@@ -40,7 +40,7 @@ func (i *Inspector) addServerStatus(now time.Time, a state.Attachment, c *assess
 	servers := i.cfg.Leases.Servers
 	s := dhcpservers.Server{Segment: a.Segment(), Addr: c.History.Server}
 	status := servers.StatusOf(s)
-	since := doubtedSince(now, *c)
+	since := doubtedSince(now, *c, status)
 	if status.HasAnsweredSince(since) {
 		c.History.ServerTest = status.Verdict
 		c.IsIgnored = c.IsIgnored || c.RebindsInVain() && status.HasAnsweredAround(c.Rebindings.Last)
@@ -63,9 +63,9 @@ func (i *Inspector) addServerStatus(now time.Time, a state.Attachment, c *assess
 }
 
 // doubtedSince returns the time after which a server must have answered, for a client's unanswered requests not to be its fault.
-func doubtedSince(now time.Time, c assess.DHCPClient) time.Time {
+func doubtedSince(now time.Time, c assess.DHCPClient, status dhcpservers.Status) time.Time {
 	doubts := []time.Time{now.Add(-dhcpservers.LongestTestGap), c.Requests.Since}
-	if !c.IsIgnored {
+	if !c.IsIgnored && !status.MayBeRecovering {
 		doubts = append(doubts, c.Rebindings.Last)
 	}
 	if !c.WasRebound { // Otherwise its unicasts never get through.

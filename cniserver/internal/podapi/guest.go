@@ -146,6 +146,9 @@ func (r *Reader) MayBeMigrating(ctx context.Context, a state.Attachment) bool {
 		return true
 	}
 	// Only KubeVirt knows of a target in another namespace or cluster. Without KubeVirt there is no instance.
-	instance, _ := r.getKubeVirtObject(ctx, kindInstance, a.Namespace, a.VM)
+	instance, err := r.getKubeVirtObject(ctx, kindInstance, a.Namespace, a.VM)
+	if err != nil {
+		return true
+	}
 	return instance.migrationStateField("sourceState", "pod") == a.Pod && instance.stringField("status", "migrationState", "endTimestamp") == ""
 }

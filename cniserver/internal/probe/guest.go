@@ -22,8 +22,8 @@ type Path struct {
 	// SenderIP and SenderMAC are optional. By default, the requests are probes from the interface's MAC address.
 	SenderIP  netip.Addr
 	SenderMAC net.HardwareAddr
-	// clientOf is optional. It returns the MAC address of the DHCP client that has leased an address, or nil.
-	clientOf func(netip.Addr) net.HardwareAddr
+	// clientOf is state.Attachment.DHCPClientOf, or nil.
+	clientOf func(netip.Addr) (net.HardwareAddr, bool)
 }
 
 // To returns the direct path to an attachment's guest.

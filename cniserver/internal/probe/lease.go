@@ -38,7 +38,7 @@ func (p *Prober) AskForRival(ctx context.Context, a state.Attachment, owner net.
 	if a.MayLackPortSecurity() {
 		return p.AskNetwork(ctx, NetworkQuestion{NIC: a, Addr: addr})
 	}
-	return p.askFromNodePort(a.WithFrameBudget(ctx), a.Segment(), podif.HostMAC(a.ContainerID, a.IfName), neigh.Probe{Addr: addr, Owner: owner})
+	return p.askFromNodePort(a.WithFrameBudget(ctx), a.Segment(), podif.HostMAC(a.ContainerID, a.IfName), neigh.Probe{Addr: addr, Owner: owner}, neigh.Adoption)
 }
 
 // AskForRivalUnheard is AskForRival for a leased address, whose client must not hear the probes: see unicastFirstConn. It asks on the
@@ -55,7 +55,9 @@ func (p *Prober) AskForRivalUnheard(ctx context.Context, a state.Attachment, own
 	err := p.WithCapture(ctx, a.Segment(), []netip.Addr{addr}, func(c *Capture) { host = c.findRival(ctx, owner, addr) })
 	switch {
 	case errors.Is(err, errNoTap):
-		return p.AskForRival(ctx, a, owner, addr)
+		once := neigh.Adoption
+		once.Tries = 1
+		return p.askFromNodePort(ctx, a.Segment(), podif.HostMAC(a.ContainerID, a.IfName), neigh.Probe{Addr: addr, Owner: owner}, once)
 	case host != nil:
 		return Finding{Answer: Yes, Host: host}
 	case err != nil:
@@ -90,14 +92,14 @@ func (c *Capture) findRival(ctx context.Context, owner net.HardwareAddr, addr ne
 
 // AskSegment asks from the MAC address sender whether any host answers for an address.
 func (p *Prober) AskSegment(ctx context.Context, on state.Segment, sender net.HardwareAddr, addr netip.Addr) Finding {
-	return p.askFromNodePort(framebudget.For(ctx, on.Label(), ""), on, sender, neigh.Probe{Addr: addr, Owner: sender})
+	return p.askFromNodePort(framebudget.For(ctx, on.Label(), ""), on, sender, neigh.Probe{Addr: addr, Owner: sender}, neigh.Adoption)
 }
 
-func (p *Prober) askFromNodePort(ctx context.Context, on state.Segment, sender net.HardwareAddr, about neigh.Probe) Finding {
+func (p *Prober) askFromNodePort(ctx context.Context, on state.Segment, sender net.HardwareAddr, about neigh.Probe, policy neigh.Policy) Finding {
 	about.LookUp = p.LookupOn(on)
 	var host net.HardwareAddr
 	err := p.links.NodeAccessTo(on).WithLink(ctx, sender, func(link *dhcp.Link) (err error) {
-		host, err = DetectConflict(ctx, (*rawlink.Link)(link), about, neigh.Adoption)
+		host, err = DetectConflict(ctx, (*rawlink.Link)(link), about, policy)
 		return err
 	})
 	switch {

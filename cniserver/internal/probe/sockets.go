@@ -39,19 +39,23 @@ func (p *Prober) withGuest(path Path, ask func(rawlink.Conn, net.HardwareAddr) e
 	return ask(splitConn{Conn: replies, sender: socket}, sender)
 }
 
-// unicastFirstConn sends the first ARP request for a leased address only to its client. Even after it is bound, dhcpcd takes a
-// broadcast probe for a conflict, and gives its address up after two of them within ten seconds.
+// unicastFirstConn sends ARP requests for a leased address only to its client, or at least the first one. Even after it is bound,
+// dhcpcd takes a broadcast probe for a conflict, and gives its address up after two of them within ten seconds.
 type unicastFirstConn struct {
 	rawlink.Conn
-	clientOf func(netip.Addr) net.HardwareAddr
+	clientOf func(netip.Addr) (net.HardwareAddr, bool)
 	asked    []netip.Addr
 }
 
 func (c *unicastFirstConn) Send(frame []byte) error {
-	if packet, ok := ether.ParseARP(frame); ok && c.clientOf != nil && !slices.Contains(c.asked, packet.Target) {
-		c.asked = append(c.asked, packet.Target)
-		copy(frame, c.clientOf(packet.Target))
+	packet, ok := ether.ParseARP(frame)
+	if !ok || c.clientOf == nil {
+		return c.Conn.Send(frame)
 	}
+	if client, isSole := c.clientOf(packet.Target); isSole || !slices.Contains(c.asked, packet.Target) {
+		copy(frame, client)
+	}
+	c.asked = append(c.asked, packet.Target)
 	return c.Conn.Send(frame)
 }
 

@@ -67,16 +67,20 @@ func (a Attachment) UsesObservedGuestAddress() bool {
 	return a.Watched != nil && (!a.OVNAnswersGuest() || a.AwaitsMigration())
 }
 
-// DHCPClientOf returns the MAC address of the guest or station that may have got an address by DHCP, or nil.
-func (a Attachment) DHCPClientOf(addr netip.Addr) net.HardwareAddr {
+// DHCPClientOf returns the MAC address of the guest or station that may have got an address by DHCP, or nil. isSole says that no
+// other MAC address behind the port is expected to answer for it.
+func (a Attachment) DHCPClientOf(addr netip.Addr) (mac net.HardwareAddr, isSole bool) {
 	hasLeased := func(s watcher.State) bool { return addr == s.Lease.Addr.Addr() || addr == s.Second.Addr.Addr() }
 	for _, s := range a.Stations {
 		if mac, err := net.ParseMAC(s.MAC); err == nil && hasLeased(s.Port) {
-			return mac
+			return mac, true
 		}
 	}
-	if a.OVNAnswersGuest() && !a.IsVirtualIP(addr) || a.Watched != nil && hasLeased(a.Watched.State) {
-		return a.HardwareAddr()
+	switch {
+	case a.Watched != nil && hasLeased(a.Watched.State):
+		return a.HardwareAddr(), !a.MayLackPortSecurity() && len(a.VirtualMACs()) == 0
+	case a.OVNAnswersGuest() && !a.IsVirtualIP(addr): // Only the Keeper knows its lease.
+		return a.HardwareAddr(), false
 	}
-	return nil
+	return nil, false
 }
