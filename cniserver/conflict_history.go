@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -101,16 +102,24 @@ var errNoLeaseAfterDecline = errors.New("no lease was granted since the node dec
 
 // leaseProblems returns the problems with an attachment's leases, and the conflict that has left a VM without one.
 func (s *Server) leaseProblems(a state.Attachment, recorded []entryproblem.Problem) []entryproblem.Problem {
-	problems := s.leaseWatch.Problems(a, recorded)
+	isConflict := func(p entryproblem.Problem) bool { return p.Reason == podevent.AddressInUse }
+	problems := s.leaseWatch.Problems(a, slices.DeleteFunc(slices.Clone(recorded), isConflict))
 	e := s.syncer.ExpectedEntry(a)
 	addr := e.Leased().Addr()
+	hasAddress := addr.IsValid() || e.DHCP.State == podnet.StateBound
+	if i := slices.IndexFunc(recorded, isConflict); i >= 0 && !hasAddress {
+		return append(problems, recorded[i]) // The history doesn't outlast a restart or migration.
+	}
 	s.ovn.declines.with(a, func(d *declines) {
 		switch {
 		case d.conflict == nil, addr == d.conflict.addr: // The controller reports a rejected address.
-		case addr.IsValid(), e.DHCP.State == podnet.StateBound:
+		case hasAddress:
 			d.conflict = nil
 		default:
-			problems = append(problems, entryproblem.Problem{Reason: podevent.AddressInUse, Message: fmt.Sprintf("%v: %v", errNoLeaseAfterDecline, d.conflict)})
+			problems = append(problems, entryproblem.Problem{
+				Reason: podevent.AddressInUse, Message: fmt.Sprintf("%v: %v", errNoLeaseAfterDecline, d.conflict),
+				DHCP: entryproblem.DHCPHistory{Since: d.last.UTC().Truncate(time.Second)},
+			})
 		}
 	})
 	return problems

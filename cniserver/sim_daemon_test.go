@@ -82,7 +82,7 @@ func (s *simulation) newDaemon() *Server {
 	})
 	d.leaseWatch = d.newLeaseWatch()
 	d.monitor = &attachmentMonitor{
-		attachments: records, pods: d.pods, leases: d.leaseWatch.Problems, measured: d.site.ResultOf, recorded: map[podEntry]findings{},
+		attachments: records, pods: d.pods, leases: d.leaseProblems, measured: d.site.ResultOf, recorded: map[podEntry]findings{},
 		inspect: func(context.Context, state.Attachment) []entryproblem.Problem { return nil },
 	}
 	d.retries = &backgroundRetrier{

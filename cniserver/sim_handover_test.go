@@ -14,6 +14,8 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/simnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -182,4 +184,19 @@ func TestMigrationToPortThatInspectsARP(t *testing.T) {
 			u.t.Errorf("the node has renewed the lease at %v", further)
 		}
 	})
+}
+
+func TestHandoverKeepsCauseOfDecline(t *testing.T) {
+	for _, handOver := range handovers {
+		simulate(t, 1, usualNoise, func(s *simulation) {
+			w := s.addUnleasedGuest()
+			s.daemon.ovn.declines.add(w.record, dhcp.Lease{}, &conflictError{addr: s.NewAddr()})
+			s.awaitLeaseProblems(w, time.Minute, podevent.AddressInUse)
+			handOver(leaseUser{simulation: s, host: w.Host, vm: w})
+			time.Sleep(time.Minute)
+			s.checkLeaseProblemsWere(w, "", podevent.AddressInUse)
+			w.StartDHCP()
+			s.awaitLeaseProblems(w, time.Minute, "")
+		})
+	}
 }

@@ -109,6 +109,8 @@ func (a *attachment) dhcpClientFinding(p entryproblem.Problem) finding.Finding {
 	case p.Reason == podevent.PortSecurityDropped:
 		f.Remedies = []finding.Remedy{{Text: "let the guest adopt its address (docs/guides/import-vms.md), or configure it for DHCP"}}
 		return f
+	case p.Reason == podevent.AddressInUse:
+		return f
 	case p.Reason == podevent.DHCPRenewalEnded:
 		f.Remedies = nil
 		return withCauses(f, a.endingCause(p))
