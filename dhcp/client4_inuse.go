@@ -39,11 +39,14 @@ func regainInUse(ctx context.Context, c conn, cfg Config, opts keeperOptions, le
 	}
 	renewed, err := x.requestRequiredAddr(ctx, lease.Server, tries)
 	if errors.Is(err, rawlink.ErrNoAnswer) {
-		return x.discoverOnce(ctx, lease.Server)
+		renewed, err = x.discoverOnce(ctx, lease.Server)
+		if err != nil {
+			return Lease{}, err
+		}
 	}
-	if err == nil && wasRejected {
-		// A server that had only forgotten the lease renews it now. dnsmasq rejects it again if it has reserved another address.
-		if _, again := renewByBroadcast(ctx, c, cfg, opts, renewed, false); isRefusalOf(renewed, again) {
+	if err == nil {
+		// A server that had only forgotten the lease renews it now. dnsmasq rejects it if it has reserved another address.
+		if _, again := renewByBroadcast(framebudget.Persistent(ctx), c, cfg, opts, renewed, false); isRefusalOf(renewed, again) {
 			err = again
 		}
 	}

@@ -45,6 +45,27 @@ func TestKeeperAsksAgainAfterNAK(t *testing.T) {
 	}
 }
 
+// TestLostNAKHidesNoReservation imitates dnsmasq, which has reserved another address, but grants a REQUEST that names the server.
+func TestLostNAKHidesNoReservation(t *testing.T) {
+	onStage(t, func(s *stage) {
+		lease := s.acquireOutlasting()
+		hasGranted := false
+		s.serve(func(f sent) [][]byte {
+			switch {
+			case hasGranted:
+				return nak(f)
+			case f.dhcp.ServerIdentifier() == nil:
+				return nil
+			}
+			hasGranted = true
+			return honest(f)
+		})
+		if _, err := s.k.RenewForGuest(s.t.Context(), "b", testConfig(), lease, nil, RegainInUse); !errors.Is(err, ErrRefused) {
+			s.t.Errorf("got %v, want a refusal", err)
+		}
+	})
+}
+
 func TestKeeperKeepsOverdueLeaseUntilRefused(t *testing.T) {
 	onStage(t, func(s *stage) {
 		lease := s.acquireOutlasting()
