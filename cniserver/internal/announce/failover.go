@@ -8,7 +8,6 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
@@ -53,7 +52,7 @@ func (n *Announcer) withoutMoved(ctx context.Context, a state.Attachment, due []
 // on a device with another MAC address.
 func (n *Announcer) isStillTrue(ctx context.Context, a state.Attachment, next announcement) probe.Answer {
 	switch {
-	case next.needsProbe && n.prober.IsUsedOutside(ctx, a, podapi.LeaseFromEntry(n.entryOf(a), time.Time.UTC)):
+	case next.needsProbe && n.prober.AskForRivalUnheard(ctx, a, next.mac, next.Addr()).Answer == probe.Yes:
 		return probe.No
 	case a.IsAudited():
 		return n.prober.AskPairing(ctx, a, next.mac, next.Prefix)
