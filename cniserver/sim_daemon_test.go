@@ -37,6 +37,9 @@ func (s *simulation) startDaemon() {
 	d.reconciler.Register(d.syncer.Checks()...)
 	d.reconciler.Register(d.announcer.Checks()...)
 	d.reconciler.Register(d.leaseWatch.Check(), d.site.Check(), d.site.SurveyCheck(), checkOf(s.t, d, checkProblems))
+	takeOver := checkOf(s.t, d, checkMigratedLease)
+	takeOver.Run = reconcile.Once(d.leases.Resume) // The daemon would first look for the interface.
+	d.reconciler.Register(takeOver)
 	d.reconciler.WatchRecords()
 	d.guests.ResumeAll()
 	followPods := func(ctx context.Context) error { return s.api.FollowPods(ctx, simNodeName, d.onPodUpdate) }
@@ -56,16 +59,23 @@ func (s *simulation) newDaemon() *Server {
 	pods := podapi.NewReader(s.api, podnet.Annotation, "cluster")
 	prober := probe.New(opener)
 	releaser := leases.NewReleaser(records, pods, opener, prober)
-	d.keeper, err = dhcp.NewKeeper(dhcp.KeeperConfig{
-		Dir: filepath.Join(s.stateDir, "leases"), Speak: releaser.WithBridgeLink, Log: s.log,
-		Uptime: func() time.Duration { return time.Since(s.booted) },
-	})
+	d.cfg.StateDir = s.stateDir
+	d.cfg.Log = s.log
+	keeping := d.keeperConfig(releaser)
+	keeping.Metrics = nil
+	keeping.Uptime = func() time.Duration { return time.Since(s.booted) }
+	d.keeper, err = dhcp.NewKeeper(keeping)
 	s.must(err)
 	d.pods = podapi.NewWriter(pods, records, d.keeper.WallClock, newServerMetrics().events, s.log)
-	d.leases = leases.NewManager(leases.Config{Keeper: d.keeper, Attachments: records, Pods: d.pods, Prober: prober, Log: s.log})
+	syncPort := func(ctx context.Context, key string, news portsync.News) (podnet.Entry, error) {
+		return d.syncer.Sync(ctx, key, news)
+	}
+	d.leases = leases.NewManager(leases.Config{Sync: syncPort, Keeper: d.keeper, Attachments: records, Pods: d.pods, Prober: prober, Log: s.log})
 	ports := state.Ports{Records: records, LeaseOf: d.leases.Get, HasKeeper: d.keeper.Holds}
 	d.syncer = &portsync.Syncer{Ports: ports, Filters: s.datapath, Switch: s.datapath, Interfaces: s.datapath, Pods: d.pods, Reconciler: d.reconciler, Log: s.log}
+	d.updater = leases.NewUpdater(d.keeper, records, d.pods, d.syncer, simNodeName)
 	d.guests = guest.NewTracker(guest.Config{
+		ResumeLease: func(key string) { d.reconciler.Start(checkMigratedLease, key) },
 		Attachments: records, Pods: d.pods, Links: opener, Prober: prober, Switch: s.datapath, Keeper: d.keeper, Leases: d.leases, Releaser: releaser,
 		Sync: d.syncer.Sync, MACChecker: leases.NewMACChecker(pods, opener, prober, d.leases, simNodeName), Log: s.log,
 		IPv6: ipv6.NewTracker(records, d.pods, nil, d.leases, nil, d.syncer.Sync, d.reconciler, s.log).Guests(),

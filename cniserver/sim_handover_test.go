@@ -40,7 +40,7 @@ func (u leaseUser) migrateTo(node *simnet.Node) {
 	a.Watched = &state.GuestPort{State: podapi.MigratedState(time.Now(), e.MAC, e, time.Time.UTC), Awaited: true, SourcePod: a.Pod, SourceNADKey: simNADKey}
 	a.Pod = pod.Name
 	a.UID = pod.UID
-	a.Netns = u.stateDir + "/no-netns"
+	a.Netns = u.stateDir // It exists, but is no network namespace.
 	u.vm.record = a
 	u.vm.port = node.AddPort(a.HostIfName)
 	u.must(u.daemon.attachments.Put(a.Key(), a))
@@ -127,17 +127,21 @@ func TestHandoverChangesNothing(t *testing.T) {
 					}
 					time.Sleep(9 * time.Minute)
 					u.waitUpTo(time.Minute)
-					want := u.addressesAndFindings()
-					handOver(u)
-					for second := range 240 {
-						if got := u.addressesAndFindings(); got != want {
-							u.t.Fatalf("after %d seconds:\n%s\nbefore:\n%s", second, got, want)
-						}
-						time.Sleep(time.Second)
-					}
+					u.checkUnchangedBy(handOver)
 				})
 			}
 		}
+	}
+}
+
+func (u leaseUser) checkUnchangedBy(handOver func(leaseUser)) {
+	want := u.addressesAndFindings()
+	handOver(u)
+	for second := range 240 {
+		if got := u.addressesAndFindings(); got != want {
+			u.t.Fatalf("after %d seconds:\n%s\nbefore:\n%s", second, got, want)
+		}
+		time.Sleep(time.Second)
 	}
 }
 

@@ -167,10 +167,10 @@ func (s *Server) newLeaseWatch() *leasewatch.Inspector {
 	})
 }
 
-// openLeaseKeepers reads the leases of both families. The components that handle a keeper's callbacks need the keeper
+// keeperConfig configures the keeper of IPv4 leases. The components that handle a keeper's callbacks need the keeper
 // themselves, so the callbacks reach them through s. No callback is called before Run.
-func (s *Server) openLeaseKeepers(releaser *leases.Releaser) (err error) {
-	cfg := dhcp.KeeperConfig{
+func (s *Server) keeperConfig(releaser *leases.Releaser) dhcp.KeeperConfig {
+	return dhcp.KeeperConfig{
 		Dir: filepath.Join(s.cfg.StateDir, "leases"),
 		OnChange: func(ctx context.Context, key string, old, now dhcp.Lease) error {
 			return s.updater.OnChange(ctx, key, old, now)
@@ -184,8 +184,8 @@ func (s *Server) openLeaseKeepers(releaser *leases.Releaser) (err error) {
 		OnUnwritten: func(ctx context.Context, key string, lease dhcp.Lease, err error) {
 			s.updater.OnLeaseNotRecorded(ctx, key, lease, err)
 		},
-		CheckOverdue: func(ctx context.Context, key string, lease dhcp.Lease, renew func(context.Context) error) string {
-			return s.guests.CheckOverdue(ctx, key, lease, renew)
+		CheckGuest: func(ctx context.Context, key string, lease dhcp.Lease, renew func(context.Context) error) dhcp.Verdict {
+			return s.guests.CheckAnswered(ctx, key, lease, renew)
 		},
 		KeyContext: func(ctx context.Context, key string) context.Context {
 			a, _ := s.attachments.Get(key) // leases without a record share one limit on their frame rate
@@ -200,6 +200,11 @@ func (s *Server) openLeaseKeepers(releaser *leases.Releaser) (err error) {
 
 		LongestRenewalWait: leasewatch.LongestRenewalWait,
 	}
+}
+
+// openLeaseKeepers reads the leases of both families.
+func (s *Server) openLeaseKeepers(releaser *leases.Releaser) (err error) {
+	cfg := s.keeperConfig(releaser)
 	s.keeper, err = dhcp.NewKeeper(cfg)
 	if err != nil {
 		return err

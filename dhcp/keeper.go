@@ -289,10 +289,12 @@ func (k *Keeper) acquireLocked(lock *keyLock, c Client, netnsID string, target r
 
 // requestingPreviousAddr returns the settings of an exchange that asks for the client's previous address. If there is an
 // unexpired lease, the exchange starts in INIT-REBOOT. Otherwise its DISCOVER requests the address of the last lease.
-// Both leases may be nil.
+// After a refusal it requests the offered one. Both leases may be nil.
 func (k *Keeper) requestingPreviousAddr(cfg Config, unexpired, last *Lease) (Config, keeperOptions) {
 	opts := k.exchangeOptions()
 	switch {
+	case last != nil && last.IsRefused():
+		cfg.RequestedAddr = last.Refusal.Offered
 	case unexpired != nil:
 		opts.previous = unexpired.Addr
 	case last != nil:

@@ -62,6 +62,9 @@ type KeeperConfig struct {
 	// intervals until its call of renew succeeds, or it returns why the address is lost. The error of renew wraps ErrRefused if
 	// the server won't give the client that address. The Keeper then also asks again for the address after a NAK.
 	CheckOverdue func(ctx context.Context, key string, lease Lease, renew func(context.Context) error) (lossCause string)
+	// CheckGuest, if set, takes the place of CheckOverdue, and is also called for each renewal before the expiry. Only its Verdict
+	// ends the lease, even after a refusal. If it doesn't call renew, Keeper.Renewals counts an unanswered attempt.
+	CheckGuest func(ctx context.Context, key string, lease Lease, renew func(context.Context) error) Verdict
 	// LongestRenewalWait, if set, makes the Keeper repeat an unanswered renewal sooner than RFC 2131 recommends, which can be hours
 	// for a long lease. The waits then grow from a minute to about this limit. It is for callers that report Keeper.Renewals, since
 	// only the next attempt shows that an outage is over.

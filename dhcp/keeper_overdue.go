@@ -18,9 +18,9 @@ import (
 // longestOverdueRetry is the longest time between two checks of an expired lease.
 const longestOverdueRetry = time.Minute
 
-// outlastsExpiry reports whether a record's lease stays in use until KeeperConfig.CheckOverdue ends it.
+// outlastsExpiry reports whether a record's lease stays in use until KeeperConfig.CheckOverdue or CheckGuest ends it.
 func (k *Keeper) outlastsExpiry(r leaseRecord) bool {
-	return k.cfg.CheckOverdue != nil && r.State == bound && r.Client.Guest
+	return (k.cfg.CheckOverdue != nil || k.cfg.CheckGuest != nil) && r.State == bound && r.Client.Guest
 }
 
 // overdueCheckTime returns when to check an expired lease that outlasts its expiry.

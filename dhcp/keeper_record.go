@@ -78,7 +78,7 @@ func (r leaseRecord) currentLease(now time.Time) (Lease, bool) {
 }
 
 // wasLeaseChangeReported reports whether the Keeper's user has been told of the current lease, or that there is none.
-// Two leases are the same if they have the same Acquired.
+// Two leases are the same if they have the same Acquired and Refusal.
 func (r leaseRecord) wasLeaseChangeReported() bool {
 	if r.State == held || r.State == releasing {
 		return true // the caller itself asked for this state
@@ -90,7 +90,7 @@ func (r leaseRecord) wasLeaseChangeReported() bool {
 	if now == nil || r.Notified == nil {
 		return now == r.Notified
 	}
-	return now.Acquired.Equal(r.Notified.Acquired)
+	return now.Acquired.Equal(r.Notified.Acquired) && now.Refusal == r.Notified.Refusal
 }
 
 // obsoleteAttemptedLease returns the lease of a failed OnChange call if the client no longer has that address, and

@@ -50,8 +50,9 @@ func (k *Keeper) Resume(ctx context.Context, key string, c Client, lease Lease) 
 	r := leaseRecord{State: bound, Client: newStoredClient(c, netnsID)}
 	expires := lease.Expires
 	lease = r.Client.resumedLease(lease, k.Now())
-	if k.outlastsExpiry(r) && expires.After(lease.Acquired) && expires.Before(lease.Rebind) {
-		lease.Expires = expires // An overdue lease needs no extension, which would hide that it has expired.
+	isEndKnown := expires.After(lease.Acquired) || lease.IsRefused() && !expires.IsZero()
+	if k.outlastsExpiry(r) && isEndKnown && (k.cfg.CheckGuest != nil || expires.Before(lease.Rebind)) {
+		lease.Expires = expires // Such a lease needs no extension, which would hide its expiry.
 	}
 	r.Lease, r.Notified = &lease, &lease
 	k.saveRecord(lock.entry, r)

@@ -152,7 +152,9 @@ func (k *Keeper) runNextJob(lock *keyLock) error {
 }
 
 func (a jobKind) String() string {
-	return [...]string{"idle", "renew", "rebind", "expire", "rediscover", "release", "drop", "report a change", "confirm", "check an expired lease"}[a]
+	return [...]string{
+		"idle", "renew", "rebind", "expire", "rediscover", "release", "drop", "report a change", "confirm", "check an expired lease", "renew for a guest",
+	}[a]
 }
 
 func (k *Keeper) runJob(lock *keyLock, what jobKind, r leaseRecord) error {
@@ -163,6 +165,8 @@ func (k *Keeper) runJob(lock *keyLock, what jobKind, r leaseRecord) error {
 		return k.confirmOnLink(lock, r)
 	case checkOverdue:
 		k.checkOverdue(lock, r)
+	case checkGuest:
+		return k.checkGuestLease(lock, r)
 	case expire:
 		k.markExpired(lock, r)
 	case rediscover:

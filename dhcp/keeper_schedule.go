@@ -25,6 +25,7 @@ const (
 	notify                      // report a changed lease, or one that can't be written to disk
 	confirm                     // CONFIRM: ask whether the address is still valid on the link
 	checkOverdue                // decide whether a guest keeps the address of an expired lease
+	checkGuest                  // call KeeperConfig.CheckGuest in place of renew, rebind and checkOverdue
 )
 
 // retryState holds what the Keeper needs to schedule a key's next job. It is only in memory.
@@ -41,6 +42,8 @@ type retryState struct {
 	renewSoon bool
 	// skipsDelay is true if Retry was called after the last of them began.
 	skipsDelay bool
+	// nextCheck is that of the last Verdict.
+	nextCheck time.Time
 	// lastCallback is when a callback last failed. callbackFailures is how many callbacks in a row have failed.
 	lastCallback     time.Time
 	callbackFailures int
@@ -82,7 +85,11 @@ func (k *Keeper) nextJob(now time.Time, r leaseRecord, p retryState) (jobKind, t
 		what = checkOverdue
 		at = r.Lease.overdueCheckTime(p)
 	}
-	if p.skipsDelay && slices.Contains([]jobKind{renew, rebind, rediscover, checkOverdue}, what) {
+	if k.cfg.CheckGuest != nil && r.Client.Guest && slices.Contains([]jobKind{renew, rebind, checkOverdue}, what) {
+		what = checkGuest
+		at = r.Lease.guestCheckTime(p, at)
+	}
+	if p.skipsDelay && slices.Contains([]jobKind{renew, rebind, rediscover, checkOverdue, checkGuest}, what) {
 		at = duetime.Earliest(at, p.lastExchange.Add(firstDiscoverRetry))
 	}
 	return what, at

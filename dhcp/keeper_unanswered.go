@@ -43,6 +43,7 @@ func (r Renewals) of(lease Lease) Renewals {
 	if r.Lease.Addr != lease.Addr || !r.Lease.Acquired.Equal(lease.Acquired) {
 		return Renewals{Lease: lease}
 	}
+	r.Lease = lease // It may have been refused since.
 	return r
 }
 

@@ -70,6 +70,8 @@ type Lease struct {
 	Expires time.Time `json:"expires,omitzero"`
 	// HasTimers says that a DHCPv4 server sent T1 or T2 (options 58 and 59) with a lease that ends.
 	HasTimers bool `json:"has_timers,omitempty"`
+	// Refusal is set only by a Verdict. Expires is then the Verdict's too, and can be before Renew or Rebind.
+	Refusal Refusal `json:"refusal,omitzero"`
 }
 
 // startingAt returns the lease with all its times shifted so that Acquired is t.

@@ -14,7 +14,8 @@ import (
 // Answer is what OVN tells the guest of a virtual machine besides its address and
 // gateway, which are in the entry. It is empty while there is no lease.
 type Answer struct {
-	// LeaseTime is the lease time that OVN gives the guest in each answer, in seconds.
+	// LeaseTime is the lease time that OVN gives the guest in each answer, in seconds. It is 0 while the site's server
+	// refuses the address, and OVN then doesn't answer.
 	LeaseTime int `json:"lease_time,omitempty"`
 	// Routes have the next hop 0.0.0.0 for destinations on the link (RFC 3442).
 	Routes []Route      `json:"routes,omitempty"`

@@ -115,7 +115,7 @@ func (c *DHCPClient) resume(started time.Time, p entryproblem.Problem) {
 		c.Standing = Lost
 	}
 	if c.History.Granted.IsZero() && !c.hasAddress() {
-		refusal := c.History.Refusal
+		refusal := cmp.Or(c.History.Refusal, p.DHCP.Refusal)
 		c.History = p.DHCP
 		c.History.Refusal = refusal
 	}

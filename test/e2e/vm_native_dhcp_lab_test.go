@@ -16,6 +16,8 @@ import (
 	"testing"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
@@ -70,6 +72,32 @@ func TestNativeDHCPWithOtherClients(t *testing.T) {
 	w.bootGuest()
 	w.restartClient(w.testOtherClients)
 	checkFrames()
+}
+
+// TestAnsweredClientsMoveAtRenewal gives running guests reservations. Their clients must move before the old leases end.
+func TestAnsweredClientsMoveAtRenewal(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
+	t.Parallel()
+	w := newAnsweringWorld(t)
+	var vms []*vm
+	var hosts string
+	for i, kind := range []string{lab.Networkd, lab.Dhcpcd, lab.Dhclient} {
+		v := w.newVM(kind, 0)
+		client, err := w.Lab.NewDHCPClient(kind, kind)
+		w.must(err)
+		g := w.addGuest(v)
+		w.must(client.Start(g.Netns))
+		w.waitForPing(physicalNetwork, v.addr.Addr().String())
+		w.runIn(g.Netns, "ip", "route", "replace", "default", "via", w.gateway.String()) // A renewal needs a route to OVN's address.
+		vms = append(vms, v)
+		hosts += fmt.Sprintf("%s,%s\n", v.mac, w.Lab.Phys.Host(byte(70+i)))
+	}
+	w.configureServer("192.0.2.53", hosts)
+	time.Sleep(75 * time.Second) // This is the T1 that OVN gives the guests.
+	for i, v := range vms {
+		w.waitForPing(physicalNetwork, w.Lab.Phys.Host(byte(70+i)).String())
+		w.assertNoEvent(v.pod, "DHCPLeaseLost")
+	}
 }
 
 // configureServer changes the DNS server and the reserved addresses that the DHCP server gives out. OVN can't tell a
@@ -214,14 +242,15 @@ func (w *answeringWorld) testOutage() {
 }
 
 // testChangedLease has the server give out another DNS server, and then another address. OVN's answers must follow. The
-// guest must not use the old address any more, even while there is no controller.
+// guest keeps the old address until it gives it up. It must not use it after that, even while there is no controller.
 func (w *answeringWorld) testChangedLease() {
 	w.configureServer("192.0.2.54", "")
 	w.waitForDHCPOptions("192.0.2.54")
 	w.waitForPodEvent(w.vm.pod, "DHCPOptionOmitted", "192.0.2.54/32 via 127.0.0.1")
-	w.vm.addr = netip.PrefixFrom(w.Lab.Phys.Host(77), w.vm.addr.Bits())
+	w.must(w.guest.Signal(syscall.SIGSTOP)) // Its client must not renew yet.
+	w.reserveOther(w.hostPrefix(77), "192.0.2.54")
 	w.must(w.StopController(0, syscall.SIGKILL))
-	w.configureServer("192.0.2.54", w.vm.mac.String()+","+w.vm.addr.Addr().String()+"\n")
+	w.sendDiscover(w.guest, w.vm.mac)
 	w.eventually(func() string {
 		if e, _ := w.entry(w.vm.pod, "default/lan"); e.Leased() != w.vm.addr {
 			return fmt.Sprintf("annotation entry %+v", e)
@@ -232,10 +261,42 @@ func (w *answeringWorld) testChangedLease() {
 	w.must(w.StartController())
 	w.waitForDHCPOptions("192.0.2.54")
 	w.assertOldAddressBlocked("before it renews its lease")
+	w.must(w.guest.Signal(syscall.SIGCONT))
 	w.must(w.guest.Renew())
 	w.restartControllers(0, 1)
 	w.waitForGuestEvent("bound")
 	w.waitForPing(w.guest.Netns, w.Lab.Phys.Gateway.String())
+}
+
+// reserveOther has the server refuse the guest's address. That must cost no ping from outside, and OVN must stop answering.
+func (w *answeringWorld) reserveOther(addr netip.Prefix, dns string) {
+	w.t.Helper()
+	w.waitForPing(physicalNetwork, w.vm.addr.Addr().String())
+	stopPings := w.startLosslessPings(physicalNetwork, w.vm.addr.Addr())
+	w.configureServer(dns, fmt.Sprintf("%s,%s\n", w.vm.mac, addr.Addr()))
+	w.waitForRefusal(w.vm.pod, addr.Addr())
+	w.waitForReport(w.vm.node, w.traceArgs(w.vm.pod, w.vm.node), "refuses to renew", "offers "+addr.Addr().String())
+	w.eventually(func() string { return w.nbctlOn(w.vm.node, "dhcp-options-list") })
+	w.waitForFlows(w.vm.node)
+	stopPings()
+	w.vm.addr = addr
+}
+
+// waitForRefusal waits until a node has learned that the server offers an address in place of a VM's present one.
+func (w *world) waitForRefusal(pod *corev1.Pod, addr netip.Addr) {
+	w.t.Helper()
+	w.eventually(func() string {
+		if e, _ := w.entry(pod, "default/lan"); e.DHCP.Renewal.Refusal.Offered != addr {
+			return fmt.Sprintf("annotation entry %+v", e)
+		}
+		return ""
+	})
+}
+
+// sendDiscover makes a guest ask for a new lease, while it keeps its addresses.
+func (w *world) sendDiscover(g *lab.Guest, mac net.HardwareAddr) {
+	w.t.Helper()
+	w.send(w.openStation(g.Netns, "eth0", mac, netip.Addr{}), broadcast, w.discoverFrame(mac))
 }
 
 // assertOldAddressBlocked checks that the guest, which still has its old address, can't speak from it.
@@ -299,11 +360,13 @@ func (w *answeringWorld) testMovedPool() {
 	for _, a := range []netip.Prefix{newSubnet, netip.PrefixFrom(w.gateway, 32), netip.MustParsePrefix(beyond + "/32")} {
 		w.changePhysAddr("add", a)
 	}
-	w.vm.addr = netip.MustParsePrefix("10.9.0.77/24")
-	w.configureServer("192.0.2.54", w.vm.mac.String()+","+w.vm.addr.Addr().String()+"\n")
-	w.waitForDHCPOptions("192.0.2.54")
+	w.must(w.guest.Signal(syscall.SIGSTOP))
+	w.reserveOther(netip.MustParsePrefix("10.9.0.77/24"), "192.0.2.54")
+	w.must(w.guest.Signal(syscall.SIGCONT))
 	w.must(w.guest.Renew())
 	w.waitForGuestEvent("bound")
+	w.waitForDHCPOptions("192.0.2.54")
+	w.waitForPing(physicalNetwork, w.vm.addr.Addr().String())
 	w.waitForPing(w.guest.Netns, beyond)
 }
 

@@ -101,5 +101,5 @@ func (g *Tracker) refuseDeclined(a state.Attachment, renewal watcher.Request) er
 	if !server.IsValid() {
 		return nil
 	}
-	return refuse(a, renewal, server)
+	return g.refuse(a, renewal, server)
 }

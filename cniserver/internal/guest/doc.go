@@ -24,7 +24,7 @@
 // # Renewal
 //
 // The node keeps a lease for a guest or station that uses its address. renewal_rule.go has the rule, renewal_plan.go its times,
-// renewal_check.go its questions, and renewal.go its jobs. The Keeper applies it through renewal_overdue.go.
+// renewal_check.go its questions, and renewal.go its jobs. The Keeper applies it through renewal_answered.go.
 // renewal_request.go has the two ways to a server, and renewal_servers.go connects the ports with package dhcpservers.
 // provisional.go finds the leases that no guest has used, which a DEL releases. activity.go counts unanswered requests for reports.
 //

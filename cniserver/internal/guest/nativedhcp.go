@@ -7,16 +7,34 @@ import (
 	"context"
 	"net"
 	"net/netip"
+	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/dhcpnak"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// handleGuestDHCP handles a DECLINE or REQUEST from a guest whose DHCP server is OVN itself. It passes a DECLINE on to
-// the external DHCP server. It sends a NAK for a REQUEST of an address that the guest no longer has, because OVN
-// answers only messages from the port's current address or from 0.0.0.0.
+// planGuestDHCP keeps a frame of a guest that OVN answers for handleGuestDHCP, if it is of use there.
+func (p *guestPort) planGuestDHCP(seen watcher.Sighting) {
+	switch seen := seen.(type) {
+	case watcher.Request, watcher.Decline, watcher.Discover, watcher.Release:
+	case watcher.ARP:
+		if seen.Sender != p.offered {
+			return
+		}
+	default:
+		return
+	}
+	if _, declined := p.todo.dhcpMessage.(watcher.Decline); !declined {
+		p.todo.dhcpMessage = seen
+		p.retry = time.Time{}
+	}
+}
+
+// handleGuestDHCP handles a frame from a guest whose DHCP server is OVN itself. It passes a DECLINE on to the site's server, and
+// replaces a refused lease once the guest has left it.
 func (g *Tracker) handleGuestDHCP(ctx context.Context, key string, dhcpMessage watcher.Sighting) error {
 	a, ok := g.attachments.Get(key)
 	if renewal, isRequest := dhcpMessage.(watcher.Request); isRequest && a.GuestAsksServer() {
@@ -25,27 +43,31 @@ func (g *Tracker) handleGuestDHCP(ctx context.Context, key string, dhcpMessage w
 	if !ok || a.State != state.Live || !a.OVNAnswersGuest() || !a.IsStatic() && !g.keeper.Holds(key) {
 		return nil
 	}
-	if declined, ok := dhcpMessage.(watcher.Decline); ok && !a.IsStatic() {
-		return g.keeper.Decline(ctx, key, declined.Addr)
+	switch seen := dhcpMessage.(type) {
+	case watcher.Decline:
+		return g.keeper.Decline(ctx, key, seen.Addr)
+	case watcher.Request:
+		return g.answerRequest(a, seen)
 	}
-	asked, ok := dhcpMessage.(watcher.Request)
+	return g.keeper.ReplaceRefused(ctx, key)
+}
+
+// answerRequest sends a NAK for an address that the guest no longer has, because OVN answers only messages from the port's address
+// or from 0.0.0.0. A refused address gets one only if the guest can move to another.
+func (g *Tracker) answerRequest(a state.Attachment, asked watcher.Request) error {
 	lease, leased := g.leases.Get(a)
-	if !ok || !asked.Addr.IsValid() || leased && lease.Addr.Addr() == asked.Addr {
+	canMove := lease.Refusal.Offered.IsValid() && !a.RequiredAddr.IsValid()
+	if !asked.Addr.IsValid() || leased && lease.Addr.Addr() == asked.Addr && !canMove {
 		return nil
 	}
-	return refuse(a, asked, netip.MustParseAddr(podnet.AnsweringServer))
+	return g.refuse(a, asked, netip.MustParseAddr(podnet.AnsweringServer))
 }
 
 // refuse sends a guest the NAK for a REQUEST.
-func refuse(a state.Attachment, asked watcher.Request, serverID netip.Addr) error {
-	link, err := dhcp.OpenLink("", a.HostIfName)
-	if err != nil {
-		return err
-	}
-	defer link.Close()
+func (g *Tracker) refuse(a state.Attachment, asked watcher.Request, serverID netip.Addr) error {
 	server, err := net.ParseMAC(podnet.AnsweringMAC)
 	if err != nil {
 		return err
 	}
-	return dhcp.Refuse(link, a.HardwareAddr(), asked.XID, serverID, server)
+	return g.prober.SendNAK(probe.To(a), dhcpnak.NAK{XID: asked.XID, ClientHW: a.HardwareAddr(), Client: asked.Source, ServerHW: server, Server: serverID})
 }

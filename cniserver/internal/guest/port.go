@@ -48,6 +48,8 @@ type guestPort struct {
 	// provisional is the address of a lease that only the ADD has held, or the zero Addr.
 	provisional netip.Addr
 	declined    nodeDecline
+	// offered is the address that a server offers in place of a refused one, according to the entry.
+	offered netip.Addr
 
 	migration
 	claimChecks
@@ -101,14 +103,8 @@ func (p *guestPort) handleSighting(now time.Time, seen watcher.Sighting) {
 		return
 	}
 	p.noteActivity(now, ownClient, seen)
-	switch seen.(type) {
-	case watcher.Request, watcher.Decline:
-		if p.state.Answered {
-			if _, declined := p.todo.dhcpMessage.(watcher.Decline); !declined {
-				p.todo.dhcpMessage, p.retry = seen, time.Time{}
-			}
-			return
-		}
+	if p.state.Answered {
+		p.planGuestDHCP(seen)
 	}
 	if c := addressClaimFromSighting(p.state, seen); c != nil {
 		p.deferAddressClaim(now, c)
@@ -154,6 +150,7 @@ func (p *guestPort) onEntry(now time.Time, e podnet.Entry) {
 		return
 	}
 	p.entries++
+	p.offered = e.DHCP.Renewal.Refusal.Offered
 	p.correctProvisional(e)
 	if p.awaited {
 		p.lastEntry = &e

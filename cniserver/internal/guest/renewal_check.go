@@ -174,12 +174,17 @@ func (c *leaseCheck) noteReply(r dhcpreply.Reply) {
 	c.replies[r.Server] = r
 }
 
-// refusal returns the refusal by the lease's server, or else that by another one, or the zero value.
+// refusal returns the refusal by the lease's server, or else that by another one, or the zero value. If that server offers nothing,
+// another one's offer counts, since dnsmasq has an identifier for each subnet.
 func (c *leaseCheck) refusal() (found podnet.Refusal) {
 	for _, server := range slices.SortedFunc(maps.Keys(c.replies), netip.Addr.Compare) {
 		offered := c.replies[server].Addr
-		if offered != c.lease.Addr.Addr() && (server == c.lease.Server || !found.Server.IsValid()) {
-			found = podnet.Refusal{Server: server, Offered: offered}
+		switch {
+		case offered == c.lease.Addr.Addr():
+		case server == c.lease.Server, !found.Server.IsValid():
+			found = podnet.Refusal{Server: server, Offered: cmp.Or(offered, found.Offered)}
+		default:
+			found.Offered = cmp.Or(found.Offered, offered)
 		}
 	}
 	return found

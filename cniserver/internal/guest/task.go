@@ -39,8 +39,8 @@ type portTask struct {
 	unused *dhcp.Lease
 	// giveUpLease says that the guest doesn't need the lease that the node keeps for it.
 	giveUpLease bool
-	// dhcpMessage is the last DECLINE, or else the last REQUEST, of a guest whose DHCP requests OVN answers, or
-	// whose lease the node has declined. It is nil if there is none.
+	// dhcpMessage is the last DECLINE, or else the last frame, that handleGuestDHCP has to act on.
+	// It is nil if there is none.
 	dhcpMessage watcher.Sighting
 }
 

@@ -101,7 +101,7 @@ func (m *Manager) leaseFromStored(a *state.Add, stored *podnet.StoredLease) dhcp
 // checkStoredLease returns why a VM can't start on a stored lease. It probes for the address (RFC 5227) from the bridge,
 // which works for virtual functions too.
 func (m *Manager) checkStoredLease(ctx context.Context, a *state.Add, lease dhcp.Lease, minTimeLeft time.Duration, silence *dhcp.SilenceError) error {
-	if silence.NAKs > 0 {
+	if silence.NAKs > 0 || lease.IsRefused() {
 		return errors.New("a DHCP server rejects the VM's request")
 	}
 	if !matchesRequest(a, lease) {

@@ -12,6 +12,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // clientsOf returns the facts about all of an attachment's DHCP clients that the node runs or sees.
@@ -30,10 +31,17 @@ func (i *Inspector) clientsOf(a state.Attachment) (clients []assess.DHCPClient) 
 		c.Arrived = guest.Arrived
 		if c.Standing == assess.Lost && !c.History.Address.IsValid() {
 			c = guest // No lease is known, so only a guest's own requests show that one is missing.
+			c.Standing = assess.Unleased
+			c.History = entryproblem.DHCPHistory{} // The port still knows the lease with which the guest has migrated here.
 		}
 		clients = append(clients, c)
 	}
 	return slices.Concat(clients, watched, i.dhcpv6Client(a))
+}
+
+// awaitsKeeper reports whether the Keeper has yet to take over the lease with which a guest has migrated here.
+func (i *Inspector) awaitsKeeper(a state.Attachment) bool {
+	return a.Watched != nil && a.Watched.State.Lease.Addr.IsValid() && i.cfg.Leases.HasLeaseWithoutKeeper(a)
 }
 
 // dhcpv6Client returns the client of a pod that has or had an address from DHCPv6, or none.
@@ -63,13 +71,18 @@ func (i *Inspector) keptClient(keeper *dhcp.Keeper, a state.Attachment) assess.D
 		Renewals:   assess.Series{Count: r.Unanswered, Since: convert(r.Since)},
 		Rebindings: assess.Series{Count: r.UnansweredByAll},
 	}
+	c.IsRefused = lease.IsRefused()
+	c.History.Refusal = podnet.Refusal(lease.Refusal)
+	if a.IsVM() && lease.ServerHW == nil {
+		c.History.Granted = time.Time{} // The lease was read from an entry, which allows only an estimate.
+	}
 	if r.UnansweredByAll > 0 {
 		c.Rebindings.Last = convert(r.Last)
 	}
 	switch current, ok := keeper.Lease(a.Key()); {
 	case !ok:
 		c.Standing = assess.Lost
-	case a.IsVM() && !current.Expires.IsZero() && !keeper.Now().Before(current.Expires):
+	case a.IsVM() && !c.IsRefused && !current.Expires.IsZero() && !keeper.Now().Before(current.Expires):
 		c.Standing = assess.Overdue
 	}
 	return c

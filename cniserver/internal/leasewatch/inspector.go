@@ -55,7 +55,7 @@ func New(cfg Config) *Inspector {
 
 // Problems returns the problems with an attachment's leases, without waiting. recorded is its earlier result, as the entry has it.
 func (i *Inspector) Problems(a state.Attachment, recorded []entryproblem.Problem) []entryproblem.Problem {
-	if a.AwaitsMigration() {
+	if a.AwaitsMigration() || i.awaitsKeeper(a) {
 		return recorded // The guest brings its problems along when it arrives.
 	}
 	keeper := i.cfg.Keeper

@@ -16,14 +16,21 @@ import (
 // guestLeaseDivisor is the ratio of the node's lease time to the lease time that OVN grants the guest.
 const guestLeaseDivisor = 4
 
+// GuestLeaseTime returns the lease time that OVN gives a guest. With 0, a controller of any version keeps OVN from answering.
+func GuestLeaseTime(lease dhcp.Lease) time.Duration {
+	switch {
+	case lease.IsRefused():
+		return 0
+	case lease.Expires.IsZero():
+		return podnet.MaxAnswerLeaseTime
+	}
+	return min(podnet.MaxAnswerLeaseTime, lease.Expires.Sub(lease.Acquired)/guestLeaseDivisor)
+}
+
 // buildOVNAnswer returns the DHCP options that OVN sends to a guest for its lease, on a network with this MTU. omitted are
 // the values that OVN can't pass on.
 func buildOVNAnswer(lease dhcp.Lease, mtu int) (answer *podnet.Answer, omitted []string) {
-	period := podnet.MaxAnswerLeaseTime
-	if !lease.Expires.IsZero() {
-		period = min(period, lease.Expires.Sub(lease.Acquired)/guestLeaseDivisor)
-	}
-	answer = &podnet.Answer{LeaseTime: int(period / time.Second), Domain: lease.Domain, MTU: state.PodMTU(mtu, lease.MTU)}
+	answer = &podnet.Answer{LeaseTime: int(GuestLeaseTime(lease) / time.Second), Domain: lease.Domain, MTU: state.PodMTU(mtu, lease.MTU)}
 	answer.DNS = truncateValues(lease.DNS, podnet.MaxAnswerAddrs, &omitted)
 	answer.NTP = truncateValues(lease.NTP, podnet.MaxAnswerAddrs, &omitted)
 	for _, r := range truncateValues(lease.Routes, podnet.MaxAnswerRoutes, &omitted) {

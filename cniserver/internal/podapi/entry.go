@@ -43,6 +43,7 @@ func buildEntry(a state.Attachment, leaseState string, lease dhcp.Lease, routes 
 		e.DHCP.Answer = &podnet.Answer{}
 		if lease.Addr.IsValid() {
 			e.DHCP.Answer, _ = buildOVNAnswer(lease, a.MTU)
+			e.DHCP.Renewal.Refusal = podnet.Refusal(lease.Refusal)
 		}
 	}
 	for _, r := range routes {
@@ -147,6 +148,10 @@ func LeaseFromEntry(e podnet.Entry, toLeaseClock func(time.Time) time.Time) (lea
 	}
 	if answer := e.DHCP.Answer; answer != nil {
 		lease = withOVNAnswer(lease, answer)
+		if answer.LeaseTime == 0 {
+			lease.Refusal = dhcp.Refusal(e.DHCP.Renewal.Refusal)
+			lease.Refusal.Server = cmp.Or(lease.Refusal.Server, lease.Server) // An older controller doesn't copy the refusal.
+		}
 		if !lease.Expires.IsZero() { // so that buildOVNAnswer gives the same lease time again
 			lease.Acquired = lease.Expires.Add(-guestLeaseDivisor * time.Duration(answer.LeaseTime) * time.Second)
 		}
