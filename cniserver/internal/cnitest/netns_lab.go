@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 )
 
 // EnterPod moves the calling goroutine's thread to a new network namespace with
@@ -28,9 +29,19 @@ func EnterPod(t *testing.T, mtu, metric int) state.Attachment {
 	RunIP(t, "link add net1 mtu", mtu, "type veth peer name other mtu", mtu)
 	RunIP(t, "link set other up")
 	RunIP(t, "link set net1 up")
+	AwaitLinks(t, "other", "net1")
 	return state.Attachment{
 		Netns: fmt.Sprintf("/proc/self/task/%d/ns/net", unix.Gettid()), IfName: "net1",
 		OnNetwork: state.OnNetwork{MTU: mtu}, Addressing: state.Addressing{DefaultRoute: true, RouteMetric: metric},
+	}
+}
+
+// AwaitLinks waits until the kernel has noticed the carrier of some links, which it does in the background. Until then they
+// drop frames without an error.
+func AwaitLinks(t *testing.T, names ...string) {
+	t.Helper()
+	for _, name := range names {
+		poll.Eventually(t, poll.True(name+" to be up", func() bool { return strings.Contains(RunIP(t, "link show dev", name), "state UP") }))
 	}
 }
 

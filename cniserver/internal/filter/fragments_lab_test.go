@@ -41,6 +41,7 @@ func testFragmentRules(t *testing.T, ifname string, hook *nftables.ChainHook) {
 	} {
 		cnitest.RunIP(t, command)
 	}
+	cnitest.AwaitLinks(t, "out1", "out2")
 	pod, outside := listenOn(t, "net1"), listenOn(t, "out2")
 	from, to := net.HardwareAddr{2, 0, 0, 0, 0, 1}, net.HardwareAddr{2, 0, 0, 0, 0, 2}
 	v4 := disguise.Path{FromMAC: from, ToMAC: to, From: netip.MustParseAddr("192.0.2.1"), To: netip.MustParseAddr("192.0.2.2")}
