@@ -190,6 +190,8 @@ func TestDeletedReservationBlamesNoServer(t *testing.T) {
 		u.checkLeaseProblemsWere(u.vm, "", podevent.DHCPRenewalEnded)
 		u.within(time.Minute, "the end of the address", func() bool { return !u.hasAddress() })
 		u.checkEvent("answers others")
+		u.awaitFinding(time.Minute, "no longer serves this client")
+		u.checkLeaseProblemsWere(u.vm, "", podevent.DHCPRenewalEnded, podevent.DHCPLeaseLost)
 		u.checkLeaseProblemsWere(neighbor, "")
 	})
 }

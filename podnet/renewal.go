@@ -31,6 +31,9 @@ type GuestRenewal struct {
 	Refusal Refusal `json:"refusal,omitzero"`
 }
 
+// EndingSilence is the GuestRenewal.Ending for a server that answers others, but not the requests for this guest.
+const EndingSilence = "silence"
+
 // Refusal is the answer of a DHCP server that won't give a client the address that it has.
 type Refusal struct {
 	Server netip.Addr `json:"server,omitzero"`

@@ -68,7 +68,7 @@ const (
 	// EndedByRefusal means that the server refuses the address. The caller then asks only rarely.
 	EndedByRefusal Ending = "refusal"
 	// EndedBySilence means that the server answers others, but not the requests for this guest.
-	EndedBySilence Ending = "silence"
+	EndedBySilence Ending = podnet.EndingSilence
 	// EndedByConflict means that another host has the address.
 	EndedByConflict Ending = "conflict"
 )

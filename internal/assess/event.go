@@ -148,7 +148,9 @@ func (a *attachment) showsEndOf(e Event) bool {
 	case podevent.GuestNotConnected: // The node inspects only an interface that has an address.
 		return !a.isRecorded(podevent.InterfaceBroken) && (a.hasUsableAddress() || a.otherUse() != "")
 	case podevent.PortSecurityOpen:
-		return a.hasConfirmedAddress()
+		return a.hasConfirmedAddress() || HasLostLease(a.entry)
+	case podevent.DHCPRenewalEnded:
+		return a.hasConfirmedAddress() && d.Renewal.ByNode && d.Renewal.Ending == "" || HasLostLease(a.entry)
 	case podevent.DHCPProbeExpired, podevent.StartedWithoutLease:
 		return a.hasUsableAddress() || a.otherUse() != "" || d.Renewal.Lapsed.IsValid() || a.hasEvent(podevent.DHCPLeaseLost)
 	case podevent.DHCPLeaseLost:

@@ -67,6 +67,8 @@ func (a *attachment) leaseCause(p entryproblem.Problem) Cause {
 		return unknownCause("first fix " + blocker + ", which may keep the requests from the server")
 	case p.DHCP.Address.Is6():
 		return unknownCause("check the DHCPv6 server and the way to it")
+	case p.DHCP.ServerTest == entryproblem.ServerAnswers && p.Fact.MAC == "" && a.entry.DHCP.Renewal.Ending == podnet.EndingSilence:
+		return a.endingCause(p)
 	case p.DHCP.ServerTest == entryproblem.ServerAnswers:
 		return unknownCause(a.checkServerLog(p) + ", and check its reservation, the pool, and DHCP snooping on the switch")
 	case a.serverAnswersNow(p):
@@ -119,7 +121,7 @@ func (a *attachment) clientText(p entryproblem.Problem) string {
 func (a *attachment) afterRepair() string {
 	switch {
 	case a.entry.DHCP.Renewal.Identity != "":
-		return "the node daemon keeps asking while the guest uses the address"
+		return "the node daemon keeps asking while the guest uses the address, at least every three minutes"
 	case a.hasGuest():
 		return "with ipam.answer ovn the node daemon keeps asking, otherwise restart the guest's DHCP client"
 	}

@@ -57,13 +57,13 @@ func (c DHCPClient) leaseProblem(now time.Time) []entryproblem.Problem {
 		return c.lossProblem(now)
 	case c.asksInVain(now) && !c.doesWithoutLease(now):
 		return c.problem(podevent.DHCPNoLease, c.Requests.Since, "the guest has asked for a lease repeatedly, and has got none")
-	case c.Standing == Overdue:
-		return c.problem(podevent.DHCPLeaseOverdue, h.Expires, overdueMessage, h.Address)
-	case c.Standing == Leased && c.IsRefused:
+	case c.hasAddress() && c.IsRefused:
 		return c.problem(podevent.DHCPRenewalEnded, now, "the DHCP server refuses to renew the lease of %s%s: the guest keeps the address only until the lease ends",
 			h.Address, describeOffer(h.Refusal))
-	case c.Standing == Leased && c.IsIgnored:
+	case c.hasAddress() && c.IsIgnored:
 		return c.problem(podevent.DHCPRenewalEnded, now, "the DHCP server answers others, but not the requests to renew %s: the address ends with the lease", h.Address)
+	case c.Standing == Overdue:
+		return c.problem(podevent.DHCPLeaseOverdue, h.Expires, overdueMessage, h.Address)
 	case c.Standing == Leased && c.renewsInVain(now):
 		return c.renewalProblem()
 	case c.Standing == Unleased && c.asksInVain(now):

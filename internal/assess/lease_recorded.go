@@ -86,8 +86,11 @@ func (a *attachment) withMissingLease(findings []finding.Finding) []finding.Find
 	return append(findings, f)
 }
 
-// isOutdated reports whether an entry has regained its address, and the node has yet to remove the problem about its lack.
+// isOutdated reports whether an entry has lost or regained its address, and the node has yet to remove a problem that says otherwise.
 func (a *attachment) isOutdated(p entryproblem.Problem) bool {
+	if p.Reason == podevent.DHCPLeaseOverdue || p.Reason == podevent.DHCPRenewalEnded {
+		return p.Fact.MAC == "" && HasLostLease(a.entry)
+	}
 	isAboutLack := p.Reason == podevent.DHCPLeaseLost || p.Reason == podevent.DHCPNoLease || p.Reason == podevent.PortSecurityDropped
 	return isAboutLack && IsAboutDHCPClient(p) && p.Fact.MAC == "" && !p.DHCP.Address.Is6() && a.hasConfirmedAddress()
 }
@@ -135,7 +138,7 @@ func (a *attachment) serverObservations(p entryproblem.Problem) (all []finding.O
 	text := fmt.Sprintf("DHCP server %s has served this client before", h.Server)
 	switch {
 	case h.Refusal.Server == h.Server:
-		text += ", but now refuses the address" + describeOffer(h.Refusal)
+		text += ", but its latest answer refuses the address" + describeOffer(h.Refusal)
 	case a.serverAnswersNow(p):
 		text += ", and answers the node now"
 	case h.ServerTest == entryproblem.ServerAnswers:
