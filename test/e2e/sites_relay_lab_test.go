@@ -102,7 +102,7 @@ func TestSiteRelayRoute(t *testing.T) {
 
 	pod, netns := w.newPod("pod1", 0)
 	_, addr := resultAddresses(t, w.callCNI(0, w.Attach("ADD", pod, w.lan, netns)))
-	_, err = w.Lab.Kill("phys/dhcrelay") // it would also forward unicasts that it overhears
+	_, err = w.Lab.Kill("phys/dhcrelay") // Only unicasts reach the server from now on.
 	w.must(err)
 	awaitMore("DHCPACK", addr, func() {
 		w.must(runCommand(w.Lab.InPhys(t.Context(), "ip", "link", "set", w.Lab.Phys.Bridge, "address", "02:00:0a:01:c0:01")))
