@@ -5,10 +5,14 @@ package lab
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
+
+	"golang.org/x/sys/unix"
 )
 
 // AddNetns makes a network namespace, as a container runtime does for a pod, with its loopback device
@@ -17,20 +21,24 @@ func (l *Lab) AddNetns(name string) (path string, err error) {
 	full := l.netnsName(name)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if _, err := output(exec.Command("ip", "netns", "add", full)); err != nil {
-		return "", err
+	path = l.NetnsPath(name)
+	if err := unix.Mknod(path, unix.S_IFREG, 0); err != nil {
+		return "", fmt.Errorf("add network namespace %s: %w", path, err)
+	}
+	if err := mountNewNetns(path); err != nil {
+		return "", errors.Join(fmt.Errorf("add network namespace %s: %w", path, err), os.Remove(path))
 	}
 	l.pods[full] = true
-	if _, err := output(exec.Command("ip", "-n", full, "link", "set", "lo", "up")); err != nil {
-		return "", err
+	return path, nil
+}
+
+func mountNewNetns(path string) error {
+	n, err := newNamespace()
+	if err != nil {
+		return err
 	}
-	path = l.NetnsPath(name)
-	return path, inNewNamespaces(0, func() error {
-		if err := enterNetns(path); err != nil {
-			return err
-		}
-		return resetInheritedSysctls()
-	})
+	defer n.close()
+	return unix.Mount(n.path(), path, "", unix.MS_BIND, "")
 }
 
 // NetnsPath returns the path of the network namespace of this name.
@@ -60,7 +68,9 @@ func (l *Lab) netnsName(name string) string {
 }
 
 func deleteNetns(full string) error {
-	if _, err := output(exec.Command("ip", "netns", "del", full)); err != nil {
+	path := filepath.Join(netnsDir, full)
+	_ = unix.Unmount(path, unix.MNT_DETACH) // If it stays mounted, the removal fails.
+	if err := os.Remove(path); err != nil {
 		return fmt.Errorf("delete network namespace: %w", err)
 	}
 	return nil
