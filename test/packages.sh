@@ -32,6 +32,10 @@ race | docs | shellcheck) groups=$1 ;;
 *) fail "\"$1\" is not demo, test, lab, system, race, docs, shellcheck or ovn-kubernetes" ;;
 esac
 
+# NetworkManager is only unpacked. Installed, it would bring rules for udev, and
+# could take over this machine's interfaces. test/lab knows this folder.
+unpacked=/usr/local/lib/ovn-dhcp-ipam-lab
+
 # A group, a package, and a program or file that tells that the package is there.
 missing=
 while read -r group package what; do
@@ -66,6 +70,8 @@ lab wide-dhcpv6-server dhcp6s
 lab isc-dhcp-relay dhcrelay
 lab bind9 named
 lab systemd /lib/systemd/systemd-networkd
+lab dbus-daemon dbus-daemon
+lab network-manager $unpacked/NetworkManager
 lab procps sysctl
 lab openssl openssl
 lab prometheus promtool
@@ -116,13 +122,24 @@ quiet() {
 	return 1
 }
 
+# unpack_network_manager installs the daemon's program and its libraries.
+unpack_network_manager() {
+	(cd "$work" && quiet apt-get -q download network-manager) || return
+	libraries=$(dpkg-deb --field "$work"/network-manager_*.deb Depends | tr , '\n' | grep '^ *lib' | paste -sd ,)
+	quiet apt-get -qy satisfy --no-install-recommends "$libraries" || return
+	dpkg-deb --extract "$work"/network-manager_*.deb "$work/root" || return
+	install -D "$work/root/usr/sbin/NetworkManager" "$unpacked/NetworkManager"
+}
+
 export DEBIAN_FRONTEND=noninteractive
 installed >"$work/before"
 echo "packages.sh: reading the package lists"
 quiet apt-get -q update || fail "apt-get update failed, see above"
 echo "packages.sh: installing $missing"
+packages=$(echo "$missing" | sed 's/network-manager//')
 # shellcheck disable=SC2086 # a list of words
-quiet apt-get -qy install --no-install-recommends $missing || fail "apt-get install failed, see above"
+quiet apt-get -qy install --no-install-recommends $packages || fail "apt-get install failed, see above"
+[ "$packages" = "$missing" ] || unpack_network_manager || fail "can't unpack network-manager, see above"
 installed >"$work/after"
 
 # Where systemd starts services at boot, it shall not start these.

@@ -3,6 +3,14 @@
 
 package lab
 
+import (
+	"fmt"
+	"os"
+	"strconv"
+	"strings"
+	"syscall"
+)
+
 // confineScript runs a command with the directory $1 as its /var/lib and with the host name $2.
 const confineScript = `set -e
 mount --bind "$1" /var/lib
@@ -25,4 +33,26 @@ func confined(dir, hostName, command string) []string {
 		"--mount", "--propagation=private", "--uts", "--pid", "--mount-proc", "--kill-child",
 		"sh", "-c", confineScript, "sh", dir, hostName, "sh", "-ec", command,
 	}
+}
+
+// signalConfined sends a signal to the command of a confined daemon, since unshare doesn't pass signals on.
+func (d *daemon) signalConfined(s syscall.Signal) error {
+	children, err := os.ReadFile(fmt.Sprintf("/proc/%d/task/%[1]d/children", d.process.Pid))
+	if err != nil {
+		return err
+	}
+	pid, err := strconv.Atoi(strings.TrimSpace(string(children)))
+	if err != nil {
+		return fmt.Errorf("find the process of %s: %w", d.name, err)
+	}
+	return syscall.Kill(pid, s)
+}
+
+// endConfined ends the command of a confined daemon by a signal, and returns when all its processes are gone.
+func (d *daemon) endConfined(s syscall.Signal) error {
+	d.stopping.Store(true)
+	if err := d.signalConfined(s); err != nil {
+		return err
+	}
+	return d.wait()
 }

@@ -58,7 +58,7 @@ func (r *Relay) startPartner(i int, p siteProgram, config PairConfig) (*SiteServ
 	values := struct {
 		PairConfig
 		Phys
-		Relay      *Relay
+		*Relay
 		Device     string
 		Self, Peer int
 	}{config, r.lab.Phys, r, serverDevice, i, 1 - i}
@@ -97,23 +97,15 @@ var dhcpdFailoverProgram = siteProgram{
 	config: `authoritative;
 default-lease-time {{printf "%.0f" .LeaseTime.Seconds}};
 max-lease-time {{printf "%.0f" .LeaseTime.Seconds}};
-failover peer "pair" {
-	{{if eq .Self 0}}primary; mclt {{.MCLT.Seconds}}; split 256;{{else}}secondary;{{end}}
-	address {{index .Relay.Servers .Self}}; port 647;
-	peer address {{index .Relay.Servers .Peer}}; peer port 647;
-	max-response-delay 30;
-	max-unacked-updates 10;
-	load balance max seconds 3;
-}
+` + dhcpdPeerConfig + `
 subnet {{.Relay.Subnet.Addr}} netmask 255.255.255.0 { }
-subnet {{.Subnet.Addr}} netmask 255.255.255.0 {
+subnet {{.Phys.Subnet.Addr}} netmask 255.255.255.0 {
 	option routers {{.Gateway}};
 	pool { failover peer "pair"; range {{.Host 100}} {{.Host 200}}; }
 }
 `,
 }
 
-// With multi-threading the partners talk to each other without kea-ctrl-agent.
 var keaHAProgram = siteProgram{
 	name:    "kea",
 	command: "sed -i \"s|HOOKS|$(echo /usr/lib/*/kea/hooks)|\" kea.conf\n" + keaProgram.command,
@@ -122,7 +114,27 @@ var keaHAProgram = siteProgram{
 "interfaces-config": {"interfaces": ["{{.Device}}"], "dhcp-socket-type": "udp", "service-sockets-max-retries": 200, "service-sockets-retry-wait-time": 20},
 "lease-database": {"type": "memfile", "name": "/var/lib/leases", "lfc-interval": 0},
 "valid-lifetime": {{printf "%.0f" .LeaseTime.Seconds}},
-"multi-threading": {"enable-multi-threading": true, "thread-pool-size": 1},
+` + keaPeerConfig + `
+"subnet4": [{
+	"id": 1, "subnet": "{{.Phys.Subnet}}",
+	"option-data": [{"name": "routers", "data": "{{.Gateway}}"}],
+	"pools": [{"pool": "{{.Host 100}} - {{.Host 200}}"}]
+}],
+"loggers": [{"name": "kea-dhcp4", "severity": "INFO", "output_options": [{"output": "stderr"}]}]
+}}`,
+}
+
+const dhcpdPeerConfig = `failover peer "pair" {
+	{{if eq .Self 0}}primary; mclt {{.MCLT.Seconds}}; split 256;{{else}}secondary;{{end}}
+	address {{index .Servers .Self}}; port 647;
+	peer address {{index .Servers .Peer}}; peer port 647;
+	max-response-delay 30;
+	max-unacked-updates 10;
+	load balance max seconds 3;
+}`
+
+// With multi-threading the partners talk to each other without kea-ctrl-agent.
+const keaPeerConfig = `"multi-threading": {"enable-multi-threading": true, "thread-pool-size": 1},
 "hooks-libraries": [
 	{"library": "HOOKS/libdhcp_lease_cmds.so"},
 	{"library": "HOOKS/libdhcp_ha.so", "parameters": {"high-availability": [{
@@ -130,16 +142,8 @@ var keaHAProgram = siteProgram{
 		"heartbeat-delay": 1000, "max-response-delay": 10000, "max-unacked-clients": 0,
 		"multi-threading": {"enable-multi-threading": true, "http-dedicated-listener": true, "http-listener-threads": 1, "http-client-threads": 1},
 		"peers": [
-			{"name": "server0", "role": "primary", "url": "http://{{index .Relay.Servers 0}}:8000/"},
-			{"name": "server1", "role": "standby", "url": "http://{{index .Relay.Servers 1}}:8000/"}
+			{"name": "server0", "role": "primary", "url": "http://{{index .Servers 0}}:8000/"},
+			{"name": "server1", "role": "standby", "url": "http://{{index .Servers 1}}:8000/"}
 		]
 	}]}}
-],
-"subnet4": [{
-	"id": 1, "subnet": "{{.Subnet}}",
-	"option-data": [{"name": "routers", "data": "{{.Gateway}}"}],
-	"pools": [{"pool": "{{.Host 100}} - {{.Host 200}}"}]
-}],
-"loggers": [{"name": "kea-dhcp4", "severity": "INFO", "output_options": [{"output": "stderr"}]}]
-}}`,
-}
+],`
