@@ -192,13 +192,13 @@ func (h *twin) probe() {
 	if n := len(before.history); n == 0 || before.history[n-1] != h.seen.addr {
 		h.seen.history = append(h.seen.history, h.seen.addr)
 	}
-	if !before.answers {
+	if before.addr != h.seen.addr {
 		h.forgetAtGateway(h.seen.addr)
 	}
 	h.gateway.send(netip.AddrPortFrom(h.seen.addr, h.own.udp.LocalAddr().(*net.UDPAddr).AddrPort().Port()))
 }
 
-// forgetAtGateway makes the gateway ask for an address by ARP, so that the age of its cache decides nothing.
+// forgetAtGateway makes the gateway ask for a new address by ARP, since another host may have had it before.
 func (h *twin) forgetAtGateway(addr netip.Addr) {
 	if link, err := h.gateway.kernel.LinkByName(h.side.Lab.Phys.Bridge); err == nil {
 		_ = h.gateway.kernel.NeighDel(&netlink.Neigh{LinkIndex: link.Attrs().Index, IP: addr.AsSlice()}) // There may be no entry.

@@ -80,25 +80,31 @@ func (p *twins) watch(ctx context.Context) {
 			missed = 0
 			continue
 		}
-		if !p.onBridge.lastSeen().answers { // The machine is too busy even for the bridge.
-			continue
+		if p.onBridge.lastSeen().answers && (missed == 0 || p.isOVNPrompt()) {
+			missed++
 		}
-		missed++
 		if missed > toleratedRounds {
 			p.conclude(twinCutOff)
-		} else if missed > 1 {
-			p.waitForOVN()
 		}
 	}
 }
 
-// waitForOVN keeps the time for which a busy machine holds up OVN from counting.
-func (p *twins) waitForOVN() {
-	for _, zone := range p.Lab.Zones {
-		if _, err := zone.Nbctl(p.t.Context(), "--wait=hv", "sync"); err != nil {
-			p.t.Error(err)
+// isOVNPrompt reports whether OVN and each ovs-vswitchd, which forwards the frames, respond within a round. A busy machine can
+// hold them up for many seconds. Those rounds don't count, but waitForAgreement still finds a lasting loss.
+func (p *twins) isOVNPrompt() bool {
+	ctx, cancel := context.WithTimeout(p.t.Context(), probeRound)
+	defer cancel()
+	for _, node := range p.Lab.Nodes {
+		if node.Command(ctx, "ovs-appctl", "version").Run() != nil {
+			return false
 		}
 	}
+	for _, zone := range p.Lab.Zones {
+		if _, err := zone.Nbctl(ctx, "--wait=hv", "sync"); err != nil {
+			return false
+		}
+	}
+	return true
 }
 
 func (p *twins) finishRound() (difference string) {
