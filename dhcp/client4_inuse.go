@@ -39,7 +39,14 @@ func regainInUse(ctx context.Context, c conn, cfg Config, opts keeperOptions, le
 	}
 	renewed, err := x.requestRequiredAddr(ctx, lease.Server, tries)
 	if errors.Is(err, rawlink.ErrNoAnswer) {
+		if wasRejected && dhcpreply.OnRefusalOf(ctx) == dhcpreply.GiveUp {
+			return Lease{}, rejection
+		}
 		renewed, err = x.discoverOnce(ctx, lease.Server)
+		if wasRejected && errors.Is(err, rawlink.ErrNoAnswer) {
+			// Kea is silent if it has no address for the client. A second NAK shows that it has not just stopped.
+			return renewByBroadcast(ctx, c, cfg, opts, lease, false)
+		}
 		if err != nil {
 			return Lease{}, err
 		}

@@ -271,7 +271,11 @@ func (g *guestPorts) advanceLease(p *guestPort, now time.Time) time.Time {
 // start runs a job in the background, with the attachment's present record, and returns the function that cancels it. A job
 // changes its port only through finish.
 func (g *guestPorts) start(p *guestPort, job func(context.Context, state.Attachment)) context.CancelFunc {
-	ctx, cancel := context.WithTimeout(p.jobContext, jobTimeout)
+	return g.startWithTimeout(p, jobTimeout, job)
+}
+
+func (g *guestPorts) startWithTimeout(p *guestPort, timeout time.Duration, job func(context.Context, state.Attachment)) context.CancelFunc {
+	ctx, cancel := context.WithTimeout(p.jobContext, timeout)
 	g.jobs.Go(func() {
 		defer cancel()
 		if a, ok := g.attachments.Get(p.key); ok {

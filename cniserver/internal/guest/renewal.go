@@ -31,6 +31,8 @@ const (
 	renewalInterval = 4 * time.Second
 	// refusedInterval is the time between two checks of a refused address, whose reservation somebody may have corrected.
 	refusedInterval = 3 * time.Minute
+	// leaseCheckTimeout allows for two unanswered requests on both ways to the server, and for two tests of it.
+	leaseCheckTimeout = 90 * time.Second
 	// repeatedReleaseTimeout bounds the RELEASE that a DEL repeats for a guest.
 	repeatedReleaseTimeout = 3 * time.Second
 	// ownClient stands for the guest itself, in place of a station's MAC address.
@@ -209,7 +211,7 @@ func (g *guestPorts) startLeaseCheck(p *guestPort, now time.Time, client string,
 	c.isFirst = r.attempts == 0
 	c.suspectsRival = r.hasDuplicate
 	r.suspectsRival = false
-	r.cancel = g.start(p, func(ctx context.Context, a state.Attachment) {
+	r.cancel = g.startWithTimeout(p, leaseCheckTimeout, func(ctx context.Context, a state.Attachment) {
 		result := g.runLeaseCheck(ctx, a, c)
 		g.finish(p, func(now time.Time) {
 			r.cancel = nil
