@@ -17,6 +17,9 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnitest"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/simnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
@@ -158,6 +161,46 @@ func TestRecoveringServerEndsNoAddress(t *testing.T) {
 		u.checkNeverCutOff()
 		u.within(15*time.Minute, "the end of an address that stays ignored", func() bool { return !u.hasAddress() })
 	})
+}
+
+// TestNAKWithoutOfferIsARefusal imitates an authoritative Kea without a pool, which rejects a renewal and ignores all else.
+func TestNAKWithoutOfferIsARefusal(t *testing.T) {
+	simulateLeaseUser(t, false, func(u leaseUser) {
+		u.DHCP.LoseLeases()
+		u.node.Drop(func(f simnet.Frame) bool {
+			m := dhcpIn(f)
+			return f.IsOutgoing && m != nil && (m.MessageType() != dhcpv4.MessageTypeRequest || m.ServerIdentifier() != nil)
+		})
+		u.within(simLeaseTime+time.Minute, "the end of the address", func() bool { return !u.hasAddress() })
+		u.checkEvent("refuses the address")
+	})
+}
+
+func TestStaticGuestBootsAfterLeaseOfADD(t *testing.T) {
+	for _, isReserved := range []bool{true, false} {
+		simulate(t, 1, usualNoise, func(s *simulation) {
+			addr := s.NewAddr()
+			w := s.attach(func(a *state.Attachment) {
+				a.VM = a.Pod
+				a.Discovered = &dhcp.Lease{
+					Addr: netip.PrefixFrom(addr, simnet.Subnet.Bits()), Server: s.DHCP.Addr(), HardwareAddr: a.HardwareAddr(),
+					GuestIdentity: "ff", Acquired: time.Now(), Expires: time.Now().Add(simLeaseTime),
+				}
+				port, _ := watcher.NewState(time.Now()).Next(time.Now(), watcher.Probed{Lease: *a.Discovered})
+				a.Watched = &state.GuestPort{State: port}
+			})
+			if isReserved {
+				s.DHCP.Reserve(w.MAC, addr)
+			}
+			time.Sleep(2 * simLeaseTime)
+			s.checkLeaseProblemsWere(w, "")
+			w.AddAddr(addr)
+			time.Sleep(5 * time.Second)
+			if got := s.entryOf(w).Leased(); got.IsValid() != isReserved {
+				s.t.Errorf("reserved: %t, but the entry has %s", isReserved, got)
+			}
+		})
+	}
 }
 
 func TestRefusedLeaseEndsEarly(t *testing.T) {

@@ -102,6 +102,7 @@ func (p *guestPort) handleSighting(now time.Time, seen watcher.Sighting) {
 	if arp, ok := seen.(watcher.ARP); ok && p.record.IsVirtualIP(arp.Sender) || p.isFromSecondLease(seen) {
 		return
 	}
+	p.noteLateUse(now, seen)
 	p.noteActivity(now, ownClient, seen)
 	if p.state.Answered {
 		p.planGuestDHCP(seen)

@@ -37,3 +37,19 @@ func (p *guestPort) correctProvisional(e podnet.Entry) {
 		p.plan(portTask{publish: true})
 	}
 }
+
+// noteLateUse makes the node ask again for the ADD's address, if the guest first uses it after that lease has expired. A guest
+// with a static configuration may have waited in its firmware or installer for that long.
+func (p *guestPort) noteLateUse(now time.Time, seen watcher.Sighting) {
+	arp, ok := seen.(watcher.ARP)
+	lease := p.record.Discovered
+	if !ok || lease == nil || arp.Sender != lease.Addr.Addr() || !isDue(now, lease.Expires) || lease.GuestIdentity == "" {
+		return
+	}
+	s := &p.state
+	if s.Lease.Addr.IsValid() || s.Lapsed.IsValid() || s.Answered || s.Chooses || s.HasAdopted {
+		return
+	}
+	s.Lapsed = arp.Sender
+	s.Renewal = watcher.Renewal{LapsedIdentity: lease.GuestIdentity, LapsedServer: lease.Server}
+}
