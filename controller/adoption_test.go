@@ -512,7 +512,7 @@ func TestZonesAdoptAtOnce(t *testing.T) {
 		host      int
 		want      string
 	}{
-		"one address":           {"peer", 10, "is adopted by the running VM"},
+		"one address":           {"peer", 10, " another address"}, // The loser's zone may see the winner's pod before its record.
 		"the last of the share": {"ns", 11, "addressesPerNamespace"},
 	} {
 		t.Run(name, func(t *testing.T) {
