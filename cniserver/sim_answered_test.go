@@ -20,6 +20,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // These tests are about guests with ipam.answer. TestNativeDHCP has the part that OVN plays.
@@ -212,6 +213,7 @@ func answeredOutageCost(t *testing.T, guests int, repair func(*simulation)) (bro
 }
 
 func TestAnsweredGuestsTakeTurns(t *testing.T) {
+	testenv.Declare(t, testenv.SlowWithRace)
 	fewBroadcasts, fewPorts := answeredOutageCost(t, 4, (*simulation).replaceServer)
 	broadcasts, ports := answeredOutageCost(t, 60, func(s *simulation) { s.DHCP.LoseLeases() })
 	if broadcasts > 2*fewBroadcasts || ports > 2*fewPorts {
@@ -220,6 +222,7 @@ func TestAnsweredGuestsTakeTurns(t *testing.T) {
 }
 
 func TestHandoverOfAnsweredGuestChangesNothing(t *testing.T) {
+	testenv.Declare(t, testenv.SlowWithRace)
 	for state, reach := range map[string]func(leaseUser){
 		"leased":     func(leaseUser) {},
 		"unanswered": func(u leaseUser) { u.DHCP.SetPaused(true) },

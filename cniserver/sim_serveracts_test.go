@@ -23,6 +23,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // In these tests the administrator of the DHCP server or of the switch acts, while leases are long.
@@ -296,6 +297,7 @@ func outageCost(t *testing.T, guests int, repair func(*simulation)) (broadcasts,
 }
 
 func TestOutageCostsTheSameForManyGuests(t *testing.T) {
+	testenv.Declare(t, testenv.SlowWithRace)
 	fewBroadcasts, fewPorts := outageCost(t, 4, (*simulation).replaceServer)
 	broadcasts, ports := outageCost(t, 60, func(s *simulation) { s.DHCP.LoseLeases() })
 	if broadcasts > 2*fewBroadcasts || ports > 2*fewPorts {

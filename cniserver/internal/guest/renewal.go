@@ -237,11 +237,14 @@ func (g *guestPorts) startLeaseCheck(p *guestPort, now time.Time, client string,
 // address each time, and each change costs a write of the pod.
 func (r *renewalProgress) refusalAfter(c *leaseCheck, recorded podnet.Refusal) podnet.Refusal {
 	got := c.refusal()
-	if !got.Server.IsValid() || c.knowsOffer && got.Server == recorded.Server {
+	switch {
+	case !got.Server.IsValid():
 		return recorded
-	}
-	if got.Server == recorded.Server && !got.Offered.IsValid() && c.turn == dhcpservers.AskForAll {
-		return recorded // The single DISCOVER may have been lost.
+	case got.Server != recorded.Server, got.Offered.IsValid() && !recorded.Offered.IsValid():
+	case c.knowsOffer:
+		return recorded
+	case !got.Offered.IsValid() && got.Server != c.lease.Server:
+		return recorded // Another server gets a single DISCOVER, which may have been lost.
 	}
 	r.offerOutdated = r.began.Add(backoff.Delay(refusedInterval, time.Hour, r.offers))
 	r.offers++
