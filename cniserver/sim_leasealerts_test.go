@@ -102,7 +102,11 @@ func TestAnsweredBroadcastSaysNothingAboutUnicast(t *testing.T) {
 			time.Sleep(time.Until(t2) + time.Minute)
 			u.untilGranted(u.broadcastRequest)
 		}
-		u.checkNoRiskSince(0)
+		if u.host == u.vm.Host { // The test of the server renews the only lease there is.
+			u.checkLeaseProblemsWere(u.vm, "")
+			return
+		}
+		u.checkLeaseProblemsWere(u.vm, "", "note:"+podevent.DHCPRenewalUnanswered, "")
 	})
 	simulateGuestAndStation(t, "reboots", func(u leaseUser) {
 		u.useRelayedServer()

@@ -512,7 +512,7 @@ func TestZonesAdoptAtOnce(t *testing.T) {
 		host      int
 		want      string
 	}{
-		"one address":           {"peer", 10, " another address"}, // The loser's zone may see the winner's pod before its record.
+		"one address":           {"peer", 10, "is adopted by the running VM"},
 		"the last of the share": {"ns", 11, "addressesPerNamespace"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -533,7 +533,13 @@ func TestZonesAdoptAtOnce(t *testing.T) {
 				}
 				winner.wantAdopted(int(records[0].Addr.As4()[3]))
 				loser.wantAdopted()
-				loser.wantRejected(c.want)
+				want := c.want
+				// The loser's zone may see the winner's pod before its record.
+				const byPod = "is in use by pod"
+				if rejected := loser.entry().Adoption.Rejected; c.host == 10 && len(rejected) == 1 && strings.Contains(rejected[0].Message, byPod) {
+					want = byPod
+				}
+				loser.wantRejected(want)
 				one.wantProblem("after the race", "")
 			})
 		})
