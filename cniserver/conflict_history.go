@@ -66,6 +66,12 @@ func (h *declineHistory) add(a state.Attachment, lease dhcp.Lease, conflict *con
 	h.with(a, func(d *declines) { *d = declines{append(d.leases, lease), time.Now(), conflict} })
 }
 
+func (h *declineHistory) hasConflict(a state.Attachment) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.byClient[decliningClientOf(a)].conflict != nil
+}
+
 // allows reports whether a lease may be declined: each grant once, and each address maxDeclines times.
 func (h *declineHistory) allows(a state.Attachment, lease dhcp.Lease) bool {
 	var earlier []dhcp.Lease
@@ -104,10 +110,14 @@ var errNoLeaseAfterDecline = errors.New("no lease was granted since the node dec
 func (s *Server) leaseProblems(a state.Attachment, recorded []entryproblem.Problem) []entryproblem.Problem {
 	isConflict := func(p entryproblem.Problem) bool { return p.Reason == podevent.AddressInUse }
 	problems := s.leaseWatch.Problems(a, slices.DeleteFunc(slices.Clone(recorded), isConflict))
+	i := slices.IndexFunc(recorded, isConflict)
+	if i < 0 && !s.ovn.declines.hasConflict(a) {
+		return problems
+	}
 	e := s.syncer.ExpectedEntry(a)
 	addr := e.Leased().Addr()
 	hasAddress := addr.IsValid() || e.DHCP.State == podnet.StateBound
-	if i := slices.IndexFunc(recorded, isConflict); i >= 0 && !hasAddress {
+	if i >= 0 && !hasAddress {
 		return append(problems, recorded[i]) // The history doesn't outlast a restart or migration.
 	}
 	s.ovn.declines.with(a, func(d *declines) {

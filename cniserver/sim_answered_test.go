@@ -191,12 +191,7 @@ func answeredOutageCost(t *testing.T, guests int, repair func(*simulation)) (bro
 		}
 		s.DHCP.SetPaused(true)
 		time.Sleep(longLeaseTime/2 + 5*time.Minute)
-		s.node.TakeFrames()
-		before := s.node.CountOwnPorts()
-		time.Sleep(20 * time.Minute)
-		ports = s.node.CountOwnPorts() - before
-		broadcasts = len(slices.DeleteFunc(s.node.TakeFrames(), func(f simnet.Frame) bool { return !isBroadcast(f) }))
-		s.t.Logf("%d guests have caused %d broadcasts and %d ports", guests, broadcasts, ports)
+		broadcasts, ports = s.measureCost()
 		for _, w := range s.workloads {
 			s.awaitLeaseProblems(w, time.Second, podevent.DHCPRenewalUnanswered)
 		}
@@ -214,11 +209,7 @@ func answeredOutageCost(t *testing.T, guests int, repair func(*simulation)) (bro
 
 func TestAnsweredGuestsTakeTurns(t *testing.T) {
 	testenv.Declare(t, testenv.SlowWithRace)
-	fewBroadcasts, fewPorts := answeredOutageCost(t, 4, (*simulation).replaceServer)
-	broadcasts, ports := answeredOutageCost(t, 60, func(s *simulation) { s.DHCP.LoseLeases() })
-	if broadcasts > 2*fewBroadcasts || ports > 2*fewPorts {
-		t.Error("60 guests cost more than twice as much as 4")
-	}
+	compareOutageCosts(t, answeredOutageCost)
 }
 
 func TestHandoverOfAnsweredGuestChangesNothing(t *testing.T) {

@@ -266,7 +266,26 @@ func TestNewServersRefusalIsReported(t *testing.T) {
 	})
 }
 
-// outageCost returns the broadcasts and the Open vSwitch ports that overdue guests cause in 20 minutes.
+// measureCost returns the broadcasts and the Open vSwitch ports that the node causes in the next 20 minutes.
+func (s *simulation) measureCost() (broadcasts, ports int) {
+	s.node.TakeFrames()
+	before := s.node.CountOwnPorts()
+	time.Sleep(20 * time.Minute)
+	ports = s.node.CountOwnPorts() - before
+	broadcasts = len(slices.DeleteFunc(s.node.TakeFrames(), func(f simnet.Frame) bool { return !isBroadcast(f) }))
+	s.t.Logf("%d guests have caused %d broadcasts and %d ports", len(s.workloads), broadcasts, ports)
+	return broadcasts, ports
+}
+
+func compareOutageCosts(t *testing.T, cost func(t *testing.T, guests int, repair func(*simulation)) (broadcasts, ports int)) {
+	fewBroadcasts, fewPorts := cost(t, 4, (*simulation).replaceServer)
+	broadcasts, ports := cost(t, 60, func(s *simulation) { s.DHCP.LoseLeases() })
+	if broadcasts > 2*fewBroadcasts || ports > 2*fewPorts {
+		t.Error("60 guests cost more than twice as much as 4")
+	}
+}
+
+// outageCost measures the cost of overdue guests, and checks that they get leases after a repair.
 func outageCost(t *testing.T, guests int, repair func(*simulation)) (broadcasts, ports int) {
 	simulate(t, 1, usualNoise, func(s *simulation) {
 		s.DHCP.SetLeaseTime(simLeaseTime)
@@ -275,12 +294,7 @@ func outageCost(t *testing.T, guests int, repair func(*simulation)) (broadcasts,
 		}
 		s.DHCP.SetPaused(true)
 		time.Sleep(simLeaseTime + time.Minute)
-		s.node.TakeFrames()
-		before := s.node.CountOwnPorts()
-		time.Sleep(20 * time.Minute)
-		ports = s.node.CountOwnPorts() - before
-		broadcasts = len(slices.DeleteFunc(s.node.TakeFrames(), func(f simnet.Frame) bool { return !isBroadcast(f) }))
-		s.t.Logf("%d guests have caused %d broadcasts and %d ports", guests, broadcasts, ports)
+		broadcasts, ports = s.measureCost()
 
 		s.waitUpTo(time.Minute)
 		s.DHCP.Ignore(s.workloads[0].MAC) // This guest must not hold up the others.
@@ -298,11 +312,7 @@ func outageCost(t *testing.T, guests int, repair func(*simulation)) (broadcasts,
 
 func TestOutageCostsTheSameForManyGuests(t *testing.T) {
 	testenv.Declare(t, testenv.SlowWithRace)
-	fewBroadcasts, fewPorts := outageCost(t, 4, (*simulation).replaceServer)
-	broadcasts, ports := outageCost(t, 60, func(s *simulation) { s.DHCP.LoseLeases() })
-	if broadcasts > 2*fewBroadcasts || ports > 2*fewPorts {
-		t.Error("60 guests cost more than twice as much as 4")
-	}
+	compareOutageCosts(t, outageCost)
 }
 
 // verifyMACs makes the switch drop DHCP requests whose chaddr is not the frame's source.

@@ -134,9 +134,8 @@ func (c DHCPClient) lossProblem(now time.Time) []entryproblem.Problem {
 func (c DHCPClient) renewalProblem() []entryproblem.Problem {
 	since := cmp.Or(c.Renewals.Since, c.Rebindings.Since)
 	message := fmt.Sprintf("the requests to renew the lease of %s get no answer", c.History.Address)
-	isServerSilent := c.History.ServerTest != "" && c.History.ServerTest != entryproblem.ServerAnswers
 	switch {
-	case c.RebindsInVain(), isServerSilent, c.History.Address.Is6() && !c.WasRebound:
+	case c.RebindsInVain(), c.History.ServerTest.IsSilent(), c.History.Address.Is6() && !c.WasRebound:
 		return c.problem(podevent.DHCPRenewalUnanswered, since, "%s", message)
 	case c.WasRebound:
 		return nil // A note would cost two writes for each lease and term.

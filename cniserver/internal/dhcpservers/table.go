@@ -49,9 +49,7 @@ type Status struct {
 }
 
 // IsSilent reports whether the server has failed a test, and has not answered since.
-func (s Status) IsSilent() bool {
-	return s.Verdict == entryproblem.ServerSilent || s.Verdict == entryproblem.ServerFellSilent
-}
+func (s Status) IsSilent() bool { return s.Verdict.IsSilent() }
 
 // HasAnsweredSince reports whether the server answers, and has done so at or after a time.
 func (s Status) HasAnsweredSince(t time.Time) bool {
@@ -60,7 +58,7 @@ func (s Status) HasAnsweredSince(t time.Time) bool {
 
 // HasAnsweredAround reports whether the server has been at work both before and after a time.
 func (s Status) HasAnsweredAround(t time.Time) bool {
-	return s.HasAnsweredSince(t) && s.FirstAnswer.Before(t) && !s.MayBeRecovering
+	return s.isAtWorkSince(t) && s.FirstAnswer.Before(t)
 }
 
 // needsTurns reports whether the server's clients take turns.

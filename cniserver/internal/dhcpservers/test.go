@@ -36,7 +36,7 @@ type Witness struct {
 	Granted time.Time
 	// Unanswered counts the client's requests since then.
 	Unanswered int
-	// Renew asks by broadcast, and records the new lease.
+	// Renew asks by broadcast, and records the new lease. Like any renewal, it passes the replies to the Table.
 	Renew func(context.Context) error
 }
 
@@ -152,7 +152,7 @@ func (t *Table) askStranger(ctx context.Context, s Server, ask Question) probe.A
 }
 
 func (t *Table) askWitness(ctx context.Context, s Server, w Witness) probe.Answer {
-	ctx, cancel := context.WithTimeout(t.Observe(ctx, s.Segment), witnessTimeout)
+	ctx, cancel := context.WithTimeout(ctx, witnessTimeout)
 	defer cancel()
 	switch err := w.Renew(ctx); {
 	case err == nil:

@@ -101,7 +101,6 @@ func (m *Manager) Acquire(ctx context.Context, a *state.Add) error {
 	if !a.LeasesIPv4() {
 		return source.acquire(ctx, a)
 	}
-	ctx = m.Servers.Observe(ctx, a.Segment())
 	stopTest := m.testServerIfSlow(ctx, a)
 	defer stopTest()
 	if a.RequiredAddr.IsValid() {

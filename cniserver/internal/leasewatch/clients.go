@@ -82,7 +82,7 @@ func (i *Inspector) keptClient(keeper *dhcp.Keeper, a state.Attachment) assess.D
 	switch current, ok := keeper.Lease(a.Key()); {
 	case !ok:
 		c.Standing = assess.Lost
-	case a.IsVM() && !c.IsRefused && !current.Expires.IsZero() && !keeper.Now().Before(current.Expires):
+	case a.IsVM() && !current.Expires.IsZero() && !keeper.Now().Before(current.Expires):
 		c.Standing = assess.Overdue
 	}
 	return c

@@ -53,17 +53,12 @@ func (p *Prober) AskForRivalUnheard(ctx context.Context, a state.Attachment, own
 	ctx = a.WithFrameBudget(ctx)
 	var host net.HardwareAddr
 	err := p.WithCapture(ctx, a.Segment(), []netip.Addr{addr}, func(c *Capture) { host = c.findRival(ctx, owner, addr) })
-	switch {
-	case errors.Is(err, errNoTap):
+	if errors.Is(err, errNoTap) {
 		once := neigh.Adoption
 		once.Tries = 1
 		return p.askFromNodePort(ctx, a.Segment(), podif.HostMAC(a.ContainerID, a.IfName), neigh.Probe{Addr: addr, Owner: owner}, once)
-	case host != nil:
-		return Finding{Answer: Yes, Host: host}
-	case err != nil:
-		return Finding{Err: err}
 	}
-	return Finding{Answer: No}
+	return findingOf(host, err)
 }
 
 // findRival sends only one broadcast probe, since that may come back through another uplink. A host has to answer a unicast too,
@@ -102,13 +97,7 @@ func (p *Prober) askFromNodePort(ctx context.Context, on state.Segment, sender n
 		host, err = DetectConflict(ctx, (*rawlink.Link)(link), about, policy)
 		return err
 	})
-	switch {
-	case host != nil:
-		return Finding{Answer: Yes, Host: host}
-	case err != nil:
-		return Finding{Err: err}
-	}
-	return Finding{Answer: No}
+	return findingOf(host, err)
 }
 
 // AskServer asks whether a DHCP server answers anybody. It requests an address that no host can have, and awaits the NAK. Kea sends

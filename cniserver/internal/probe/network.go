@@ -56,6 +56,11 @@ func (p *Prober) AskNetwork(ctx context.Context, q NetworkQuestion) Finding {
 		host, err = asking.run(ctx)
 		return err
 	})
+	return findingOf(host, err)
+}
+
+// findingOf returns the result of a search for a host. A reply counts even if an error has followed.
+func findingOf(host net.HardwareAddr, err error) Finding {
 	switch {
 	case host != nil:
 		return Finding{Answer: Yes, Host: host}

@@ -6,7 +6,6 @@ package probe
 import (
 	"context"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/neigh"
@@ -24,8 +23,8 @@ func (p *Prober) IsUsedOutside(ctx context.Context, a state.Attachment, lease dh
 	policy.AcceptsProxy = false
 	about := neigh.Probe{Addr: lease.Addr.Addr(), Owner: a.HardwareAddr(), NextHop: lease.NextHop()}
 	// A probe that can't be sent counts as unanswered.
-	_ = p.links.NodeAccessTo(a.Segment()).WithLink(ctx, podif.HostMAC(a.ContainerID, a.IfName), func(link *dhcp.Link) error {
-		host, err := DetectConflict(ctx, (*rawlink.Link)(link), about, policy)
+	_ = p.withNodePort(ctx, a, func(link *rawlink.Link) error {
+		host, err := DetectConflict(ctx, link, about, policy)
 		isUsed = host != nil
 		return err
 	})

@@ -36,3 +36,6 @@ const (
 	ServerSilent     ServerTest = "silent"
 	ServerFellSilent ServerTest = "fell-silent"
 )
+
+// IsSilent reports whether the server has failed the test.
+func (t ServerTest) IsSilent() bool { return t == ServerSilent || t == ServerFellSilent }
