@@ -38,7 +38,7 @@ func (c *Collector) checkDroppedAddresses(ctx context.Context, a state.Attachmen
 // checkRequestedAddresses asks who has the addresses that a pod without an attachment requests.
 func (c *Collector) checkRequestedAddresses(ctx context.Context, q assess.Question, on state.Segment) map[netip.Addr]string {
 	sender := podnet.DeriveMAC(c.surveyor.clusterID, c.node, on.String(), "holders")
-	return askEach(ctx, on, q.Request.All(), func(ctx context.Context, addr netip.Addr) probe.Finding {
+	return askEach(ctx, on, q.Request.All(), func(ctx context.Context, addr netip.Addr) probe.Presence {
 		return c.prober.AskSegment(ctx, on, sender, addr)
 	})
 }
@@ -46,10 +46,10 @@ func (c *Collector) checkRequestedAddresses(ctx context.Context, q assess.Questi
 // findHolders doesn't count the workload's other NICs, which may answer for any of its addresses.
 func (c *Collector) findHolders(ctx context.Context, a state.Attachment, addrs []netip.Addr) map[netip.Addr]string {
 	others := c.attachments.OtherInterfaces(a)
-	return askEach(ctx, a.Segment(), addrs, func(ctx context.Context, addr netip.Addr) probe.Finding {
+	return askEach(ctx, a.Segment(), addrs, func(ctx context.Context, addr netip.Addr) probe.Presence {
 		found := c.prober.AskForRival(ctx, a, a.HardwareAddr(), addr)
 		if slices.ContainsFunc(others, func(other state.Attachment) bool { return other.MAC == found.Host.String() }) {
-			return probe.Finding{Answer: probe.No}
+			return probe.Presence{Answer: probe.No}
 		}
 		return found
 	})
@@ -57,7 +57,7 @@ func (c *Collector) findHolders(ctx context.Context, a state.Attachment, addrs [
 
 // askEach returns the value of assess.Node.Holders. A segment without outside hosts needs no question, since the controller
 // knows all that is there.
-func askEach(ctx context.Context, on state.Segment, addrs []netip.Addr, ask func(context.Context, netip.Addr) probe.Finding) map[netip.Addr]string {
+func askEach(ctx context.Context, on state.Segment, addrs []netip.Addr, ask func(context.Context, netip.Addr) probe.Presence) map[netip.Addr]string {
 	holders := map[netip.Addr]string{}
 	if !on.HasOutsideHosts() {
 		for _, addr := range addrs {

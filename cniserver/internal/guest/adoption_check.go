@@ -53,18 +53,18 @@ func (g *Tracker) checkAddress(ctx context.Context, a state.Attachment, check ad
 }
 
 // askLastHost asks the host that has answered in the previous check. The answer is No if there is none.
-func (g *Tracker) askLastHost(ctx context.Context, a state.Attachment, check adoption.Check) probe.Finding {
+func (g *Tracker) askLastHost(ctx context.Context, a state.Attachment, check adoption.Check) probe.Presence {
 	if check.LastHost == nil {
-		return probe.Finding{Answer: probe.No}
+		return probe.Presence{Answer: probe.No}
 	}
 	isThere, err := g.prober.StillAnswers(ctx, a, probe.Neighbor{Addr: check.Addr, MAC: check.LastHost})
 	switch {
 	case isThere:
-		return probe.Finding{Answer: probe.Yes, Host: check.LastHost}
+		return probe.Presence{Answer: probe.Yes, Host: check.LastHost}
 	case err != nil:
-		return probe.Finding{Answer: probe.Unknown, Err: err}
+		return probe.Presence{Answer: probe.Unknown, Err: err}
 	}
-	return probe.Finding{Answer: probe.No}
+	return probe.Presence{Answer: probe.No}
 }
 
 // identifyHost asks the API whose MAC address has answered for an address.

@@ -44,7 +44,7 @@ type jobRunner interface {
 	askForPeer(ctx context.Context, a state.Attachment, mac net.HardwareAddr, addr, peer netip.Addr)
 	updateDetour(ctx context.Context, owner state.Attachment, addr netip.Prefix) (changed bool)
 	checkStation(context.Context, state.Attachment, stations.Check) stations.CheckResult
-	askStationHolder(context.Context, state.Attachment, stations.HolderCheck) probe.Finding
+	askStationHolder(context.Context, state.Attachment, stations.HolderCheck) probe.Presence
 	resendRequest(context.Context, state.Attachment, stations.Request) (hasLeft bool)
 	releaseStationLease(context.Context, state.Attachment, dhcp.Lease)
 }

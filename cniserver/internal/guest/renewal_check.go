@@ -53,7 +53,7 @@ type leaseCheck struct {
 type leaseAsker interface {
 	isGuestGone(state.Attachment) bool
 	renewLease(context.Context, state.Attachment, leases.GuestRequest) (dhcp.Lease, error)
-	findOtherHost(context.Context, state.Attachment, net.HardwareAddr, netip.Addr) probe.Finding
+	findOtherHost(context.Context, state.Attachment, net.HardwareAddr, netip.Addr) probe.Presence
 	askServerAsStranger(context.Context, state.Attachment, netip.Addr) probe.Answer
 }
 
@@ -224,14 +224,14 @@ func (g *Tracker) askServerAsStranger(ctx context.Context, a state.Attachment, s
 }
 
 // findOtherHost looks for a host outside the VM that has the address of its client with a MAC address.
-func (g *Tracker) findOtherHost(ctx context.Context, a state.Attachment, mac net.HardwareAddr, addr netip.Addr) probe.Finding {
+func (g *Tracker) findOtherHost(ctx context.Context, a state.Attachment, mac net.HardwareAddr, addr netip.Addr) probe.Presence {
 	found := g.prober.AskForRivalUnheard(ctx, a, mac, addr)
 	isHost := func(mac net.HardwareAddr) bool { return bytes.Equal(mac, found.Host) }
 	isStation := func(s state.Station) bool { return s.Admitted && s.MAC == found.Host.String() }
 	// Linux answers for its addresses on all of its interfaces.
 	for _, nic := range append(g.attachments.Siblings(a), a) {
 		if isHost(nic.HardwareAddr()) || slices.ContainsFunc(nic.VirtualMACs(), isHost) || slices.ContainsFunc(nic.Stations, isStation) {
-			return probe.Finding{Answer: probe.No}
+			return probe.Presence{Answer: probe.No}
 		}
 	}
 	return found

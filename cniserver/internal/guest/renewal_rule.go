@@ -31,7 +31,7 @@ type leaseFacts struct {
 	// The other fields hold the answers so far, and are empty until their question is asked.
 	guest     guestAnswer
 	turn      dhcpservers.Turn
-	otherHost *probe.Finding
+	otherHost *probe.Presence
 	requests  []serverAnswer
 	tests     []probe.Answer
 }

@@ -42,8 +42,8 @@ func (f *followed) renewLease(_ context.Context, _ state.Attachment, r leases.Gu
 
 func (*followed) isGuestGone(state.Attachment) bool { return false }
 
-func (*followed) findOtherHost(context.Context, state.Attachment, net.HardwareAddr, netip.Addr) probe.Finding {
-	return probe.Finding{Answer: probe.No}
+func (*followed) findOtherHost(context.Context, state.Attachment, net.HardwareAddr, netip.Addr) probe.Presence {
+	return probe.Presence{Answer: probe.No}
 }
 
 func (f *followed) failRenewals(err error) {

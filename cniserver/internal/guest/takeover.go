@@ -18,7 +18,7 @@ import (
 
 // askHolder asks the network for the address of a podnet.Takeover. A backup whose node has lost its uplink hears no holder either,
 // and must not take the address from a working one. So the gateway is a witness.
-func (g *Tracker) askHolder(ctx context.Context, a state.Attachment, addr netip.Addr) probe.Finding {
+func (g *Tracker) askHolder(ctx context.Context, a state.Attachment, addr netip.Addr) probe.Presence {
 	return g.prober.AskNetwork(ctx, probe.NetworkQuestion{NIC: a, Addr: addr, HasHolder: true, Gateway: g.witnessFor(a, addr)})
 }
 
@@ -63,11 +63,11 @@ func (g *Tracker) isOnThisNode(on state.Segment, addr netip.Addr) bool {
 }
 
 // askStationHolder is askHolder for a station. Without a gateway the DHCP server must answer, which the station needs anyway.
-func (g *Tracker) askStationHolder(ctx context.Context, a state.Attachment, check stations.HolderCheck) probe.Finding {
+func (g *Tracker) askStationHolder(ctx context.Context, a state.Attachment, check stations.HolderCheck) probe.Presence {
 	addr := check.Offer.Addr
 	if mac, err := net.ParseMAC(check.MAC); err == nil && check.IsRepeated {
 		if isThere, _ := g.prober.StillAnswers(ctx, a, probe.Neighbor{Addr: addr, MAC: mac}); isThere { // askHolder reports errors
-			return probe.Finding{Answer: probe.Yes, Host: mac}
+			return probe.Presence{Answer: probe.Yes, Host: mac}
 		}
 	}
 	found := g.askHolder(ctx, a, addr)
@@ -76,7 +76,7 @@ func (g *Tracker) askStationHolder(ctx context.Context, a state.Attachment, chec
 	}
 	if server := g.serverOnLink(a); server.IsValid() && g.resolveNeighbor(ctx, a, server) == nil {
 		err := fmt.Errorf("the DHCP server %s doesn't answer, so the node may be cut off from the network", server)
-		return probe.Finding{Answer: probe.Unknown, Err: err}
+		return probe.Presence{Answer: probe.Unknown, Err: err}
 	}
 	return found
 }

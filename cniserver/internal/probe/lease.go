@@ -34,7 +34,7 @@ const (
 // AskForRival asks whether another host answers for the address of a guest or station with the MAC address owner. A port that is
 // pinned to the address may drop probes. Without port security the guest may answer from any MAC address, so the probes then go
 // through its port, where it doesn't hear them.
-func (p *Prober) AskForRival(ctx context.Context, a state.Attachment, owner net.HardwareAddr, addr netip.Addr) Finding {
+func (p *Prober) AskForRival(ctx context.Context, a state.Attachment, owner net.HardwareAddr, addr netip.Addr) Presence {
 	if a.MayLackPortSecurity() {
 		return p.AskNetwork(ctx, NetworkQuestion{NIC: a, Addr: addr})
 	}
@@ -43,12 +43,12 @@ func (p *Prober) AskForRival(ctx context.Context, a state.Attachment, owner net.
 
 // AskForRivalUnheard is AskForRival for a leased address, whose client must not hear the probes: see unicastFirstConn. It asks on the
 // uplinks, and so finds only hosts outside the node.
-func (p *Prober) AskForRivalUnheard(ctx context.Context, a state.Attachment, owner net.HardwareAddr, addr netip.Addr) Finding {
+func (p *Prober) AskForRivalUnheard(ctx context.Context, a state.Attachment, owner net.HardwareAddr, addr netip.Addr) Presence {
 	switch {
 	case a.MayLackPortSecurity():
 		return p.AskForRival(ctx, a, owner, addr)
 	case !a.Segment().HasOutsideHosts():
-		return Finding{Answer: No}
+		return Presence{Answer: No}
 	}
 	ctx = a.WithFrameBudget(ctx)
 	var host net.HardwareAddr
@@ -58,7 +58,7 @@ func (p *Prober) AskForRivalUnheard(ctx context.Context, a state.Attachment, own
 		once.Tries = 1
 		return p.askFromNodePort(ctx, a.Segment(), podif.HostMAC(a.ContainerID, a.IfName), neigh.Probe{Addr: addr, Owner: owner}, once)
 	}
-	return findingOf(host, err)
+	return presenceOf(host, err)
 }
 
 // findRival sends only one broadcast probe, since that may come back through another uplink. A host has to answer a unicast too,
@@ -86,18 +86,18 @@ func (c *Capture) findRival(ctx context.Context, owner net.HardwareAddr, addr ne
 }
 
 // AskSegment asks from the MAC address sender whether any host answers for an address.
-func (p *Prober) AskSegment(ctx context.Context, on state.Segment, sender net.HardwareAddr, addr netip.Addr) Finding {
+func (p *Prober) AskSegment(ctx context.Context, on state.Segment, sender net.HardwareAddr, addr netip.Addr) Presence {
 	return p.askFromNodePort(framebudget.For(ctx, on.Label(), ""), on, sender, neigh.Probe{Addr: addr, Owner: sender}, neigh.Adoption)
 }
 
-func (p *Prober) askFromNodePort(ctx context.Context, on state.Segment, sender net.HardwareAddr, about neigh.Probe, policy neigh.Policy) Finding {
+func (p *Prober) askFromNodePort(ctx context.Context, on state.Segment, sender net.HardwareAddr, about neigh.Probe, policy neigh.Policy) Presence {
 	about.LookUp = p.LookupOn(on)
 	var host net.HardwareAddr
 	err := p.links.NodeAccessTo(on).WithLink(ctx, sender, func(link *dhcp.Link) (err error) {
 		host, err = DetectConflict(ctx, (*rawlink.Link)(link), about, policy)
 		return err
 	})
-	return findingOf(host, err)
+	return presenceOf(host, err)
 }
 
 // AskServer asks whether a DHCP server answers anybody. It requests an address that no host can have, and awaits the NAK. Kea sends

@@ -34,8 +34,8 @@ type NetworkQuestion struct {
 	Gateway netip.Addr
 }
 
-// Finding is the result of a NetworkQuestion.
-type Finding struct {
+// Presence says whether a host answers for an address, and which one.
+type Presence struct {
 	Answer Answer
 	// Host is the MAC address that has replied, if the answer is Yes.
 	Host net.HardwareAddr
@@ -44,7 +44,7 @@ type Finding struct {
 }
 
 // AskNetwork asks a question within the node's limit on sent frames.
-func (p *Prober) AskNetwork(ctx context.Context, q NetworkQuestion) Finding {
+func (p *Prober) AskNetwork(ctx context.Context, q NetworkQuestion) Presence {
 	ctx = q.NIC.WithFrameBudget(ctx)
 	lookUp := p.LookupOn(q.NIC.Segment())
 	if q.HasHolder || q.MayBeFailover {
@@ -56,18 +56,18 @@ func (p *Prober) AskNetwork(ctx context.Context, q NetworkQuestion) Finding {
 		host, err = asking.run(ctx)
 		return err
 	})
-	return findingOf(host, err)
+	return presenceOf(host, err)
 }
 
-// findingOf returns the result of a search for a host. A reply counts even if an error has followed.
-func findingOf(host net.HardwareAddr, err error) Finding {
+// presenceOf returns the result of a search for a host. A reply counts even if an error has followed.
+func presenceOf(host net.HardwareAddr, err error) Presence {
 	switch {
 	case host != nil:
-		return Finding{Answer: Yes, Host: host}
+		return Presence{Answer: Yes, Host: host}
 	case err != nil:
-		return Finding{Answer: Unknown, Err: err}
+		return Presence{Answer: Unknown, Err: err}
 	}
-	return Finding{Answer: No}
+	return Presence{Answer: No}
 }
 
 // AwaitRetryTurn paces a NetworkQuestion whose last answer was Unknown. It takes the turns of two calls of StillAnswers, since it
