@@ -19,9 +19,9 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnierr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemondump"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/daemondump"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/tracesocket"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/panics"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/tracesocket"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/unixsocket"
 )
 

@@ -7,7 +7,7 @@ import (
 	"encoding/json"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/tracerow"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/tracerow"
 )
 
 // This package declares its released types itself, so that the facts in package assess can grow without becoming public.

@@ -9,7 +9,7 @@ import (
 	"net/http"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/tracesocket"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/tracesocket"
 )
 
 // Path is where daemons answer questions on their unix sockets: by POST, in JSON.

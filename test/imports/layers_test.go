@@ -24,9 +24,9 @@ var layers = []layer{
 	// The base, the contract between the daemons, its readers, and the libraries.
 	{"internal", "api", "models", "deploy", "cniserver/wire"},
 	{"podnet"},
-	{"internal/config", "internal/annotation", "internal/installation", "internal/metrics/bynetwork", "internal/records", "internal/tracerow"},
+	{"internal/config", "internal/annotation", "internal/installation", "internal/metrics/bynetwork", "internal/records", "internal/daemonapi/tracerow"},
 	{"internal/assess"},
-	{"internal/tracesocket", "dhcp", "vfio", "nbdb", "sbdb", "trace", "status", "networks", "cniserver/watcher", "controller/policy"},
+	{"internal/daemonapi/tracesocket", "dhcp", "vfio", "nbdb", "sbdb", "trace", "status", "networks", "cniserver/watcher", "controller/policy"},
 
 	// The node daemon.
 	{node + "cnierr", node + "fault", node + "netdev", node + "takeover", node + "adoption"},

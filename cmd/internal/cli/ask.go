@@ -16,8 +16,8 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/tracesocket"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/source/kube"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/tracesocket"
 )
 
 // controllerSocket is where the controller answers by default. It is an abstract address, since the

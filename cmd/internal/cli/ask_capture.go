@@ -13,8 +13,8 @@ import (
 
 	utilexec "k8s.io/client-go/util/exec"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/capture"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/tracesocket"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/capture"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/tracesocket"
 )
 
 // When the client of an exec goes away, containerd leaves the process running, and only closes its standard input. If the

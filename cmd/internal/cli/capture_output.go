@@ -11,7 +11,7 @@ import (
 	"slices"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/internal/captureview"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/capture"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/capture"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 )
 

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/tracerow"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/tracerow"
 )
 
 func TestTraceEndsWithItsConclusion(t *testing.T) {

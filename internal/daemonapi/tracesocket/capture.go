@@ -14,7 +14,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/capture"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/capture"
 )
 
 // CapturePath is where the node daemon takes a capture.Request by POST. It answers with a stream of capture.Records. To end

@@ -14,7 +14,7 @@ import (
 	"net/http"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/unixhttp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/unixhttp"
 )
 
 // Path is where daemons answer questions on their unix sockets: by POST, in JSON.
