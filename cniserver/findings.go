@@ -28,7 +28,7 @@ func (s *Server) listFindings() []finding.Finding {
 			return
 		}
 		segments[a.Segment()] = true
-		for _, f := range assess.WithoutConsequences(assess.Recorded(s.recordOf(a))) {
+		for _, f := range finding.WithoutConsequences(assess.Recorded(s.recordOf(a))) {
 			f.Subject = s.subjectOf(a) // A fault of a segment or network counts once for each attachment that it affects.
 			all = append(all, f)
 		}

@@ -20,7 +20,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -114,7 +114,7 @@ func (m *attachmentMonitor) withMeasurement(a state.Attachment, problems []entry
 	return findings{entryproblem.Trim(problems), result.Report}
 }
 
-func isMeasured(p entryproblem.Problem) bool { return assess.IsMeasured(p.Reason) }
+func isMeasured(p entryproblem.Problem) bool { return finding.RowOf(p.Reason).Has(finding.Measured) }
 
 func (m *attachmentMonitor) hasProblems(_ *corev1.Pod, a state.Attachment) bool {
 	recorded, _ := m.recordedFor(a)

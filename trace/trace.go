@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 )
 
 // Verdict is the state of an attachment at one place.
@@ -43,14 +44,14 @@ type Finding struct {
 
 // These are values of Finding.Place.
 const (
-	PlaceDrops      = assess.PlaceDrops
-	PlaceDaemon     = assess.PlaceDaemon
-	PlaceVSwitch    = assess.PlaceVSwitch
-	PlaceController = assess.PlaceController
-	PlaceNorthbound = assess.PlaceNorthbound
-	PlaceGateway    = assess.PlaceGateway
-	PlaceMTU        = assess.PlaceMTU
-	PlaceAudit      = assess.PlaceAudit
+	PlaceDrops      = finding.PlaceDrops
+	PlaceDaemon     = finding.PlaceDaemon
+	PlaceVSwitch    = finding.PlaceVSwitch
+	PlaceController = finding.PlaceController
+	PlaceNorthbound = finding.PlaceNorthbound
+	PlaceGateway    = finding.PlaceGateway
+	PlaceMTU        = finding.PlaceMTU
+	PlaceAudit      = finding.PlaceAudit
 )
 
 // Diagnose follows an attachment from the pod to the DHCP server and back. It looks at every place. The attachment stops at

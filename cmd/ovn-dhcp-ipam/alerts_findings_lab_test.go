@@ -15,7 +15,6 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
@@ -38,7 +37,7 @@ var nodeAlerts = map[expectedAlert][]string{
 	{"SiteUnreachable", "critical", 2}:      {podevent.SiteUnreachable, podevent.LargePacketsLost, podevent.GatewaySilent, podevent.NoBridgeMapping, podevent.NoGatewayNode},
 	{"ServerSilent", "critical", 1}:         {podevent.DHCPRenewalUnanswered, podevent.DHCPLeaseOverdue},
 	{"LeasesLost", "critical", 2}:           {podevent.DHCPLeaseLost},
-	{"AddsFail", "critical", 10}:            {assess.NoWorkloadStarts},
+	{"AddsFail", "critical", 10}:            {podevent.NoWorkloadStarts},
 	{"WorkloadsNotStarting", "warning", 10}: {podevent.FailedCreatePodSandBox},
 	{"ClaimsRefused", "warning", 10}:        {podevent.AddressInUse, podevent.AddressRefused, podevent.MACAddressInUse, podevent.DHCPClientIDInUse},
 	{"FiltersNotInstalled", "warning", 15}:  {podevent.FiltersNotInstalled},
@@ -95,7 +94,12 @@ func (c *findingCases) addSeries(name string) {
 func allFindingCases() (cases findingCases) {
 	cases.addSeries("ovn_dhcp_ipam_controller_leading")
 	byReason := map[string]expectedAlert{}
-	reasons := assess.AttachmentReasons()
+	var reasons []string
+	for reason, row := range finding.Rows() {
+		if row.Place != "" {
+			reasons = append(reasons, reason)
+		}
+	}
 	for alert, own := range nodeAlerts {
 		for _, reason := range own {
 			byReason[reason] = alert

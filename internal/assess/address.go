@@ -17,13 +17,13 @@ func lookAtAddress(a *attachment) Result {
 		remedy = "find out why the other pod has the address; if it is static or a virtual IP, see docs/guides/static-addresses.md"
 	}
 	if contested := a.problems(aboutAddresses); len(contested) > 0 {
-		return failed(remedy, "%s", list(contested)).as(a.worstReason(contested))
+		return failed(a.worstReason(contested), "%s", list(contested)).advise(remedy)
 	}
 	switch {
 	case a.stuckAt(StepAwaitAddress):
-		return failed(remedy, "%s", a.add.Error).as(podevent.NotAttached)
+		return failed(podevent.NotAttached, "%s", a.add.Error).advise(remedy)
 	case a.stuckAt(StepCheckMAC):
-		return failed("remove the MAC address from the workload's manifest, or choose a free one; then "+a.recreate(), "%s", a.add.Error).as(podevent.MACAddressInUse)
+		return failed(podevent.MACAddressInUse, "%s", a.add.Error).advise("remove the MAC address from the workload's manifest, or choose a free one; then " + a.recreate())
 	case a.guestIsElsewhere():
 		return skipped(guestElsewhere)
 	case !a.address().IsValid() && a.otherUse() != "":
@@ -31,33 +31,39 @@ func lookAtAddress(a *attachment) Result {
 	case !a.address().IsValid():
 		return pending("there is no address yet")
 	case a.otherHolder().Verdict == Failed:
-		return a.otherHolder().as(podevent.DuplicateAddress)
+		return a.otherHolder()
 	case len(a.rejections()) > 0:
 		return a.rejectionResult()
 	case len(a.unansweredClaims()) > 0:
-		return warning(unansweredRemedy, "%s", a.describeClaims()).as(reasonClaimUnanswered)
+		return warning(podevent.ClaimUnanswered, "%s", a.describeClaims()).advise(unansweredRemedy)
 	case a.entry.DHCP.State == podnet.StateOpen && a.isAdopted():
-		return warning("nothing, unless this lasts: then check whether a DHCP client in the guest gets no answer", "%s is adopted, but the port is open for another address", a.address()).as(reasonAddressChanging)
+		return warning(podevent.AddressChanging, "%s is adopted, but the port is open for another address", a.address()).
+			advise("nothing, unless this lasts: then check whether a DHCP client in the guest gets no answer")
 	case a.entry.DHCP.State == podnet.StateOpen && a.entry.DHCP.StaticOnly:
-		return warning("see the pod's Events; its port stays open until an address is accepted", "the guest had %s, but may be changing its address", a.entry.Leased().Addr()).as(reasonAddressChanging)
+		return warning(podevent.AddressChanging, "the guest had %s, but may be changing its address", a.entry.Leased().Addr()).
+			advise("see the pod's Events; its port stays open until an address is accepted")
 	case a.entry.DHCP.State == podnet.StateOpen && a.entry.DHCP.Renewal.Doubted:
-		return warning("nothing; the port gives the address up after about a minute unless the guest uses it", "the port keeps %s while the node checks whether the guest still uses it", a.address()).as(reasonAddressChanging)
+		return warning(podevent.AddressChanging, "the port keeps %s while the node checks whether the guest still uses it", a.address()).
+			advise("nothing; the port gives the address up after about a minute unless the guest uses it")
 	case a.entry.DHCP.State == podnet.StateOpen && len(a.openRanges()) > 0:
 		return a.unusedLease()
 	case a.entry.DHCP.State == podnet.StateOpen:
 		return a.withoutAddress("check that the guest runs a DHCP client; its port stays open until its address is confirmed (docs/guides/virtual-machines.md)", "%s is leased for the guest, but the guest was not yet seen to use it", a.entry.Leased().Addr())
 	case a.Node != nil && a.Node.Address.IsValid() && !slices.Contains(a.entry.AllAddrs(), a.Node.Address):
-		return warning("nothing: the node daemon corrects the annotation within seconds", "the pod has %s, but its annotation says %s", a.Node.Address, a.ipv4()).as(reasonAddressChanging)
+		return warning(podevent.AddressChanging, "the pod has %s, but its annotation says %s", a.Node.Address, a.ipv4()).
+			advise("nothing: the node daemon corrects the annotation within seconds")
 	}
 	advisories := a.advisories()
 	if advisories[podevent.StaticRangeMismatch] != "" {
-		return warning("have a cluster administrator restore the grant, or correct the network's static ranges: see docs/guides/static-addresses.md", "%s", list(advisories)).as(podevent.StaticRangeMismatch)
+		return warning(podevent.StaticRangeMismatch, "%s", list(advisories)).
+			advise("have a cluster administrator restore the grant, or correct the network's static ranges: see docs/guides/static-addresses.md")
 	}
 	if len(advisories) > 0 {
-		return warning("nothing for this address; docs/reference/events.md explains the reasons", "%s", list(advisories)).as(a.worstReason(advisories))
+		return warning(a.worstReason(advisories), "%s", list(advisories)).advise("nothing for this address; docs/reference/events.md explains the reasons")
 	}
 	if a.requestChanged() {
-		return warning("to apply it, "+a.recreate(), "the request for static addresses, virtual IPs or privileges has changed since the pod started").as(reasonRestartNeeded)
+		return warning(podevent.RestartNeeded, "the request for static addresses, virtual IPs or privileges has changed since the pod started").
+			advise("to apply it, " + a.recreate())
 	}
 	return a.otherHolder()
 }

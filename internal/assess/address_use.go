@@ -11,6 +11,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/audit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/trunk"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -84,5 +85,5 @@ func (a *attachment) withoutAddress(remedy, format string, args ...any) Result {
 	if use := a.otherUse(); use != "" {
 		return ok("none is in use, but %s", use)
 	}
-	return warning("nothing if the guest doesn't use this NIC; otherwise "+remedy, format, args...).as(reasonNoAddressSeen)
+	return warning(podevent.NoAddressSeen, format, args...).advise("nothing if the guest doesn't use this NIC; otherwise " + remedy)
 }

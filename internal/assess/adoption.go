@@ -17,7 +17,6 @@ import (
 
 const (
 	adoptedNeedsNone = "none is needed: the guest has adopted its address"
-	rejectedRemedy   = "remove the cause that was observed; the node daemon tries again while the guest uses the address (docs/guides/import-vms.md)"
 	unansweredRemedy = "run this command again; if that lasts, see the controller's log, and check that it may watch and create Leases in its namespace"
 )
 
@@ -99,7 +98,7 @@ func (a *attachment) adoptionLease() (f Result, applies bool) {
 	case a.hasConfirmedAddress() || a.guestIsElsewhere():
 		return Result{}, false
 	case len(a.unansweredClaims()) > 0 && !a.record.Audit.IsActive():
-		return failed(unansweredRemedy, "%s", a.describeClaims()).as(reasonClaimUnanswered), true
+		return failed(podevent.ClaimUnanswered, "%s", a.describeClaims()).advise(unansweredRemedy), true
 	case len(a.rejections()) > 0:
 		return a.rejectionResult(), true
 	case a.address().IsValid() || a.entry.DHCP.State == "" || !a.entry.Adoption.Open:

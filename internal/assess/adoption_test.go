@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/tracerow"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -53,7 +54,7 @@ func TestAdoption(t *testing.T) {
 		"adopted":                {"bound", `"adoption":{` + granted + `}`, nil, "", "all in order"},
 		"server is down":         {"bound", `"adoption":{` + granted + `}`, noServer, "", "all in order"},
 		"network without server": {"bound", `"adoption":{` + granted + `}`, staticOnly, "", "adopted by the guest: 10.1.192.20/24"},
-		"cut off":                {"bound", `"adoption":{` + granted + `}`, cutOff, PlaceGateway, "silence\n"},
+		"cut off":                {"bound", `"adoption":{` + granted + `}`, cutOff, finding.PlaceGateway, "silence\n"},
 		"port lacks an address":  {"bound", leased + `"adoption":{"granted":[{"address":"10.1.192.21/24"}]}`, nil, "port security", "the annotation has 10.1.192.21"},
 		"DHCP guest":             {"bound", leased + `"adoption":{` + offered + `}`, nil, "", "all in order"},
 		"guest is booting":       {"open", leased + `"adoption":{` + offered + `}`, nil, "", "is leased for the guest"},

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -25,9 +26,11 @@ type Forwarded struct {
 // droppedForwarding is the finding about packets that an attachment may not forward.
 func (a *attachment) droppedForwarding(dropped *Forwarded, port *Port) Result {
 	if dropped.Source.IsValid() {
-		return warning(grantUnknownPrefix, "it sent packets from %s at %s, which port security drops; %s", dropped.Source, localTime(dropped.Time), a.allowedSources(port))
+		return warning(podevent.CheckWarned, "it sent packets from %s at %s, which port security drops; %s", dropped.Source, localTime(dropped.Time), a.allowedSources(port)).
+			advise(grantUnknownPrefix)
 	}
-	return warning(grantUnknownPrefix, "packets for other addresses than its own are sent to it, which port security drops; %s", a.allowedSources(port))
+	return warning(podevent.CheckWarned, "packets for other addresses than its own are sent to it, which port security drops; %s", a.allowedSources(port)).
+		advise(grantUnknownPrefix)
 }
 
 // isApplianceWithoutPrivileges reports whether the attachment has asked for privileges, and the pod has got none on any

@@ -9,13 +9,9 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/audit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/tracerow"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
-
-// PlaceAudit is the place of the findings about a port in audit mode. None of them is a failure.
-const PlaceAudit = tracerow.PlaceAudit
 
 // These say whether a workload in audit mode is ready for port security. Package status explains them.
 const (
@@ -66,8 +62,8 @@ func (a *attachment) auditFindings() (findings []Result) {
 	case state.Grant == nil:
 		return nil
 	case state.Report == nil:
-		findings = append(findings, warning("if this lasts, see the node daemon's log; the mode needs v0.6.0 there, all of the node's filters, and no virtual function",
-			"granted, but port security is enforced until the node is ready").as(reasonAuditPending))
+		findings = append(findings, warning(podevent.AuditPending, "granted, but port security is enforced until the node is ready").
+			advise("if this lasts, see the node daemon's log; the mode needs v0.6.0 there, all of the node's filters, and no virtual function"))
 	case a.Node == nil:
 		findings = append(findings, unknown(notAsked))
 	case len(a.Node.WouldDrop) > 0:
@@ -75,18 +71,18 @@ func (a *attachment) auditFindings() (findings []Result) {
 			findings = append(findings, a.dropResult(d, "this passes now, but with Enforce: ").withImpact(finding.Advice))
 		}
 	case len(state.Report.WouldDrop) > 0:
-		findings = append(findings, warning("run this command again when the workload has repeated that traffic",
-			"Enforce would have dropped frames (%s), of which this node daemon has no samples", strings.Join(state.Report.WouldDrop, ", ")).as(reasonAuditNotReady))
+		findings = append(findings, warning(podevent.AuditNotReady, "Enforce would have dropped frames (%s), of which this node daemon has no samples", strings.Join(state.Report.WouldDrop, ", ")).
+			advise("run this command again when the workload has repeated that traffic"))
 	case a.auditReadiness() == AuditWatching:
 		findings = append(findings, pending("the node has seen too little traffic to say what Enforce would drop"))
 	default:
 		findings = append(findings, ok("the node has seen nothing that Enforce would drop"))
 	}
 	if state.IsFull() {
-		findings = append(findings, warning("if that many hosts run at once, spread them over more NICs", "%s", audit.FullMessage()).as(podevent.TooManyAddresses))
+		findings = append(findings, warning(podevent.TooManyAddresses, "%s", audit.FullMessage()).advise("if that many hosts run at once, spread them over more NICs"))
 	}
 	for i := range findings {
-		findings[i].Place = PlaceAudit
+		findings[i].Place = finding.PlaceAudit
 	}
 	return findings
 }
@@ -96,7 +92,7 @@ func (a *attachment) inAuditMode(f Result) Result {
 	if a.Controller == nil || a.Controller.Port == nil || !a.Controller.Port.Audited {
 		return f
 	}
-	if f.Place == placeSecurity {
+	if f.Place == finding.PlaceSecurity {
 		f.Observations[0].Text = "not enforced, because of audit mode; with Enforce: " + f.Observations[0].Text
 	}
 	return f

@@ -3,6 +3,8 @@
 
 package assess
 
+import "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+
 // check returns the result of the node's CNI CHECK. If there is none, it returns nil and a finding that says why.
 func (a *attachment) check() (*Check, Result) {
 	switch {
@@ -27,20 +29,22 @@ func lookAtInterface(a *attachment) Result {
 	switch check.Part {
 	case PartAddress:
 		if lease := a.Node.Lease; lease != nil && !lease.Renews.IsZero() {
-			return failed("wait for the lease's renewal, due at "+localTime(lease.Renews)+", which restores the address; or "+a.recreate(), "%s", check.Error)
+			return failed(podevent.InterfaceBroken, "%s", check.Error).
+				advise("wait for the lease's renewal, due at " + localTime(lease.Renews) + ", which restores the address; or " + a.recreate())
 		}
-		return failed(a.recreate(), "%s", check.Error)
+		return failed(podevent.InterfaceBroken, "%s", check.Error).advise(a.recreate())
 	case PartInterface:
-		return failed("undo the change to the interface, or "+a.recreate(), "%s", check.Error)
+		return failed(podevent.InterfaceBroken, "%s", check.Error).advise("undo the change to the interface, or " + a.recreate())
 	case PartPort:
-		return failed("the node daemon restores it within 10 seconds, unless another port has its iface-id; otherwise "+a.recreate(), "the Open vSwitch port was deleted or changed: %s", check.Error)
+		return failed(podevent.InterfaceBroken, "the Open vSwitch port was deleted or changed: %s", check.Error).
+			advise("the node daemon restores it within 10 seconds, unless another port has its iface-id; otherwise " + a.recreate())
 	}
 	if check.Error != "" && check.Part != PartBinding {
 		return pending("not checked, because CNI CHECK stops at another fault")
 	}
 	if a.Node.LacksSubnetRoute {
-		return warning("unless that is intended, add the route to the pod's interface again, or "+a.recreate(),
-			"the pod has no route for its subnet %s, so its packets to that subnet take another route or are lost", a.Node.Address.Masked()).as(reasonNoSubnetRoute)
+		return warning(podevent.NoSubnetRoute, "the pod has no route for its subnet %s, so its packets to that subnet take another route or are lost", a.Node.Address.Masked()).
+			advise("unless that is intended, add the route to the pod's interface again, or " + a.recreate())
 	}
 	return ok("the interface and its Open vSwitch port are intact")
 }
@@ -52,9 +56,9 @@ func lookAtCheck(a *attachment) Result {
 	case check == nil:
 		return why
 	case check.Error != "":
-		return failed("see the node daemon's log; if the error persists, "+a.recreate(), "%s", check.Error)
+		return failed(podevent.CNICheckFails, "%s", check.Error).advise("see the node daemon's log; if the error persists, " + a.recreate())
 	case a.Node.PluginError != "":
-		return warning(installPlugin, "the attachment is intact, but the plugin is not in the daemon's --cni-bin-dir: %s", a.Node.PluginError)
+		return warning(podevent.PluginNotInstalled, "the attachment is intact, but the plugin is not in the daemon's --cni-bin-dir: %s", a.Node.PluginError).advise(installPlugin)
 	}
 	return ok("passes")
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/tracerow"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
@@ -36,26 +37,35 @@ func Complete(now time.Time, e Evidence, results Results) Results {
 	return attachmentOf(now, e).complete(results)
 }
 
-// Findings returns the conclusion from a trace, the worst first. It leaves out what may be a consequence of an outage at an
-// earlier place.
+// Findings returns the conclusion from a trace, the worst first. It leaves out consequences.
 func (all Results) Findings() []finding.Finding {
 	findings := []finding.Finding{}
-	hasStopped := false
-	for _, r := range all {
-		isIndependent := r.Place == PlaceDrops || r.Place == PlaceAudit || r.isAboutObject()
-		if !r.isFinding() || hasStopped && !isIndependent {
-			continue
+	for i, r := range all {
+		if r.isFinding() && !r.followsFrom(all[:i]) {
+			findings = append(findings, r.Finding)
 		}
-		findings = append(findings, r.Finding)
-		hasStopped = hasStopped || r.explainsLaterFailures()
 	}
 	finding.SortByImpact(findings)
 	return findings
 }
 
-func (r Result) explainsLaterFailures() bool {
-	hasNoAttachment := r.Place == placePod || r.Reason == reasonPodStarting || r.Reason == reasonMisdirected
-	return r.hasFailed() && (r.Impact == finding.Outage || hasNoAttachment)
+// followsFrom reports whether a check at an earlier place has found the same outage, its origin, or nothing to check.
+func (r Result) followsFrom(earlier Results) bool {
+	if r.Place == finding.PlaceDrops || r.Place == finding.PlaceAudit || r.isAboutObject() { // These are not on the attachment's way.
+		return false
+	}
+	var failures []finding.Finding
+	for _, e := range earlier {
+		if !e.hasFailed() {
+			continue
+		}
+		if e.Reason == r.Reason && e.Impact == finding.Outage || finding.RowOf(e.Reason).Has(finding.NothingAttached) {
+			return true
+		}
+		failures = append(failures, e.Finding)
+	}
+	_, isConsequence := r.Origin(failures)
+	return isConsequence
 }
 
 func (r Result) isFinding() bool { return r.Verdict == Failed || r.Verdict == Warning }
@@ -67,16 +77,14 @@ func (a *attachment) complete(results Results) Results {
 		r := &results[i]
 		switch r.Verdict {
 		case Failed:
-			r.Reason = cmp.Or(r.Reason, failureReasons[r.Place], reasonCheckFailed)
 			r.Impact = cmp.Or(r.Impact, a.impactOf(r.Reason))
 		case Warning:
-			r.Reason = cmp.Or(r.Reason, warningReasons[r.Place], reasonCheckWarned)
 			r.Impact = cmp.Or(r.Impact, finding.Advice)
 		default:
 			continue
 		}
 		if r.Subject == (finding.Subject{Kind: r.Subject.Kind}) {
-			r.Subject = a.subject(cmp.Or(r.Subject.Kind, meaningOf(r.Reason).kind))
+			r.Subject = a.subject(cmp.Or(r.Subject.Kind, finding.RowOf(r.Reason).Subject))
 		}
 		r.Observations = slices.Clone(r.Observations)
 		for j, o := range r.Observations {
@@ -89,18 +97,14 @@ func (a *attachment) complete(results Results) Results {
 // merge adds a recorded finding to a trace, unless a check has found the same or knows better.
 func (a *attachment) merge(results Results, f finding.Finding) Results {
 	isSame := func(r Result) bool { return r.isFinding() && r.Reason == f.Reason && !r.isAboutObject() }
-	if f.Impact == finding.Advice || slices.ContainsFunc(results, isSame) {
-		return results
-	}
-	m := meaningOf(f.Reason)
-	if m.isRechecked != nil && m.isRechecked(a) {
+	if f.Impact == finding.Advice || slices.ContainsFunc(results, isSame) || a.hasRechecked(f.Reason) {
 		return results
 	}
 	recorded := resultOf(f)
-	if m.place == PlaceDrops { // The attachment doesn't stop there, since its other frames pass.
+	if recorded.Place == finding.PlaceDrops { // The attachment doesn't stop there, since its other frames pass.
 		recorded.Verdict = Warning
 	}
-	i := slices.IndexFunc(results, func(r Result) bool { return r.Place == m.place })
+	i := slices.IndexFunc(results, func(r Result) bool { return r.Place == recorded.Place })
 	switch {
 	case i < 0:
 		return append(results, recorded)
@@ -110,9 +114,22 @@ func (a *attachment) merge(results Results, f finding.Finding) Results {
 	return results
 }
 
+// hasRechecked reports whether a trace has newer facts about a reason than the entry.
+func (a *attachment) hasRechecked(reason string) bool {
+	switch finding.RowOf(reason).Rechecked {
+	case finding.ByNode:
+		return a.Node != nil
+	case finding.ByController:
+		return a.Controller != nil && !a.Controller.Busy
+	case finding.ByProbes: // A workload without a host to ask gets its verdict from its neighbors, so its entry knows more.
+		return a.Node != nil && a.Node.SiteUntested == "" && a.measured().Verdict != sitereport.Unknown
+	}
+	return false
+}
+
 // resultOf returns a finding as the result of a check.
 func resultOf(f finding.Finding) Result {
-	r := Result{Place: meaningOf(f.Reason).place, Verdict: Warning, Finding: f}
+	r := Result{Place: finding.RowOf(f.Reason).Place, Verdict: Warning, Finding: f}
 	if f.Impact == finding.Outage {
 		r.Verdict = Failed
 	}
@@ -125,8 +142,8 @@ func (a *attachment) withUnexplainedFailure(results Results) Results {
 	if !isBroken || slices.ContainsFunc(results, Result.hasFailed) {
 		return results
 	}
-	failure.Place = placeCall
-	results[slices.IndexFunc(results, func(r Result) bool { return r.Place == placeCall })] = a.complete(Results{failure})[0]
+	failure.Place = finding.PlaceCall
+	results[slices.IndexFunc(results, func(r Result) bool { return r.Place == finding.PlaceCall })] = a.complete(Results{failure})[0]
 	return results
 }
 

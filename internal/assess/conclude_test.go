@@ -5,6 +5,7 @@ package assess
 
 import (
 	"errors"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -37,7 +38,10 @@ func impactsOf(findings []finding.Finding) string {
 }
 
 func TestTraceAgreesWithStatusOnTheSameFacts(t *testing.T) {
-	for _, reason := range append(AttachmentReasons(), "OfANewerDaemon") {
+	for _, reason := range append(slices.Collect(maps.Keys(finding.Rows())), "OfANewerDaemon") {
+		if row := finding.RowOf(reason); row.Place == "" || row.Impact == finding.Advice {
+			continue
+		}
 		e := healthy()
 		withoutExec(e)
 		annotation, err := entryproblem.Node.Write(bound, e.NADKey, entryproblem.Report{Problems: []entryproblem.Problem{{Reason: reason, Message: "x"}}})
@@ -124,7 +128,7 @@ func TestGatewayThatAnswersOnlyARP(t *testing.T) {
 	e := healthy()
 	e.Node.Reachability = &Reachability{Verdict: "reachable", Peer: netip.MustParseAddr("192.0.2.1"), IsOwn: true, LosesPings: true}
 	results := Trace(now, *e)
-	gateway := results[slices.IndexFunc(results, func(r Result) bool { return r.Place == PlaceGateway })]
+	gateway := results[slices.IndexFunc(results, func(r Result) bool { return r.Place == finding.PlaceGateway })]
 	if gateway.Verdict != OK || !strings.Contains(gateway.Message(), "not its pings") {
 		t.Errorf("got %s %q, want a check that passes and names the lost pings", gateway.Verdict, gateway.Message())
 	}

@@ -27,7 +27,7 @@ func TestOfPortUsage(t *testing.T) {
 
 func TestLeaseOfBrokenInterfaceIsNotCounted(t *testing.T) {
 	for other, want := range map[string]bool{podevent.InterfaceBroken: false, podevent.FramesDropped: true} {
-		got := WithoutConsequences([]finding.Finding{{Reason: podevent.DHCPLeaseLost, Impact: finding.Outage}, {Reason: other, Impact: finding.Outage}})
+		got := finding.WithoutConsequences([]finding.Finding{{Reason: podevent.DHCPLeaseLost, Impact: finding.Outage}, {Reason: other, Impact: finding.Outage}})
 		if !hasReason(got, other) || hasReason(got, podevent.DHCPLeaseLost) != want {
 			t.Errorf("beside %s: got %v", other, got)
 		}

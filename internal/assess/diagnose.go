@@ -7,7 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/tracerow"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -20,65 +21,34 @@ type place struct {
 // places returns all places in order. Each needs those before it.
 func places(l layout) []place {
 	before := []place{
-		{placePod, lookAtPod},
-		{placeNetwork, lookAtNetwork},
-		{PlaceDaemon, lookAtDaemon},
-		{PlaceVSwitch, lookAtVSwitch},
+		{finding.PlacePod, lookAtPod},
+		{finding.PlaceNetwork, lookAtNetwork},
+		{finding.PlaceDaemon, lookAtDaemon},
+		{finding.PlaceVSwitch, lookAtVSwitch},
 	}
 	toSwitch := []place{
-		{placePortLimit, lookAtPortLimit},
-		{placeCall, lookAtCall},
-		{placeInterface, lookAtInterface},
-		{PlaceController, lookAtController},
-		{PlaceNorthbound, lookAtNorthbound},
-		{placeSouthbound, lookAtSouthbound},
-		{placePort, lookAtPort},
-		{placeBinding, lookAtBinding},
+		{finding.PlacePortLimit, lookAtPortLimit},
+		{finding.PlaceCall, lookAtCall},
+		{finding.PlaceInterface, lookAtInterface},
+		{finding.PlaceController, lookAtController},
+		{finding.PlaceNorthbound, lookAtNorthbound},
+		{finding.PlaceSouthbound, lookAtSouthbound},
+		{finding.PlacePort, lookAtPort},
+		{finding.PlaceBinding, lookAtBinding},
 	}
 	back := []place{
-		{placeLease, lookAtLease},
-		{placeAddress, lookAtAddress},
-		{placeSecurity, lookAtPortSecurity},
+		{finding.PlaceLease, lookAtLease},
+		{finding.PlaceAddress, lookAtAddress},
+		{finding.PlaceSecurity, lookAtPortSecurity},
 		{"policies", lookAtPolicies},
-		{PlaceGateway, lookAtGateway},
-		{PlaceMTU, lookAtMTU},
-		{placeCheck, lookAtCheck},
+		{finding.PlaceGateway, lookAtGateway},
+		{finding.PlaceMTU, lookAtMTU},
+		{finding.PlaceCheck, lookAtCheck},
 	}
 	return slices.Concat(before, l.onNode(), toSwitch, l.toServer(), back)
 }
 
-const (
-	placePod         = "pod"
-	placeNetwork     = "network"
-	placeMapping     = "bridge mapping"
-	placePortLimit   = "port limit"
-	placeInterface   = "interface"
-	placeSouthbound  = "southbound database"
-	placePort        = "logical port"
-	placeBinding     = "binding"
-	placeGatewayNode = "gateway node"
-	placeAddress     = "address"
-	placeCheck       = "CNI CHECK"
-	placeFilters     = "node filters"
-	placeBandwidth   = "bandwidth"
-	placeNodePorts   = "node ports"
-	placeCall        = "CNI call"
-	placeServer      = "DHCP server"
-	placeLease       = "lease"
-	placeSecurity    = "port security"
-)
-
-// These are the places that Evidence.At can check for a whole network.
-const (
-	PlaceDaemon     = "node daemon"
-	PlaceVSwitch    = "Open vSwitch"
-	PlaceController = "controller"
-	PlaceNorthbound = "northbound database"
-	PlaceGateway    = tracerow.PlaceGateway
-	PlaceMTU        = "MTU"
-)
-
-var placesWithoutPod = []string{PlaceDaemon, PlaceVSwitch, PlaceController, PlaceNorthbound, PlaceGateway, PlaceMTU}
+var placesWithoutPod = []string{finding.PlaceDaemon, finding.PlaceVSwitch, finding.PlaceController, finding.PlaceNorthbound, finding.PlaceGateway, finding.PlaceMTU}
 
 // attachment is the evidence, with what is read from it more than once.
 type attachment struct {
@@ -133,11 +103,12 @@ const longAdd = 10 * time.Second
 func (a *attachment) unexplainedFailure() (f Result, broken bool) {
 	switch {
 	case a.add != nil && a.add.Error != "":
-		return failed(a.afterFailedAdd(), "%s", a.add.Error), true
+		return failed(podevent.NotAttached, "%s", a.add.Error).advise(a.afterFailedAdd()), true
 	case a.add != nil && a.add.Ended.IsZero() && a.now.Sub(a.add.Began) > longAdd:
-		return failed("see the node daemon's log", "under way for %v, at step %q", a.now.Sub(a.add.Began).Round(time.Second), a.add.Step), true
+		return failed(podevent.NotAttached, "under way for %v, at step %q", a.now.Sub(a.add.Began).Round(time.Second), a.add.Step).advise("see the node daemon's log"), true
 	case a.Node == nil && !a.address().IsValid() && (!a.hasGuest() || a.entry.DHCP.State == "") && !a.awaitsHotplug() && !a.guestIsElsewhere():
-		return failed("see the pod's Events, or have a user who may ask the daemons run this command", "no ADD has given the attachment an address"), true
+		return failed(podevent.NotAttached, "no ADD has given the attachment an address").
+			advise("see the pod's Events, or have a user who may ask the daemons run this command"), true
 	}
 	return Result{}, false
 }

@@ -16,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/tracerow"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -92,18 +93,18 @@ func TestDiagnose(t *testing.T) {
 		"may not ask":        {func(e *Evidence) { e.Node, e.NodeError = nil, forbidden }, "", ""},
 		"Open vSwitch down":  {func(e *Evidence) { e.Node.VSwitchError = "no session" }, "Open vSwitch", "no session"},
 		"no bridge mapping":  {func(e *Evidence) { e.Node.MappingError = "no bridge" }, "bridge mapping", "no bridge"},
-		"no call":            {func(e *Evidence) { failing(e, "", ""); e.Node.Add = nil }, placeCall, "has not called"},
-		"of another pod":     {func(e *Evidence) { failing(e, StepAwaitOVN, "x"); e.Node.Add.UID = "u0" }, placeCall, "has not called"},
-		"shim missing":       {func(e *Evidence) { failing(e, "", ""); e.Node.Add = nil; e.Node.PluginError = "no such file" }, placeCall, "no such file"},
+		"no call":            {func(e *Evidence) { failing(e, "", ""); e.Node.Add = nil }, finding.PlaceCall, "has not called"},
+		"of another pod":     {func(e *Evidence) { failing(e, StepAwaitOVN, "x"); e.Node.Add.UID = "u0" }, finding.PlaceCall, "has not called"},
+		"shim missing":       {func(e *Evidence) { failing(e, "", ""); e.Node.Add = nil; e.Node.PluginError = "no such file" }, finding.PlaceCall, "no such file"},
 		"shim missing, Event": {func(e *Evidence) {
 			failing(e, "", "")
 			e.Node.Add = nil
 			e.Events = []string{`X: failed to find plugin "ovn-k8s-cni-overlay" in path [/x]`}
-		}, placeCall, "/x"},
-		"old OVN-Kubernetes": {annotation(upstream), placeCall, "doesn't know ipam.type dhcp"},
-		"broken annotation":  {annotation("{"), placeCall, "not a JSON object"},
-		"undone by a DEL":    {func(e *Evidence) { failing(e, StepLast, "") }, placeCall, "a DEL has undone it"},
-		"cause not known":    {func(e *Evidence) { failing(e, "plug", "no memory") }, placeCall, "no memory"},
+		}, finding.PlaceCall, "/x"},
+		"old OVN-Kubernetes": {annotation(upstream), finding.PlaceCall, "doesn't know ipam.type dhcp"},
+		"broken annotation":  {annotation("{"), finding.PlaceCall, "not a JSON object"},
+		"undone by a DEL":    {func(e *Evidence) { failing(e, StepLast, "") }, finding.PlaceCall, "a DEL has undone it"},
+		"cause not known":    {func(e *Evidence) { failing(e, "plug", "no memory") }, finding.PlaceCall, "no memory"},
 		"controller down":    {func(e *Evidence) { e.Controller, e.ControllerError = nil, errors.New("refused") }, "controller", "refused"},
 		"zone without node":  {func(e *Evidence) { *e.Controller = Controller{ZoneError: "has no node"} }, "controller", "has no node"},
 		"NB down":            {func(e *Evidence) { *e.Controller = Controller{Busy: true, NorthboundError: "refused"} }, "northbound database", "refused"},

@@ -13,13 +13,10 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/tracerow"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
-
-// PlaceDrops is the place of the findings about dropped frames. There is one for each reason.
-const PlaceDrops = tracerow.PlaceDrops
 
 // Drop describes the frames of an attachment that were dropped for one reason.
 type Drop struct {
@@ -88,7 +85,7 @@ func (a *attachment) nodeReportsDrops() bool { return a.Node != nil && a.Node.Dr
 func (a *attachment) dropFindings() (findings []Result) {
 	if apierrors.IsForbidden(a.NodeError) {
 		r := unknown(notAsked)
-		r.Place = PlaceDrops
+		r.Place = finding.PlaceDrops
 		return []Result{r}
 	}
 	if !a.nodeReportsDrops() {
@@ -102,7 +99,7 @@ func (a *attachment) dropFindings() (findings []Result) {
 		findings = append(findings, a.dropResult(d, ""))
 	}
 	if a.Node.SamplingError != "" {
-		findings = append(findings, warning("correct that on the node; its daemon keeps retrying", "what port security drops is unknown: %s", a.Node.SamplingError).as(reasonDropsUnknown))
+		findings = append(findings, warning(podevent.DropsUnknown, "what port security drops is unknown: %s", a.Node.SamplingError).advise("correct that on the node; its daemon keeps retrying"))
 	}
 	if a.Node.DropsUnsettled {
 		findings = append(findings, pending("not known yet: port security has dropped frames, but a start or a new address may explain that; try again in a minute"))
@@ -111,7 +108,7 @@ func (a *attachment) dropFindings() (findings []Result) {
 		findings = append(findings, ok("none by port security or the node's filters"))
 	}
 	for i := range findings {
-		findings[i].Place = PlaceDrops
+		findings[i].Place = finding.PlaceDrops
 	}
 	return findings
 }
@@ -133,17 +130,17 @@ func (a *attachment) dropResult(d Drop, intro string) Result {
 	case d.Request != nil:
 		e = explainedBy(d.Cause, "check that no other host has the address, which this older node daemon has not done; then: "+d.Remedy)
 	}
-	r := warning("", "%s%s; %s%s", intro, e.cause, d.count(), d.examples())
+	reason := DropReason(d.Reason).findingReason(podnet.VMName(a.Subject) != "")
+	r := warning(reason, "%s%s; %s%s", intro, e.cause, d.count(), d.examples())
 	r.Observations[0].Time = d.Last
 	r.Observations[0].Since = since
-	reason := DropReason(d.Reason).findingReason(podnet.VMName(a.Subject) != "")
 	impact := DropImpact(d)
 	// The entry knows better than an older daemon's answer, and than the few frames of a guest that is cut off.
 	isRecorded := slices.ContainsFunc(a.record.NodeProblems, func(p entryproblem.Problem) bool { return p.Reason == reason && !p.Advisory })
 	if isRecorded && (!d.hasFacts() || !d.Facts.Port.HasAddress) {
 		impact = finding.Outage
 	}
-	return r.as(reason).withImpact(impact).withRemedies(e.remedies...)
+	return r.withImpact(impact).withRemedies(e.remedies...)
 }
 
 func (d Drop) count() string {

@@ -111,7 +111,7 @@ func (a *attachment) eventFindings() (findings []finding.Finding) {
 		}
 		f := a.newFinding(e.Reason, e.Message)
 		f.Observations[0].Time = e.Time
-		if entryproblem.IsAdvisory(e.Reason) || e.origin == fromNode && !explainsMissingAddress(e.Reason) {
+		if entryproblem.IsAdvisory(e.Reason) || e.origin == fromNode && !finding.RowOf(e.Reason).Has(finding.LacksAddress) {
 			f.Impact = finding.Advice
 		}
 		if e.Reason == podevent.FailedCreatePodSandBox {
@@ -131,7 +131,7 @@ func (a *attachment) stillApplies(e Event) bool {
 		return true
 	case e.origin == fromController:
 		return !a.hasEntry // It may say why the last ADD has failed.
-	case e.facts != "" && !e.isAbout(a.NADKey), a.isRecorded(e.Reason), IsMeasured(e.Reason):
+	case e.facts != "" && !e.isAbout(a.NADKey), a.isRecorded(e.Reason), finding.RowOf(e.Reason).Has(finding.Measured):
 		return false
 	case e.Reason == podevent.FailedCreatePodSandBox:
 		return a.isStarting()
@@ -166,21 +166,8 @@ func (a *attachment) showsEndOf(e Event) bool {
 	return false
 }
 
-// explainsMissingAddress reports whether the node's Events with this reason say why a workload lacks an address that it needs.
-func explainsMissingAddress(reason string) bool {
-	return slices.Contains([]string{podevent.DHCPLeaseLost, podevent.MACAddressInUse, podevent.FailedCreatePodSandBox, podevent.AddressNotAdopted}, reason)
-}
-
-// incidents are the reasons of Events about one moment. While such a thing goes on and does harm, another finding says so.
-var incidents = []string{
-	podevent.PortSecurityDropped, podevent.ForeignMACDropped, podevent.VirtualMACDropped, podevent.ForwardedTrafficDropped, podevent.FramesDropped,
-	podevent.DHCPServerBlocked, podevent.DHCPMessageDropped, podevent.StationRejected, podevent.GuestFloods, podevent.GuestNotConnected,
-	podevent.DHCPAddressRefused, podevent.DHCPClientIDDiffers, podevent.DHCPRenewalEnded, podevent.StartedOnStoredLease,
-	podevent.PodNetworksRestored, podevent.NetworkNamespaceNotMounted, podevent.InternalError,
-}
-
 // IsStaleAdvice reports whether advice that an Event has given at some time no longer says anything about the present.
 func IsStaleAdvice(now time.Time, reason string, reported time.Time) bool {
 	const lifetime = 6 * time.Minute // The Event about a guest's ARP is repeated after five.
-	return !reported.IsZero() && now.Sub(reported) > lifetime && slices.Contains(incidents, reason)
+	return !reported.IsZero() && now.Sub(reported) > lifetime && finding.RowOf(reason).Has(finding.Incident)
 }

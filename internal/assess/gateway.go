@@ -3,7 +3,10 @@
 
 package assess
 
-import "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+import (
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
 
 // gatewayOfOlderNode is lookAtGateway for the daemons up to v0.5.0, which send single requests and compare nothing.
 func (a *attachment) gatewayOfOlderNode() Result {
@@ -15,7 +18,7 @@ func (a *attachment) gatewayOfOlderNode() Result {
 		if a.isIPv6Only() {
 			request = "a neighbor solicitation"
 		}
-		return failed(a.layout.hints().silentGateway, "%s from the pod's address failed: %s", request, a.Node.Gateway.Error)
+		return failed(podevent.SiteUnreachable, "%s from the pod's address failed: %s", request, a.Node.Gateway.Error).advise(a.layout.hints().silentGateway)
 	case a.Node.Site != nil && a.Node.Site.Error != "":
 		return a.silentSite()
 	case a.Node.Gateway != nil:
@@ -38,13 +41,13 @@ func (a *attachment) silentSite() Result {
 	_, overlay := a.layout.(layer2)
 	switch {
 	case overlay && (a.Controller == nil || len(a.Controller.Policies) > 0):
-		return warning(remedy, "%s, but a policy may be dropping them", a.Node.Site.Error)
+		return warning(podevent.CheckWarned, "%s, but a policy may be dropping them", a.Node.Site.Error).advise(remedy)
 	case a.isIPv6Only() && a.entry.Static.IPv6().IsValid():
-		return warning(remedy, "%s, but a static address needs no router", a.Node.Site.Error)
+		return warning(podevent.CheckWarned, "%s, but a static address needs no router", a.Node.Site.Error).advise(remedy)
 	case a.isIPv6Only(), a.isStaticOnly(), a.isAdopted():
-		return failed(remedy, "%s", a.Node.Site.Error)
+		return failed(podevent.SiteUnreachable, "%s", a.Node.Site.Error).advise(remedy)
 	}
-	return failed(remedy, "%s, and no DHCP server answers either", a.Node.Site.Error)
+	return failed(podevent.SiteUnreachable, "%s, and no DHCP server answers either", a.Node.Site.Error).advise(remedy)
 }
 
 const guestElsewhere = "the virtual machine's guest runs in another pod"

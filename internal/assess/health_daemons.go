@@ -48,7 +48,7 @@ func (h *Health) addDaemons(c Cluster) {
 	for _, node := range slices.Sorted(maps.Keys(d.Nodes)) {
 		d.eachProblem(node, func(reason, observation string) {
 			f := riskOf(finding.Subject{Kind: finding.Node, Name: node, Node: node}, reason, observation)
-			f.Remedies = []finding.Remedy{{Text: remedyFor(reason)}}
+			f.Remedies = []finding.Remedy{{Text: finding.RowOf(reason).Step()}}
 			h.Findings = append(h.Findings, f)
 		})
 	}

@@ -89,6 +89,6 @@ func (h *Health) addMissingOffer(r ResourceHealth, nads []ReportedObject) {
 		all.add(obstacleOf(r.Name, nads[0].Namespace+"/"+nads[0].Name, why), r.NotOfferedBy[why]...)
 	}
 	for _, nad := range nads {
-		h.Findings = append(h.Findings, all.explain(nad.findingOf(reasonNoNodeForNetwork, "no node offers its resource, so workloads that request it can't start or migrate")))
+		h.Findings = append(h.Findings, all.explain(nad.findingOf(podevent.NoNodeForNetwork, "no node offers its resource, so workloads that request it can't start or migrate")))
 	}
 }

@@ -42,13 +42,13 @@ const checkIPv6Source = "check that a router on the network advertises a prefix 
 func (a *attachment) ipv6Lease() Result {
 	switch {
 	case a.stuckAt(StepAcquireIPv6):
-		return failed(checkIPv6Source, "%s", cmp.Or(a.add.Error, "the ADD is waiting for a router or a DHCPv6 server"))
+		return failed(podevent.NotAttached, "%s", cmp.Or(a.add.Error, "the ADD is waiting for a router or a DHCPv6 server")).advise(checkIPv6Source)
 	case a.entry.DHCP.State == "":
 		return pending("there is no address yet")
 	case !a.entry.DHCP.IPv6Only && !a.address().IsValid():
-		return failed(a.recreate(), "the pod was attached while the network had IPv4, which OVN now drops, and it has no IPv6 address").as(podevent.IPFamilyTurnedOff)
+		return failed(podevent.IPFamilyTurnedOff, "the pod was attached while the network had IPv4, which OVN now drops, and it has no IPv6 address").advise(a.recreate())
 	case !a.entry.DHCP.IPv6Only:
-		return warning(a.recreate(), "the pod was attached while the network had IPv4, which OVN now drops").as(podevent.IPFamilyTurnedOff)
+		return warning(podevent.IPFamilyTurnedOff, "the pod was attached while the network had IPv4, which OVN now drops").advise(a.recreate())
 	case a.address().IsValid():
 		return ok("IPv6 only: %s", strings.Join(podnet.Texts(a.ipv6()), ", "))
 	case a.guestIsElsewhere():

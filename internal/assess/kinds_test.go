@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/tracerow"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -64,15 +65,15 @@ func TestFailsExactlyIfBroken(t *testing.T) {
 		"mistaken key, running pod":    {[]change{mistakenKey}, ""},
 		"mistaken key, new pod":        {[]change{mistakenKey, notAdded}, "network"},
 		"Event outlives its cause":     {[]change{mayNotAsk, oldEvent}, ""},
-		"no address, may not ask":      {[]change{notAdded, mayNotAsk}, placeCall},
-		"ADD hangs":                    {[]change{notAdded, hanging}, placeCall},
+		"no address, may not ask":      {[]change{notAdded, mayNotAsk}, finding.PlaceCall},
+		"ADD hangs":                    {[]change{notAdded, hanging}, finding.PlaceCall},
 		"guest without a lease":        {[]change{guest, noLease, asksInVain}, "lease"},
 		"target without a lease":       {[]change{guest, noLease, target}, ""},
 		"guest while server is down":   {[]change{guest, site(Reply{})}, ""},
-		"guest is cut off":             {[]change{guest, cutOff}, PlaceGateway},
+		"guest is cut off":             {[]change{guest, cutOff}, finding.PlaceGateway},
 		"source's node is cut off":     {[]change{guest, target, cutOff}, ""},
 		"overlay while server is down": {[]change{overlay, site(Reply{})}, ""},
-		"overlay is cut off":           {[]change{overlay, cutOff}, PlaceGateway},
+		"overlay is cut off":           {[]change{overlay, cutOff}, finding.PlaceGateway},
 		"policy may stop the test":     {[]change{overlay, cutOff, noIngress}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -103,7 +104,7 @@ func TestUnfinishedTestOfTheSiteIsReported(t *testing.T) {
 	e.Node.SiteUntested = "context deadline exceeded"
 	findings := Diagnose(now, *e)
 	reported := slices.ContainsFunc(findings, func(f tracerow.Finding) bool {
-		return f.Place == PlaceGateway && f.Verdict == Unknown && strings.Contains(f.Evidence, e.Node.SiteUntested)
+		return f.Place == finding.PlaceGateway && f.Verdict == Unknown && strings.Contains(f.Evidence, e.Node.SiteUntested)
 	})
 	if !reported {
 		t.Errorf("the gateway is not unknown:\n%s", tracerow.Text(findings))

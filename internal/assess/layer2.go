@@ -15,11 +15,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-const (
-	placeHop   = "next hop"
-	placeScope = "scope"
-)
-
 // layer2 is the layout of an overlay, whose router relays DHCP through a gateway node.
 type layer2 struct {
 	conf   *podnet.NetConf
@@ -45,11 +40,11 @@ func (layer2) onNode() []place { return nil }
 
 func (l layer2) toServer() []place {
 	return []place{
-		{placeGatewayNode, l.lookAtGatewayNode},
-		{placeMapping, l.lookAtMapping},
-		{placeHop, l.lookAtNextHop},
-		{placeServer, lookAtServers},
-		{placeScope, l.lookAtScope},
+		{finding.PlaceGatewayNode, l.lookAtGatewayNode},
+		{finding.PlaceMapping, l.lookAtMapping},
+		{finding.PlaceHop, l.lookAtNextHop},
+		{finding.PlaceServer, lookAtServers},
+		{finding.PlaceScope, l.lookAtScope},
 	}
 }
 
@@ -120,16 +115,17 @@ func (l layer2) gatewayNode(a *attachment, uplink *Uplink) Result {
 	active := uplink.active()
 	switch {
 	case len(uplink.Gateways) == 0:
-		return failed(unknownChassis, "no gateway node has the uplink's port: OVN has no chassis for it")
+		return failed(podevent.NoGatewayNode, "no gateway node has the uplink's port: OVN has no chassis for it").advise(unknownChassis)
 	case active == nil:
-		return failed("check ovn-controller there, its log, and the tunnels between the nodes", "no gateway node has the uplink's port: it is not claimed by %s", strings.Join(standby, " or "))
+		return failed(podevent.NoGatewayNode, "no gateway node has the uplink's port: it is not claimed by %s", strings.Join(standby, " or ")).
+			advise("check ovn-controller there, its log, and the tunnels between the nodes")
 	}
 	text := active.Name + " is active"
 	if len(standby) > 0 {
 		text += "; standby: " + strings.Join(standby, ", ")
 	}
 	if len(uplink.Gateways)+len(a.Controller.UnmappedGateways) < len(nodes) {
-		return warning(unknownChassis, "%s; OVN has a chassis for only %d of the %d gateway nodes", text, len(uplink.Gateways), len(nodes))
+		return warning(podevent.UnknownGatewayNode, "%s; OVN has a chassis for only %d of the %d gateway nodes", text, len(uplink.Gateways), len(nodes)).advise(unknownChassis)
 	}
 	if uplink.RouterNode != "" && !a.siteAnswers() {
 		return unknown("not checked: %s should be active, but the controller of its zone hasn't confirmed that", active.Name)
@@ -150,12 +146,15 @@ func (l layer2) lookAtMapping(a *attachment) Result {
 	case len(uplink.Gateways) == 0:
 		return pending("there is no gateway node")
 	case active != nil && lacks(*active):
-		return failed(a.mapBridge(lacking, name), "the active gateway node, %s, has no bridge mapping for physical network %s", active.Name, name).as(podevent.NoGatewayNode)
+		return failed(podevent.NoGatewayNode, "the active gateway node, %s, has no bridge mapping for physical network %s", active.Name, name).
+			advise(a.mapBridge(lacking, name))
 	case lacking != "":
-		return warning(a.mapBridge(lacking, name), "a failover to %s would cut the network off: no bridge mapping for physical network %s", lacking, name).withImpact(finding.AtRisk)
+		return warning(podevent.UnmappedGatewayNode, "a failover to %s would cut the network off: no bridge mapping for physical network %s", lacking, name).
+			advise(a.mapBridge(lacking, name)).withImpact(finding.AtRisk)
 	case len(a.Controller.UnmappedGateways) > 0:
 		unmapped := strings.Join(a.Controller.UnmappedGateways, ", ")
-		return warning(a.mapBridge(unmapped, name), "the controller passes over %s: no bridge mapping for physical network %s", unmapped, name)
+		return warning(podevent.UnmappedGatewayNode, "the controller passes over %s: no bridge mapping for physical network %s", unmapped, name).
+			advise(a.mapBridge(unmapped, name))
 	}
 	return ok("each gateway node has one for physical network %s", name)
 }
@@ -178,7 +177,8 @@ func (l layer2) lookAtNextHop(a *attachment) Result {
 	case a.siteAnswers() && hop == l.router.NextHop:
 		return ok("%s answers the node's probes", hop)
 	case a.siteAnswers():
-		return warning("check the DHCP server's host, and ipam.relay.server", "the router has got no answer to ARP from %s, although %s answers", hop, l.router.NextHop)
+		return warning(podevent.NextHopSilent, "the router has got no answer to ARP from %s, although %s answers", hop, l.router.NextHop).
+			advise("check the DHCP server's host, and ipam.relay.server")
 	}
 	remedy := fmt.Sprintf("check that the active gateway node's bridge exists and reaches %s, that its switch port has the VLAN, and that its ovn-controller is running. If a setting is wrong, %s",
 		hop, a.changeNetwork("ipam.relay or vlanID"))
@@ -186,7 +186,7 @@ func (l layer2) lookAtNextHop(a *attachment) Result {
 	if active := uplink.active(); active != nil && active.Name != a.node { // The router asks only if a request gets to it.
 		causes = append(causes, Tunnel)
 	}
-	return failed("", "the router has got no answer to ARP from %s on %s", hop, l.uplink()).causedByOneOf(causes...)
+	return failed(podevent.NextHopSilent, "the router has got no answer to ARP from %s on %s", hop, l.uplink()).causedByOneOf(causes...)
 }
 
 // surveyed reports whether the node has sent requests to find the DHCP servers.
@@ -223,13 +223,14 @@ func (l layer2) lookAtScope(a *attachment) Result {
 	lease := l.mismatch(leased, a.leasedGateway())
 	switch {
 	case lease != "" && s.Offer.IsValid() && offer == "":
-		return failed("the server's offers to new clients are right: check for a reservation with options of its own; then wait for the renewal, or "+a.recreate(), "the pod's lease %s", lease)
+		return failed(podevent.DHCPScopeMismatch, "the pod's lease %s", lease).
+			advise("the server's offers to new clients are right: check for a reservation with options of its own; then wait for the renewal, or " + a.recreate())
 	case lease != "":
-		return failed(remedy, "the pod's lease %s", lease)
+		return failed(podevent.DHCPScopeMismatch, "the pod's lease %s", lease).advise(remedy)
 	case offer != "" && a.hasAddress():
-		return warning(remedy, "the pod has an address, but the server's offer to a new client %s", offer)
+		return warning(podevent.DHCPScopeMismatch, "the pod has an address, but the server's offer to a new client %s", offer).advise(remedy)
 	case offer != "":
-		return failed(remedy, "the server's offer %s", offer)
+		return failed(podevent.DHCPScopeMismatch, "the server's offer %s", offer).advise(remedy)
 	case !s.Offer.IsValid() && !leased.IsValid() && a.hasAddress():
 		return skipped("the address has come without a lease, and there is no offer to check")
 	case !s.Offer.IsValid() && !leased.IsValid():

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/tracerow"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -76,11 +77,11 @@ func TestDiagnoseLayer2(t *testing.T) {
 		"server on the uplink":     {[]change{silent, noHop, configured(strings.Replace(overlayNAD, "10.2.0.2", "10.1.192.2", 1))}, "next hop", Failed, "from 10.1.192.2"},
 		"next hop wasn't asked":    {[]change{noSurvey, noHop}, "next hop", Unknown, "may not have asked"},
 		"offer proves the hop":     {[]change{noHop}, "next hop", OK, "10.1.192.1"},
-		"no offer":                 {[]change{noLease, silent}, placeServer, Failed, "no offer comes from 10.2.0.2"},
-		"no offer, with a lease":   {[]change{silent}, placeServer, Warning, "no offer comes from 10.2.0.2"},
-		"no survey":                {[]change{noSurvey}, placeServer, Unknown, "no port"},
-		"only a NAK":               {[]change{noLease, offering("", "")}, placeServer, Failed, "no offer arrives"},
-		"only a NAK, with a lease": {[]change{offering("", "")}, placeServer, Warning, "no offer arrives"},
+		"no offer":                 {[]change{noLease, silent}, finding.PlaceServer, Failed, "no offer comes from 10.2.0.2"},
+		"no offer, with a lease":   {[]change{silent}, finding.PlaceServer, Warning, "no offer comes from 10.2.0.2"},
+		"no survey":                {[]change{noSurvey}, finding.PlaceServer, Unknown, "no port"},
+		"only a NAK":               {[]change{noLease, offering("", "")}, finding.PlaceServer, Failed, "no offer arrives"},
+		"only a NAK, with a lease": {[]change{offering("", "")}, finding.PlaceServer, Warning, "no offer arrives"},
 		"learned address":          {[]change{leased(overlayEntry, strings.Replace(open, "10.1.192.", "10.50.0.", 1))}, "scope", OK, "router 10.50.0.1"},
 		"offer's router":           {[]change{noLease, offering("10.50.0.9/24", "10.50.0.254")}, "scope", Failed, "10.50.0.254 instead of 10.50.0.1"},
 		"offer without router":     {[]change{noLease, offering("10.50.0.9/24", "")}, "scope", Failed, "no usable router"},

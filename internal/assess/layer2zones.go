@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
 // Zones says how one zone sees the others on a layer2 network.
@@ -30,9 +31,9 @@ func withZoneFaults(f Result, zones *Zones) Result {
 	const remedy = "give each node its own ID, and each zone a chassis for every other node (docs/concepts/layer2.md#zones); beside OVN-Kubernetes, see the log of ovnkube-controller"
 	faults := strings.Join(zones.Faults, "; ")
 	if f.Verdict == Failed {
-		return failed(remedy, "%s", faults).as(reasonZoneCutOff)
+		return failed(podevent.ZoneUnreachable, "%s", faults).advise(remedy)
 	}
-	return warning(remedy, "%s; but %s", f.Observations[0].Text, faults).as(reasonZoneCutOff).withImpact(finding.AtRisk)
+	return warning(podevent.ZoneUnreachable, "%s; but %s", f.Observations[0].Text, faults).advise(remedy).withImpact(finding.AtRisk)
 }
 
 // isRouterElsewhere reports whether the network's router is in another zone than the pod.

@@ -6,6 +6,7 @@ package assess
 import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -64,9 +65,9 @@ func (l localnet) moved(conf *podnet.NetConf, n *Node) string {
 	return n.movedTo(l.describe(conf))
 }
 
-func (localnet) onNode() []place { return []place{{placeMapping, lookAtMapping}} }
+func (localnet) onNode() []place { return []place{{finding.PlaceMapping, lookAtMapping}} }
 
-func (localnet) toServer() []place { return []place{{placeServer, lookAtServers}} }
+func (localnet) toServer() []place { return []place{{finding.PlaceServer, lookAtServers}} }
 
 func (localnet) hints() hints {
 	return hints{

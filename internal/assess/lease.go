@@ -44,11 +44,7 @@ func (a *attachment) onStoredLease() bool {
 // lookAtLease looks at the result of the pod's own requests. It starts from the findings that status has.
 func lookAtLease(a *attachment) Result {
 	if a.Node != nil && a.Node.RenewalError != "" {
-		r := failed(remedyFor(podevent.RenewalNotSent), "%s", a.Node.RenewalError).as(podevent.RenewalNotSent)
-		if !a.hasUsableAddress() {
-			r.Impact = finding.Outage
-		}
-		return r
+		return failed(podevent.RenewalNotSent, "%s", a.Node.RenewalError).advise(finding.RowOf(podevent.RenewalNotSent).Step())
 	}
 	live := a.leaseOfKind()
 	recorded := a.leaseResult()
@@ -75,7 +71,7 @@ func (a *attachment) leaseOfKind() Result {
 	case a.isStaticOnly():
 		return a.chosenLease()
 	case a.stuckAt(StepAcquireLease):
-		return a.leaseOfAdd().as(podevent.NotAttached)
+		return a.leaseOfAdd()
 	case a.hasAddress():
 		return a.presentLease()
 	case a.guestIsElsewhere():
@@ -94,39 +90,45 @@ func (a *attachment) leaseOfAdd() Result {
 	answers := a.checkServerLog(entryproblem.Problem{})
 	switch {
 	case a.add.DHCP != nil && a.add.DHCP.Mismatch != "":
-		return failed("make ips in the pod's network selection agree with the DHCP server's reservation and subnet: see docs/guides/fixed-address.md", "%s", a.add.DHCP.Mismatch)
+		return failed(podevent.NotAttached, "%s", a.add.DHCP.Mismatch).
+			advise("make ips in the pod's network selection agree with the DHCP server's reservation and subnet: see docs/guides/fixed-address.md")
 	case a.add.DHCP != nil && a.add.DHCP.Refusals > 0:
-		return failed(answers+"; another server or client may have the address", "the DHCP server refuses the pod: %d NAK, the last: %s", a.add.DHCP.Refusals, a.add.DHCP.Refusal)
+		return failed(podevent.NotAttached, "the DHCP server refuses the pod: %d NAK, the last: %s", a.add.DHCP.Refusals, a.add.DHCP.Refusal).
+			advise(answers + "; another server or client may have the address")
 	case a.add.DHCP != nil && a.add.DHCP.Conflict != "":
-		return failed("find out which host uses the address without a lease", "the pod has declined the address from the DHCP server: %s", a.add.DHCP.Conflict)
+		return failed(podevent.NotAttached, "the pod has declined the address from the DHCP server: %s", a.add.DHCP.Conflict).
+			advise("find out which host uses the address without a lease")
 	case a.add.Error != "":
-		return failed(answers+". If the next try succeeds, "+a.layout.hints().slowLease, "%s", a.add.Error)
+		return failed(podevent.NotAttached, "%s", a.add.Error).advise(answers + ". If the next try succeeds, " + a.layout.hints().slowLease)
 	}
-	return failed(answers, "the pod has been asking for an address for %v", a.now.Sub(a.add.Began).Round(time.Second))
+	return failed(podevent.NotAttached, "the pod has been asking for an address for %v", a.now.Sub(a.add.Began).Round(time.Second)).advise(answers)
 }
 
 func (a *attachment) presentLease() Result {
 	ipv6 := strings.Join(podnet.Texts(a.ipv6()), ", ")
 	switch d := a.entry.DHCP; {
 	case d.Renewal.Doubted:
-		return warning("nothing; the node daemon asks for a new lease if the guest goes on using the address", "a RELEASE or NAK has ended the lease of %s", a.entry.Leased()).as(reasonAddressChanging)
+		return warning(podevent.AddressChanging, "a RELEASE or NAK has ended the lease of %s", a.entry.Leased()).
+			advise("nothing; the node daemon asks for a new lease if the guest goes on using the address")
 	case a.isLeaseOverdue(): // The node may be unable to say so.
-		return warning(a.checkServerLog(entryproblem.Problem{}), "%s; the lease ended at %s, and no renewal is recorded; the guest keeps the address meanwhile", a.entry.Leased(), localTime(d.Expires)).
-			as(podevent.DHCPLeaseOverdue).withImpact(finding.AtRisk)
+		return warning(podevent.DHCPLeaseOverdue, "%s; the lease ended at %s, and no renewal is recorded; the guest keeps the address meanwhile", a.entry.Leased(), localTime(d.Expires)).
+			advise(a.checkServerLog(entryproblem.Problem{})).withImpact(finding.AtRisk)
 	case a.onStoredLease():
-		return warning("make sure that the DHCP server answers before the lease ends", "%s; the virtual machine has started on this stored lease, and no DHCP server was seen to confirm it", a.lease()).
-			as(podevent.StartedOnStoredLease)
+		return warning(podevent.StartedOnStoredLease, "%s; the virtual machine has started on this stored lease, and no DHCP server was seen to confirm it", a.lease()).
+			advise("make sure that the DHCP server answers before the lease ends")
 	case d.Answer != nil && !d.Expires.IsZero() && !a.now.Before(d.Answer.End(d.Expires)):
-		return warning("check that the DHCP server is running", "%s; the lease was not renewed in time", a.lease()).as(podevent.DHCPRenewalUnanswered).withImpact(finding.AtRisk)
+		return warning(podevent.DHCPRenewalUnanswered, "%s; the lease was not renewed in time", a.lease()).
+			advise("check that the DHCP server is running").withImpact(finding.AtRisk)
 	case a.Node != nil && a.Node.Add != nil && a.Node.Add.Leased >= forwardingDelay:
-		return warning("nothing if the network or its server was repaired meanwhile; otherwise "+a.layout.hints().slowLease, "%s, but the first lease took %v", a.lease(), a.Node.Add.Leased.Round(time.Second)).as(reasonSlowLease)
+		return warning(podevent.FirstLeaseSlow, "%s, but the first lease took %v", a.lease(), a.Node.Add.Leased.Round(time.Second)).
+			advise("nothing if the network or its server was repaired meanwhile; otherwise " + a.layout.hints().slowLease)
 	case d.Answer != nil:
 		return ok("%s; OVN answers the guest", a.lease())
 	case ipv6 != "":
 		return ok("%s; IPv6: %s", a.lease(), ipv6)
 	case d.IPv6:
-		return warning("if the workload needs IPv6, check that a router on the network announces a prefix for such addresses, or that a DHCPv6 server answers (docs/guides/ipv6.md)",
-			"%s; no IPv6 address", a.lease()).as(reasonNoAddressSeen)
+		return warning(podevent.NoAddressSeen, "%s; no IPv6 address", a.lease()).
+			advise("if the workload needs IPv6, check that a router on the network announces a prefix for such addresses, or that a DHCPv6 server answers (docs/guides/ipv6.md)")
 	}
 	return ok("%s", a.lease())
 }

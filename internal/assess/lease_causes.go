@@ -17,6 +17,13 @@ import (
 
 // withLeaseCause adds the cause of unanswered requests, as far as one entry or a trace's survey shows it.
 func (a *attachment) withLeaseCause(f finding.Finding, p entryproblem.Problem) finding.Finding {
+	isRefused := p.DHCP.Refusal.Server.IsValid() && p.DHCP.Refusal.Server == p.DHCP.Server
+	if origin, isConsequence := a.originOf(f); isConsequence && !isRefused {
+		f.Observations = append(f.Observations, finding.Observation{Text: "that follows from " + origin.Reason})
+		f.Causes = origin.Causes
+		f.Remedies = origin.Remedies
+		return f
+	}
 	why := Result{}.causedBy(a.leaseCause(p))
 	if a.surveyConfirms(p) {
 		why = a.judgeServersFor(dhcpClient{need: needsLease, macText: a.macText(), isVM: a.hasGuest(), wasServed: true, isAskedFor: true})
@@ -37,7 +44,7 @@ func (a *attachment) surveyConfirms(p entryproblem.Problem) bool {
 	if !a.surveyed() || a.conf == nil || !a.ExpectsServer() || !p.DHCP.Server.Is4() || hasAnswered {
 		return false
 	}
-	return a.siteAnswers() && a.blockerOfDHCP() == "" && len(a.answeringServers()) == 0
+	return a.siteAnswers() && len(a.answeringServers()) == 0
 }
 
 // answeringServers returns the DHCP servers that have just answered the node, or a pod there. Only a trace knows any.
@@ -58,13 +65,11 @@ func (a *attachment) serverAnswersNow(p entryproblem.Problem) bool {
 
 func (a *attachment) leaseCause(p entryproblem.Problem) Cause {
 	site := sitereport.ReportIn(podnet.AnnotationKeyOf(a.Subject).Value(a.Subject), a.NADKey)
-	switch blocker := a.blockerOfDHCP(); {
+	switch {
 	case a.entry.DHCP.StaticOnly && !p.DHCP.Address.Is6():
 		return Cause{"static-network", "ipam.ipv4 is static, so no DHCP server is expected", "configure a static address in the guest, or turn off its DHCP client on this NIC"}
 	case p.DHCP.Refusal.Server.IsValid() && p.DHCP.Refusal.Server == p.DHCP.Server:
 		return a.endingCause(p)
-	case blocker != "":
-		return unknownCause("first fix " + blocker + ", which may keep the requests from the server")
 	case p.DHCP.Address.Is6():
 		return unknownCause("check the DHCPv6 server and the way to it")
 	case p.DHCP.ServerTest == entryproblem.ServerAnswers && p.Fact.MAC == "" && a.entry.DHCP.Renewal.Ending == podnet.EndingSilence:
@@ -83,16 +88,15 @@ func (a *attachment) leaseCause(p entryproblem.Problem) Cause {
 	return unknownCause("check the DHCP server and the way to it, and " + a.checkServerLog(p))
 }
 
-// blockerOfDHCP returns the reason of a recorded fault that can stop DHCP messages too, or "".
-func (a *attachment) blockerOfDHCP() string {
-	blockers := []string{
-		podevent.InterfaceBroken, podevent.RenewalNotSent, podevent.NoBridgeMapping, podevent.PortNotBound, podevent.NoGatewayNode,
-		podevent.SiteUnreachable, podevent.GatewaySilent,
+// originOf returns a recorded fault that also keeps the client's requests from the server.
+func (a *attachment) originOf(f finding.Finding) (finding.Finding, bool) {
+	var faults []finding.Finding
+	for _, p := range slices.Concat(a.record.NodeProblems, a.record.PortProblems) {
+		if !IsAboutDHCPClient(p) {
+			faults = append(faults, a.problemFinding(p))
+		}
 	}
-	if i := slices.IndexFunc(blockers, a.isRecorded); i >= 0 {
-		return blockers[i]
-	}
-	return ""
+	return f.Origin(finding.WithoutConsequences(faults))
 }
 
 // endingCause is the cause for a server that runs, but won't renew a lease.

@@ -44,7 +44,7 @@ func (a *attachment) underAudit(findings []finding.Finding) []finding.Finding {
 		return findings
 	}
 	findings = slices.DeleteFunc(findings, func(f finding.Finding) bool {
-		return podevent.IsAboutEnforcement(f.Reason)
+		return finding.RowOf(f.Reason).Has(finding.Enforcement)
 	})
 	if !state.IsFull() {
 		return findings
@@ -158,8 +158,7 @@ func (a *attachment) serverObservations(p entryproblem.Problem) (all []finding.O
 func (a *attachment) leaseResult() Result {
 	findings := slices.DeleteFunc(a.recordedFindings(), func(f finding.Finding) bool {
 		isCutOff := f.Reason == podevent.PortSecurityDropped && a.hasGuest() && !a.hasConfirmedAddress() && !a.showsDrops()
-		m := meaningOf(f.Reason)
-		return !isCutOff && (m.place != placeLease || m.isRechecked != nil && m.isRechecked(a))
+		return !isCutOff && (finding.RowOf(f.Reason).Place != finding.PlaceLease || a.hasRechecked(f.Reason))
 	})
 	if len(findings) == 0 {
 		return Result{}

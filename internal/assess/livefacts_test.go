@@ -77,7 +77,7 @@ func TestImpactOfInvalidPolicy(t *testing.T) {
 func TestTraceWarnsOfMissingSubnetRoute(t *testing.T) {
 	e := healthy()
 	e.Node.LacksSubnetRoute = true
-	if r := tracedAt(e, placeInterface); r.Verdict != Warning || !strings.Contains(r.Message(), "10.1.192.0/24") {
+	if r := tracedAt(e, finding.PlaceInterface); r.Verdict != Warning || !strings.Contains(r.Message(), "10.1.192.0/24") {
 		t.Errorf("got %+v, want a warning about the subnet", r.Row())
 	}
 }
@@ -88,15 +88,15 @@ func TestSurveyRefinesRecordedLeaseProblem(t *testing.T) {
 	for reason, annotation := range map[string]string{podevent.DHCPRenewalUnanswered: bound, podevent.DHCPLeaseLost: lost} {
 		e := withNodeProblem(t, annotation, entryproblem.Problem{Reason: reason, Message: "x", DHCP: history})
 		e.Node.Reachability = &Reachability{Verdict: "reachable", Peer: gateway, Passes: 1500}
-		if r := tracedAt(e, placeLease); !strings.Contains(r.Message(), "answers the node now") {
+		if r := tracedAt(e, finding.PlaceLease); !strings.Contains(r.Message(), "answers the node now") {
 			t.Errorf("%s, repaired server: got %q", reason, r.Message())
 		}
 		e.Node.Servers.Servers = nil
-		if r := tracedAt(e, placeLease); causeNamesOf(r.Finding) != "server-down dhcp-filter" {
+		if r := tracedAt(e, finding.PlaceLease); causeNamesOf(r.Finding) != "server-down dhcp-filter" {
 			t.Errorf("%s, silent server: got %q", reason, r.Message())
 		}
 		e.Node.LeaseHolder = &Reply{From: []netip.Addr{gateway}}
-		if r := tracedAt(e, placeLease); causeNamesOf(r.Finding) != "unknown" {
+		if r := tracedAt(e, finding.PlaceLease); causeNamesOf(r.Finding) != "unknown" {
 			t.Errorf("%s, server for known clients: got %q", reason, r.Message())
 		}
 	}
@@ -117,7 +117,7 @@ func TestTraceDoesNotReferToItself(t *testing.T) {
 func TestDropsAreUnknownIfNodeIsNotAsked(t *testing.T) {
 	e := healthy()
 	withoutExec(e)
-	if !slices.ContainsFunc(Trace(now, *e), func(r Result) bool { return r.Place == PlaceDrops && r.Verdict == Unknown }) {
+	if !slices.ContainsFunc(Trace(now, *e), func(r Result) bool { return r.Place == finding.PlaceDrops && r.Verdict == Unknown }) {
 		t.Error("no row says that dropped frames are unknown")
 	}
 }
@@ -126,7 +126,7 @@ func TestSilentControllerIsNoFaultOfTheNode(t *testing.T) {
 	e := healthy()
 	e.Controller = nil
 	e.ControllerError = errors.New("no pod")
-	if got := tracedAt(e, PlaceController).Subject; got.Kind != finding.Network {
+	if got := tracedAt(e, finding.PlaceController).Subject; got.Kind != finding.Network {
 		t.Errorf("the subject is %s, want the network", got)
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podend"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -47,7 +48,7 @@ func (a *attachment) withCancelRemedy(results Results) Results {
 		return results
 	}
 	hasFailedAdd := a.add != nil && a.add.Error != "" || a.isStarting() && len(a.record.Events) > 0
-	if !hasFailedAdd && results[first].Reason != reasonNoNodeForNetwork {
+	if !hasFailedAdd && results[first].Reason != podevent.NoNodeForNetwork {
 		return results
 	}
 	for _, cancel := range a.cancelRemedies() {

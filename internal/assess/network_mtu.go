@@ -25,10 +25,10 @@ func (n networkNode) checkUplink() NetworkCheck {
 	case len(up) == 0 && hasReplies:
 		return unknown("bridge %s has no port with a network device that is up", n.Answer.Bridge).showing("")
 	case len(found.Uplinks) == 0:
-		return failed("", "bridge %s has no uplink", n.Answer.Bridge).causedBy(NoUplink).as(podevent.SiteUnreachable).showing("none")
+		return failed(podevent.SiteUnreachable, "bridge %s has no uplink", n.Answer.Bridge).causedBy(NoUplink).showing("none")
 	case len(up) == 0:
 		evidence, cause := explainMissingLink(found.Uplinks[0].Name, found.Uplinks[0].MTU)
-		return failed("", "%s", evidence).causedBy(cause).as(podevent.SiteUnreachable).showing("down")
+		return failed(podevent.SiteUnreachable, "%s", evidence).causedBy(cause).showing("down")
 	}
 	byMTU := func(a, b Device) int { return a.MTU - b.MTU }
 	least, greatest := slices.MinFunc(up, byMTU), slices.MaxFunc(up, byMTU)
@@ -36,9 +36,9 @@ func (n networkNode) checkUplink() NetworkCheck {
 	case least.MTU == 0:
 		return unknown("Open vSwitch doesn't know the MTU of uplink %s", least.Name).showing("")
 	case least.MTU < mtu && greatest.MTU >= mtu:
-		r := warning("nothing if the network doesn't use that port; otherwise raise its MTU",
-			"port %s has MTU %d, less than the network's %d, but %s has %d", least.Name, least.MTU, mtu, greatest.Name, greatest.MTU)
-		return r.as(podevent.LargePacketsLost).showing(fmt.Sprint(least.MTU))
+		r := warning(podevent.LargePacketsLost, "port %s has MTU %d, less than the network's %d, but %s has %d", least.Name, least.MTU, mtu, greatest.Name, greatest.MTU).
+			advise("nothing if the network doesn't use that port; otherwise raise its MTU")
+		return r.showing(fmt.Sprint(least.MTU))
 	}
 	return n.compareMTU(least, 0).showing(fmt.Sprint(least.MTU))
 }
@@ -64,7 +64,7 @@ func (n networkNode) compareMTU(device Device, overhead int) Result {
 	if fits >= n.network.Conf.MTU {
 		return ok("%s has MTU %d, enough for packets of %d bytes", device.Name, device.MTU, fits)
 	}
-	r := n.pod.judgeBottleneck(Bottleneck{device, overhead, n.network.Conf.MTU}).as(podevent.LargePacketsLost)
+	r := n.pod.judgeBottleneck(Bottleneck{device, overhead, n.network.Conf.MTU})
 	offers := offersOf(n.servers())
 	if len(offers) == 0 {
 		offers = n.network.usual

@@ -45,7 +45,7 @@ func (n networkNode) checkNeighbor() NetworkCheck {
 // withoutGateway is the result for a network that names no host to ask. The node may still have measured the unicast MTU,
 // with a peer that it knows from elsewhere.
 func withoutGateway(peer netip.Addr, passes int) Result {
-	r := newResult(Unknown, nameAHost, "not checked: no static range of the network names a gateway")
+	r := unknown("not checked: no static range of the network names a gateway").advise(nameAHost)
 	if !peer.IsValid() || passes == 0 {
 		return r
 	}
@@ -65,17 +65,17 @@ func (n networkNode) explainSilentNeighbor() Result {
 	}
 	switch {
 	case n.pod.siteAnswers():
-		return warning("nothing if it ignores the node's probes; otherwise "+checkHost, "%s, but the site answers the node's other test", silence).as(podevent.HostSilent)
+		return warning(podevent.HostSilent, "%s, but the site answers the node's other test", silence).advise("nothing if it ignores the node's probes; otherwise " + checkHost)
 	case network.connected > 0:
-		r := failed("", "%s, although there is an answer on %s", silence, plaintext.Count(network.connected, "other node"))
-		return r.causedBy(missingVLAN(network.Conf.VLANID), MACFilter).as(podevent.SiteUnreachable)
+		r := failed(podevent.SiteUnreachable, "%s, although there is an answer on %s", silence, plaintext.Count(network.connected, "other node"))
+		return r.causedBy(missingVLAN(network.Conf.VLANID), MACFilter)
 	case network.IPv6Only && network.hasStaticRanges():
 		return unknown("no router or DHCPv6 server answers on any checked node, so only static addresses can work")
 	case network.isLayer2() && network.served > 0:
 		return unknown("%s answers no ARP probe on any checked node, but the DHCP server is reached through the active gateway node", network.neighbor()).withRemedies(manualStep(nameAnotherHost))
 	}
-	r := failed("", "%s, on any checked node", silence).causedBy(unknownCause(checkHost + "; then " + checkVLAN))
-	return r.as(reasonNextHopSilent).withImpact(finding.AtRisk)
+	r := failed(podevent.NextHopSilent, "%s, on any checked node", silence).causedBy(unknownCause(checkHost + "; then " + checkVLAN))
+	return r.withImpact(finding.AtRisk)
 }
 
 // hasOwnFault reports whether the check of the uplink or of unicast says better why nothing answers the node than a comparison
@@ -93,5 +93,5 @@ func notReachingSite() NetworkCheck {
 
 func cannotSend(reason string) NetworkCheck {
 	const remedy = "check that ovs-vswitchd is running on the node and has set up the bridge; see its log, and the node daemon's"
-	return failed(remedy, "the node can't send on the VLAN: %s", reason).as(reasonNoVSwitch).showing("")
+	return failed(podevent.OpenVSwitchUnavailable, "the node can't send on the VLAN: %s", reason).advise(remedy).showing("")
 }

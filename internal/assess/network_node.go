@@ -32,36 +32,36 @@ func (c *comparedNetwork) on(node CheckedNode) networkNode {
 }
 
 func (n networkNode) trace() NodeTrace {
-	daemon := n.pod.placed(PlaceDaemon, n.checkDaemon().showing(""))
+	daemon := n.pod.placed(finding.PlaceDaemon, n.checkDaemon().showing(""))
 	t := NodeTrace{Name: n.Name, Verdict: Skipped, Checks: []NetworkCheck{daemon}}
 	switch {
 	case daemon.Verdict == Skipped:
 		return t
 	case daemon.hasFailed() || n.Answer == nil:
 	case !n.network.isLayer2() && n.ControlPlane && !n.Required && n.Answer.MappingError != "":
-		t.Checks = append(t.Checks, n.pod.placed(placeMapping, skipped("a control plane node without the bridge mapping").showing("none")))
+		t.Checks = append(t.Checks, n.pod.placed(finding.PlaceMapping, skipped("a control plane node without the bridge mapping").showing("none")))
 		return t
 	default:
 		t.Checks = append(t.Checks, n.checkColumns()...)
 	}
 	if n.ZoneProblem != "" {
 		const remedy = "see the log and the Events of the controller's pod there, and the nodeSelector and tolerations of its DaemonSet"
-		t.Checks = append(t.Checks, n.pod.placed(PlaceController, failed(remedy, "%s", n.ZoneProblem).showing("")))
+		t.Checks = append(t.Checks, n.pod.placed(finding.PlaceController, failed(podevent.ControllerNotReady, "%s", n.ZoneProblem).advise(remedy).showing("")))
 	}
 	t.Verdict = slices.MinFunc(t.Checks, func(a, b NetworkCheck) int { return CompareVerdicts(a.Verdict, b.Verdict) }).Verdict
 	return t
 }
 
 func (n networkNode) checkColumns() (checks []NetworkCheck) {
-	hasNoReplies := false
+	var earlier Results
 	for _, column := range n.network.columns() {
 		c := n.pod.placed(column.Place, column.run(n))
-		c.IsConsequence = hasNoReplies && c.Reason == podevent.SiteUnreachable
-		if c.Place == placeUnicast && c.Verdict == Unknown && n.knowsNoPeer() && slices.ContainsFunc(checks, coversMissingPeer) {
+		c.IsConsequence = c.isFinding() && c.Place != finding.PlaceTunnel && c.followsFrom(earlier) // The tunnels have their own device.
+		if c.Place == finding.PlaceUnicast && c.Verdict == Unknown && n.knowsNoPeer() && slices.ContainsFunc(checks, coversMissingPeer) {
 			c.Verdict = Skipped
 		}
-		hasNoReplies = hasNoReplies || c.Impact == finding.Outage && (c.Reason == reasonServerSilent || c.Reason == podevent.SiteUnreachable)
-		if c.Impact == finding.Outage && c.Place != placeServer && c.Place != placeTunnel && n.isStandby() {
+		earlier = append(earlier, c.Result)
+		if c.Impact == finding.Outage && c.Place != finding.PlaceServer && c.Place != finding.PlaceTunnel && n.isStandby() {
 			c.Impact = finding.AtRisk // Its uplink carries nothing until a failover.
 		}
 		checks = append(checks, c)
@@ -76,7 +76,7 @@ func (n networkNode) knowsNoPeer() bool {
 // coversMissingPeer reports whether a check that would have found a host to ask has not passed. Without IPv4, a node tests unicast
 // only in a workload's name, so the check of the router stands for the VLAN.
 func coversMissingPeer(c NetworkCheck) bool {
-	return c.Place == placeRouter || (c.Place == placeServer || c.Place == PlaceGateway) && c.Verdict != OK && c.Verdict != Skipped
+	return c.Place == finding.PlaceRouter || (c.Place == finding.PlaceServer || c.Place == finding.PlaceGateway) && c.Verdict != OK && c.Verdict != Skipped
 }
 
 // isStandby reports whether another gateway node is known to have the uplink of a layer2 network.
@@ -87,7 +87,8 @@ func (n networkNode) isStandby() bool {
 
 func (n networkNode) checkDaemon() Result {
 	daemon := lookAtDaemon(n.pod)
-	missing := failed("check the nodeSelector and tolerations of its DaemonSet", "the node has no pod of the node daemon").withImpact(finding.Outage)
+	missing := failed(podevent.NodeDaemonNotReady, "the node has no pod of the node daemon").
+		advise("check the nodeSelector and tolerations of its DaemonSet").withImpact(finding.Outage)
 	switch {
 	case n.Daemon == "" && n.network.hasWorkloadsOn(n.Name):
 		return missing.alsoSeen("the network has workloads there: their leases may not be renewed, and no new one can start")
@@ -98,9 +99,9 @@ func (n networkNode) checkDaemon() Result {
 	case daemon.Verdict != OK:
 		return daemon
 	case n.Answer.VSwitchError != "":
-		return lookAtVSwitch(n.pod).as(reasonNoVSwitch)
+		return lookAtVSwitch(n.pod)
 	case n.Answer.PluginError != "":
-		return warning(installPlugin, "the CNI plugin is not in the daemon's --cni-bin-dir: %s", n.Answer.PluginError).as(reasonNoPlugin)
+		return warning(podevent.PluginNotInstalled, "the CNI plugin is not in the daemon's --cni-bin-dir: %s", n.Answer.PluginError).advise(installPlugin)
 	}
 	return daemon
 }
@@ -122,8 +123,8 @@ func (n networkNode) checkSite() NetworkCheck {
 	if n.Answer.MappingError != "" {
 		return noMapping()
 	}
-	r := n.pod.placed(PlaceGateway, lookAtGateway(n.pod).showing("")).Result
-	if mtu := n.pod.placed(PlaceMTU, lookAtMTU(n.pod).showing("")); r.Verdict == OK && mtu.Verdict != OK {
+	r := n.pod.placed(finding.PlaceGateway, lookAtGateway(n.pod).showing("")).Result
+	if mtu := n.pod.placed(finding.PlaceMTU, lookAtMTU(n.pod).showing("")); r.Verdict == OK && mtu.Verdict != OK {
 		r = mtu.Result
 	}
 	switch site := n.site(); {
@@ -174,5 +175,5 @@ func notGatewayNode() NetworkCheck { return skipped("not a gateway node").showin
 func noMapping() NetworkCheck { return skipped("the node has no bridge mapping").showing("") }
 
 func olderDaemon() NetworkCheck {
-	return newResult(Unknown, "upgrade the node daemon", "not checked: the node daemon is older than this command").showing("")
+	return unknown("not checked: the node daemon is older than this command").advise("upgrade the node daemon").showing("")
 }

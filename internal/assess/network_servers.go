@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
 // checkServers applies the rule about DHCP servers to a workload that would start on the node.
@@ -24,13 +25,18 @@ func (n networkNode) checkServers() NetworkCheck {
 	case problem != "" && network.fromController() == nil:
 		return unknown("not checked, perhaps because the node has had no pod on the network: %s", problem).showing("")
 	case problem != "":
-		return failed("check that ovn-controller is running on the node, and see its log", "the node can't send on the network: %s", problem).as(reasonNoVSwitch).showing("")
+		return failed(podevent.OpenVSwitchUnavailable, "the node can't send on the network: %s", problem).
+			advise("check that ovn-controller is running on the node, and see its log").showing("")
 	case len(n.servers()) > 0:
 		return n.checkOffers().showing(describeHosts(serverAddresses(n.servers())))
 	case !network.isLayer2() && n.hasOwnFault():
 		return notReachingSite()
 	}
-	return n.checkSilence().showing("none")
+	r := n.checkSilence()
+	if r.hasFailed() && !network.isLayer2() && n.pod.cutOff() != nil { // The server's silence is only the first sign of that.
+		r.Reason = podevent.SiteUnreachable
+	}
+	return r.showing("none")
 }
 
 func (n networkNode) serverFacts() serverFacts {
@@ -63,11 +69,11 @@ func (n networkNode) checkOffers() Result {
 		return r
 	}
 	if l, isLayer2 := n.pod.layout.(layer2); isLayer2 && l.lookAtScope(n.pod).hasFailed() {
-		return l.lookAtScope(n.pod).as(reasonWrongScope)
+		return l.lookAtScope(n.pod)
 	}
 	if offers := offersOf(n.servers()); !sharesServerOrSubnet(offers, n.network.usual) {
 		const remedy = "unless the site routes to each rack, check that the node's switch port is on the same VLAN as those of the other nodes"
-		return warning(remedy, "%s, but on most nodes %s", describeOffers(offers), describeOffers(n.network.usual)).as(reasonServersDiffer)
+		return warning(podevent.DHCPServersDiffer, "%s, but on most nodes %s", describeOffers(offers), describeOffers(n.network.usual)).advise(remedy)
 	}
 	return r
 }
@@ -91,7 +97,7 @@ func (n networkNode) checkSilence() Result {
 	case n.found().NeighborError != "":
 		return cannotSend(n.found().NeighborError).Result
 	case mayHaveNoServer, f.others.holder != nil:
-		return newResult(Unknown, nameAHost, "not checked: no DHCP server answers unknown clients, and the node knows no other host on the VLAN")
+		return unknown("not checked: no DHCP server answers unknown clients, and the node knows no other host on the VLAN").advise(nameAHost)
 	}
 	return n.network.weighSilence(r).withRemedies(manualStep("if the server ignores unknown clients, name a host on the VLAN with --gateway"))
 }

@@ -14,14 +14,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
-// Only "trace network" has these places.
-const (
-	placeRouter  = "IPv6 router"
-	placeUplink  = "uplink MTU"
-	placeTunnel  = "tunnel MTU"
-	placeUnicast = "unicast"
-)
-
 // NetworkTrace is the result of checking a network on its nodes.
 type NetworkTrace struct {
 	// Location says where the network is at the site.
@@ -50,11 +42,13 @@ type NetworkCheck struct {
 }
 
 // IsAboutSite reports whether the check depends on what Needs lists.
-func (c NetworkCheck) IsAboutSite() bool { return c.Place == placeServer || c.Place == placeHop }
+func (c NetworkCheck) IsAboutSite() bool {
+	return c.Place == finding.PlaceServer || c.Place == finding.PlaceHop
+}
 
 // Topic names what was checked, for people. The check of the uplink's MTU also finds one that is missing or has no link.
 func (c NetworkCheck) Topic() string {
-	if c.Place == placeUplink && c.Reason == podevent.SiteUnreachable {
+	if c.Place == finding.PlaceUplink && c.Reason == podevent.SiteUnreachable {
 		return "uplink"
 	}
 	return c.Place
@@ -69,18 +63,18 @@ type NetworkColumn struct {
 }
 
 func (n *NetworkFacts) columns() []NetworkColumn {
-	mapping := NetworkColumn{placeMapping, "BRIDGE", networkNode.checkMapping}
-	server := NetworkColumn{placeServer, "DHCP SERVER", networkNode.checkServers}
-	uplink := NetworkColumn{placeUplink, "UPLINK MTU", networkNode.checkUplink}
-	site := NetworkColumn{placeUnicast, "UNICAST MTU", networkNode.checkSite}
-	ports := NetworkColumn{placePortLimit, "PORTS", networkNode.checkPorts}
+	mapping := NetworkColumn{finding.PlaceMapping, "BRIDGE", networkNode.checkMapping}
+	server := NetworkColumn{finding.PlaceServer, "DHCP SERVER", networkNode.checkServers}
+	uplink := NetworkColumn{finding.PlaceUplink, "UPLINK MTU", networkNode.checkUplink}
+	site := NetworkColumn{finding.PlaceUnicast, "UNICAST MTU", networkNode.checkSite}
+	ports := NetworkColumn{finding.PlacePortLimit, "PORTS", networkNode.checkPorts}
 	switch {
 	case n.isLayer2():
-		return []NetworkColumn{mapping, {placeHop, "NEXT HOP", networkNode.checkNeighbor}, uplink, server, {placeTunnel, "TUNNEL MTU", networkNode.checkTunnel}, ports}
+		return []NetworkColumn{mapping, {finding.PlaceHop, "NEXT HOP", networkNode.checkNeighbor}, uplink, server, {finding.PlaceTunnel, "TUNNEL MTU", networkNode.checkTunnel}, ports}
 	case n.IPv6Only:
-		return []NetworkColumn{mapping, {placeRouter, "IPV6 ROUTER", networkNode.checkNeighbor}, uplink, ports, site}
+		return []NetworkColumn{mapping, {finding.PlaceRouter, "IPV6 ROUTER", networkNode.checkNeighbor}, uplink, ports, site}
 	case n.StaticOnly:
-		return []NetworkColumn{mapping, {PlaceGateway, "GATEWAY", networkNode.checkNeighbor}, uplink, ports, site}
+		return []NetworkColumn{mapping, {finding.PlaceGateway, "GATEWAY", networkNode.checkNeighbor}, uplink, ports, site}
 	}
 	return []NetworkColumn{mapping, server, uplink, ports, site}
 }
@@ -162,14 +156,14 @@ func compareNodes(now time.Time, network *NetworkFacts, nodes []CheckedNode) *co
 
 func (c *comparedNetwork) checkWhole(nodes []CheckedNode) []NetworkCheck {
 	a := c.whole
-	checks := []NetworkCheck{a.placed(placeNetwork, lookAtNetwork(a).showing("")), a.placed(PlaceController, c.checkController().showing(""))}
+	checks := []NetworkCheck{a.placed(finding.PlaceNetwork, lookAtNetwork(a).showing("")), a.placed(finding.PlaceController, c.checkController().showing(""))}
 	if !c.isLayer2() || c.Rejected() {
 		return checks
 	}
-	checks = append(checks, a.placed(placeGatewayNode, c.gatewayNodes().showing("")))
+	checks = append(checks, a.placed(finding.PlaceGatewayNode, c.gatewayNodes().showing("")))
 	if !slices.ContainsFunc(nodes, func(node CheckedNode) bool { return !c.lacksNodePort(node.Name) }) {
-		r := newResult(Unknown, "start a pod on the network, and run this check again", "not checked: a node can only ask the server once it has had a pod on the network")
-		checks = append(checks, a.placed(placeServer, r.showing("")))
+		r := unknown("not checked: a node can only ask the server once it has had a pod on the network").advise("start a pod on the network, and run this check again")
+		checks = append(checks, a.placed(finding.PlaceServer, r.showing("")))
 	}
 	return checks
 }
@@ -181,8 +175,8 @@ func (c *comparedNetwork) checkController() Result {
 	case answer == nil:
 		return unknown("it does not answer, so whether it accepts the network is not known: %v", c.ControllerError)
 	case answer.NorthboundError != "":
-		r := lookAtNorthbound(c.whole).as(reasonNoNorthbound)
-		r.Observations[0].Text = PlaceNorthbound + ": " + r.Observations[0].Text
+		r := lookAtNorthbound(c.whole)
+		r.Observations[0].Text = finding.PlaceNorthbound + ": " + r.Observations[0].Text
 		return r
 	case answer.Busy:
 		return unknown("it is busy, so whether it accepts the network is not known")
@@ -190,14 +184,11 @@ func (c *comparedNetwork) checkController() Result {
 	return lookAtController(c.whole)
 }
 
-// blockersOfStarts are the reasons of failures that running workloads outlast, but with which no new one can start.
-var blockersOfStarts = []string{podevent.WrongPluginType, podevent.InvalidNetworkConfig, podevent.ControllerNotReady, reasonNoNorthbound}
-
 // placed completes the result of a check at a place. Without a pod, its subject is never a workload.
 func (a *attachment) placed(place string, c NetworkCheck) NetworkCheck {
 	c.Place = place
 	c.Result = a.complete(Results{c.Result})[0]
-	if c.hasFailed() && slices.Contains(blockersOfStarts, c.Reason) {
+	if c.hasFailed() && finding.RowOf(c.Reason).Has(finding.BlocksStarts) {
 		c.Impact = finding.Outage
 	}
 	switch {

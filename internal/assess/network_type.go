@@ -28,7 +28,7 @@ func (e Evidence) otherType() string {
 func (e Evidence) wrongType() Result {
 	served := e.Controller.PluginType
 	e.PluginType = e.otherType()
-	r := failed("", "NetworkAttachmentDefinition %s has type %.64q, but this installation serves %q", podnet.NADName(e.NADKey), e.PluginType, served).as(podevent.WrongPluginType)
+	r := failed(podevent.WrongPluginType, "NetworkAttachmentDefinition %s has type %.64q, but this installation serves %q", podnet.NADName(e.NADKey), e.PluginType, served)
 	if e.NADOwner != "" {
 		return r.withRemedies(manualStep(fmt.Sprintf("use a NAD of type %q instead of ClusterUserDefinedNetwork %s, unless another program is meant to serve it", served, e.NADOwner)))
 	}

@@ -22,11 +22,12 @@ import (
 func lookAtPod(a *attachment) Result {
 	switch pod := a.Subject; {
 	case pod == nil:
-		return failed("check the name, and the namespace (-n)", "pod %s/%s does not exist", a.Namespace, a.Pod)
+		return failed(podevent.PodNotRunning, "pod %s/%s does not exist", a.Namespace, a.Pod).advise("check the name, and the namespace (-n)")
 	case podend.Begun(pod) && !podend.Completed(pod) && a.hasEntry:
 		return ok("it is terminating on node %s, and keeps its address until the container runtime detaches it", pod.Spec.NodeName)
 	case podend.Begun(pod):
-		return failed("if the pod is still needed, create it again: it gets an address again", "it has completed or is being deleted, so its address is released")
+		return failed(podevent.PodNotRunning, "it has completed or is being deleted, so its address is released").
+			advise("if the pod is still needed, create it again: it gets an address again")
 	case pod.Spec.NodeName == "":
 		return a.unscheduled()
 	case podnet.VMName(pod) != "":
@@ -41,47 +42,50 @@ func lookAtNetwork(a *attachment) Result {
 		return unknown("%v", a.NADError)
 	}
 	if a.NADError != nil && a.isUnselected() {
-		return failed("correct the flag --network, or leave it out", "%v, and the pod doesn't select it", a.NADError).as(reasonMisdirected)
+		return failed(podevent.TraceMisdirected, "%v, and the pod doesn't select it", a.NADError).advise("correct the flag --network, or leave it out")
 	}
 	if a.NADError != nil {
 		annotation := podnet.SelectionAnnotation
 		if trunk.IsVLAN(a.Interface) {
 			annotation = trunk.Annotation
 		}
-		return failed("create the NetworkAttachmentDefinition, include its namespace in a ClusterUserDefinedNetwork's namespaceSelector, or correct the pod's annotation "+annotation, "%v", a.NADError).as(podevent.NetworkNotFound)
+		return failed(podevent.NetworkNotFound, "%v", a.NADError).
+			advise("create the NetworkAttachmentDefinition, include its namespace in a ClusterUserDefinedNetwork's namespaceSelector, or correct the pod's annotation " + annotation)
 	}
 	if a.otherType() != "" {
 		return a.wrongType()
 	}
 	config := nadconfig.Read(nad, a.NADConfig, a.PluginType)
 	if !config.Ours {
-		return failed("check this command's --plugin-type; if that is the daemons' type, "+a.changeNetwork("type"), "NetworkAttachmentDefinition %s has no plugin of type %s with ipam.type dhcp", nad, a.PluginType)
+		return failed(podevent.InvalidNetworkConfig, "NetworkAttachmentDefinition %s has no plugin of type %s with ipam.type dhcp", nad, a.PluginType).
+			advise("check this command's --plugin-type; if that is the daemons' type, " + a.changeNetwork("type"))
 	}
 	conf := config.Conf
 	a.conf = conf
 	refusal := config.Refusal()
 	if refusal != nil && (conf == nil || !a.address().IsValid()) {
-		return failed(a.changeNetwork(""), "NetworkAttachmentDefinition %s is rejected for new attachments: %v", nad, refusal)
+		return failed(podevent.InvalidNetworkConfig, "NetworkAttachmentDefinition %s is rejected for new attachments: %v", nad, refusal).advise(a.changeNetwork(""))
 	}
 	if c := a.Controller; c != nil && len(c.NADProblems) > 0 {
-		return failed("see kubectl describe net-attach-def; docs/reference/events.md explains the reasons", "NetworkAttachmentDefinition %s is rejected: %s", nad, list(c.NADProblems))
+		return failed(podevent.InvalidNetworkConfig, "NetworkAttachmentDefinition %s is rejected: %s", nad, list(c.NADProblems)).
+			advise("see kubectl describe net-attach-def; docs/reference/events.md explains the reasons")
 	}
 	if a.Node != nil && !a.siteAnswers() { // the site may have moved together with the network
 		moved := a.layout.moved(conf, a.Node)
 		if moved != "" && a.Node.FollowsEdit {
-			return warning("check that the nodes' switch ports have the new VLAN; if its subnet differs, "+a.recreate(), "%s, and the node has followed", moved).
-				as(reasonNetworkMoved)
+			return warning(podevent.NetworkMoved, "%s, and the node has followed", moved).
+				advise("check that the nodes' switch ports have the new VLAN; if its subnet differs, " + a.recreate())
 		}
 		if moved != "" {
-			return failed("undo the change to the network, or "+a.recreate(), "%s", moved)
+			return failed(podevent.InvalidNetworkConfig, "%s", moved).advise("undo the change to the network, or " + a.recreate())
 		}
 	}
 	if refusal != nil {
-		return warning(a.changeNetwork(""), "NetworkAttachmentDefinition %s still serves this pod, but is rejected for new attachments: %v", nad, refusal).
-			as(podevent.InvalidNetworkConfig)
+		return warning(podevent.InvalidNetworkConfig, "NetworkAttachmentDefinition %s still serves this pod, but is rejected for new attachments: %v", nad, refusal).
+			advise(a.changeNetwork(""))
 	}
 	if unused := config.Warning(); unused != "" {
-		return warning(a.changeNetwork(""), "NetworkAttachmentDefinition %s: %s", nad, unused).as(podevent.UnknownNetworkConfigKey)
+		return warning(podevent.UnknownNetworkConfigKey, "NetworkAttachmentDefinition %s: %s", nad, unused).advise(a.changeNetwork(""))
 	}
 	return ok("%s on %s", conf.Name, a.layout.describe(conf))
 }
@@ -116,13 +120,13 @@ func lookAtDaemon(a *attachment) Result {
 	case a.Node == nil && a.otherType() != "":
 		return unknown("not asked: the network's type names no daemon of this installation")
 	case a.Node == nil:
-		return failed(a.reachDaemon(), "the daemon of node %s does not answer: %v", node, a.NodeError)
+		return failed(podevent.NodeDaemonNotReady, "the daemon of node %s does not answer: %v", node, a.NodeError).advise(a.reachDaemon())
 	case a.Node.Name != node && a.hasEntry: // The daemon of the pod's node has attached it, so the question has gone astray.
-		return failed("run this command on the pod's node, or name that node's --node-socket", otherNode, a.Node.Name, node).as(reasonMisdirected)
+		return failed(podevent.TraceMisdirected, otherNode, a.Node.Name, node).advise("run this command on the pod's node, or name that node's --node-socket")
 	case a.Node.Name != node:
-		return failed("correct the daemon's --node-name, or run this command on the pod's node", otherNode, a.Node.Name, node)
+		return failed(podevent.NodeDaemonNotReady, otherNode, a.Node.Name, node).advise("correct the daemon's --node-name, or run this command on the pod's node")
 	case a.Node.Unprivileged != "":
-		return failed("give the daemon's container these capabilities", "%s", a.Node.Unprivileged)
+		return failed(podevent.NodeDaemonNotReady, "%s", a.Node.Unprivileged).advise("give the daemon's container these capabilities")
 	}
 	return ok("answers")
 }
@@ -134,7 +138,8 @@ func lookAtVSwitch(a *attachment) Result {
 	case a.Node == nil:
 		return unknown(notAsked)
 	case a.Node.VSwitchError != "":
-		return failed("check that ovsdb-server and ovs-vswitchd are running on the node; their logs are in /var/log/openvswitch", "%s", a.Node.VSwitchError)
+		return failed(podevent.OpenVSwitchUnavailable, "%s", a.Node.VSwitchError).
+			advise("check that ovsdb-server and ovs-vswitchd are running on the node; their logs are in /var/log/openvswitch")
 	}
 	return ok("runs")
 }
@@ -146,7 +151,7 @@ func lookAtMapping(a *attachment) Result {
 	case a.conf == nil:
 		return pending("the network's configuration is not known")
 	case a.Node.MappingError != "":
-		return failed(a.mapBridge(a.Node.Name, a.conf.PhysicalNetworkName), "%s", a.Node.MappingError)
+		return failed(podevent.NoBridgeMapping, "%s", a.Node.MappingError).advise(a.mapBridge(a.Node.Name, a.conf.PhysicalNetworkName))
 	case a.Node.VSwitchError != "":
 		return unknown("not checked: Open vSwitch does not answer")
 	}
@@ -159,35 +164,35 @@ func lookAtCall(a *attachment) Result {
 	missing := slices.IndexFunc(a.Events, func(e string) bool { return podevent.ParseProblem(e).SaysPluginIsMissing(a.PluginType) })
 	switch {
 	case a.entryErr != nil:
-		return failed("find out who has written the annotation; a pod that is created again gets a new one", "%v", a.entryErr).as(podevent.InvalidAnnotation)
+		return failed(podevent.InvalidAnnotation, "%v", a.entryErr).advise("find out who has written the annotation; a pod that is created again gets a new one")
 	case a.hasEntry && a.entry.IPAMMode != podnet.IPAMTypeDHCP:
-		return failed("give ovn-dhcp-ipam a plugin type of its own (docs/installation/ovn-kubernetes.md), or upgrade OVN-Kubernetes to a version with DHCP networks of its own; then "+a.recreate(),
-			"another program has attached the pod without DHCP: probably a version of OVN-Kubernetes that doesn't know ipam.type dhcp")
+		return failed(podevent.NotAttached, "another program has attached the pod without DHCP: probably a version of OVN-Kubernetes that doesn't know ipam.type dhcp").
+			advise("give ovn-dhcp-ipam a plugin type of its own (docs/installation/ovn-kubernetes.md), or upgrade OVN-Kubernetes to a version with DHCP networks of its own; then " + a.recreate())
 	case a.Node != nil && a.Node.Attached:
 		return ok("has succeeded%s", clause(a.Node.VF))
 	case a.add == nil && a.Node != nil && a.Node.PluginError != "":
-		return failed(installPlugin, "%s", a.Node.PluginError).as(reasonNoPlugin)
+		return failed(podevent.PluginNotInstalled, "%s", a.Node.PluginError).advise(installPlugin)
 	case a.add == nil && !a.hasEntry && missing >= 0:
-		return failed(installPlugin, "%s", sandboxError(a.Events[missing])).as(reasonNoPlugin)
+		return failed(podevent.PluginNotInstalled, "%s", sandboxError(a.Events[missing])).advise(installPlugin)
 	case a.awaitsHotplug():
-		return warning("wait for the migration that KubeVirt starts (kubectl get vmim), or start one with virtctl migrate",
-			"interface %s was added to the running virtual machine, and waits for the migration that attaches it", a.Interface)
+		return warning(podevent.AwaitsMigration, "interface %s was added to the running virtual machine, and waits for the migration that attaches it", a.Interface).
+			advise("wait for the migration that KubeVirt starts (kubectl get vmim), or start one with virtctl migrate")
 	case a.Node == nil && a.hasEntry:
 		return ok("has reached the node daemon: the pod's annotation has an entry")
 	case a.Node == nil:
 		return unknown(notAsked)
 	case a.add == nil && a.isStarting() && len(a.record.Events) > 0:
-		return failed("correct what the kubelet reports; it tries again by itself",
-			"no call for this network has reached the daemon since it started, and the kubelet reports: %s", a.record.Events[0].Message).as(podevent.FailedCreatePodSandBox)
+		return failed(podevent.FailedCreatePodSandBox, "no call for this network has reached the daemon since it started, and the kubelet reports: %s", a.record.Events[0].Message).
+			advise("correct what the kubelet reports; it tries again by itself")
 	case a.add == nil:
-		return failed("see the pod's Events; check that Multus is installed, and that the pod names the network in annotation "+podnet.SelectionAnnotation+"; if the pod is already running, "+a.recreate(),
-			"the container runtime has not called the plugin for this pod and network since the daemon started")
+		return failed(podevent.NotAttached, "the container runtime has not called the plugin for this pod and network since the daemon started").
+			advise("see the pod's Events; check that Multus is installed, and that the pod names the network in annotation " + podnet.SelectionAnnotation + "; if the pod is already running, " + a.recreate())
 	case a.add.Ended.IsZero():
 		return ok("under way for %v, at step %q%s", a.now.Sub(a.add.Began).Round(time.Second/10), a.add.Step, clause(a.add.VF))
 	case a.stuckAt(StepCheckSite):
-		return failed("repair this node's connection to the network; the migration then goes on by itself", "%s", a.add.Error)
+		return failed(podevent.NotAttached, "%s", a.add.Error).advise("repair this node's connection to the network; the migration then goes on by itself")
 	case a.add.Error == "":
-		return failed("see the pod's Events for why its sandbox was removed", "it succeeded, but a DEL has undone it")
+		return failed(podevent.NotAttached, "it succeeded, but a DEL has undone it").advise("see the pod's Events for why its sandbox was removed")
 	}
 	return pending("the last one failed at step %q, and was undone%s", a.add.Step, clause(a.add.VF))
 }

@@ -6,6 +6,8 @@ package assess
 import (
 	"fmt"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -24,10 +26,10 @@ func (a *attachment) nodeFaultPlaces() (faults []place) {
 		return nil
 	}
 	if a.Node.FilterError != "" {
-		faults = append(faults, place{placeFilters, lookAtFilterError})
+		faults = append(faults, place{finding.PlaceFilters, lookAtFilterError})
 	}
 	if a.Node.Unpoliced && a.hasEgressLimit() {
-		faults = append(faults, place{placeBandwidth, lookAtUnenforcedLimit})
+		faults = append(faults, place{finding.PlaceBandwidth, lookAtUnenforcedLimit})
 	}
 	return faults
 }
@@ -41,8 +43,8 @@ func (a *attachment) hasEgressLimit() bool {
 }
 
 func lookAtUnenforcedLimit(a *attachment) Result {
-	return warning("check that the node has Open vSwitch's kernel datapath and the modules sch_ingress, cls_matchall, cls_basic and act_police (search ovs-vswitchd's log for \"policing\"); then "+a.recreate(),
-		"%s is not enforced: the node's interface has no policing filter, because the kernel rejected it or the pod was annotated after it started", podnet.EgressBandwidthAnnotation)
+	return warning(podevent.BandwidthNotEnforced, "%s is not enforced: the node's interface has no policing filter, because the kernel rejected it or the pod was annotated after it started", podnet.EgressBandwidthAnnotation).
+		advise("check that the node has Open vSwitch's kernel datapath and the modules sch_ingress, cls_matchall, cls_basic and act_police (search ovs-vswitchd's log for \"policing\"); then " + a.recreate())
 }
 
 func lookAtBottleneck(a *attachment) Result { return a.judgeBottleneck(*a.Node.Bottleneck) }
@@ -56,10 +58,10 @@ func (a *attachment) judgeBottleneck(b Bottleneck) Result {
 		owner = "interface"
 		remedy += ", then " + a.recreate()
 	}
-	return failed(remedy, "the %s has MTU %d, but packets above %d bytes can't leave the node, because %s has MTU %d", owner, b.MTU, fits, b.Device.Name, b.Device.MTU)
+	return failed(podevent.LargePacketsLost, "the %s has MTU %d, but packets above %d bytes can't leave the node, because %s has MTU %d", owner, b.MTU, fits, b.Device.Name, b.Device.MTU).advise(remedy)
 }
 
 func lookAtFilterError(a *attachment) Result {
-	return failed("recreate the pod without hostUsers: false, if it has that; otherwise give the node Linux 5.16 or later with the modules nf_tables, nft_limit, nft_dup_netdev and nft_fwd_netdev (docs/concepts/node-filters.md)",
-		"the interface lacks some of the node's filters: %s", a.Node.FilterError)
+	return failed(podevent.FiltersNotInstalled, "the interface lacks some of the node's filters: %s", a.Node.FilterError).
+		advise("recreate the pod without hostUsers: false, if it has that; otherwise give the node Linux 5.16 or later with the modules nf_tables, nft_limit, nft_dup_netdev and nft_fwd_netdev (docs/concepts/node-filters.md)")
 }

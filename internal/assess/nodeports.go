@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -29,7 +31,7 @@ func CheckInbound(e Evidence) Results {
 		return nil
 	}
 	f := e.Node.NodePorts.finding(e.Node.Bridge, podnet.VMName(e.Subject) != "")
-	f.Place = placeNodePorts
+	f.Place = finding.PlaceNodePorts
 	return []Result{f}
 }
 
@@ -42,9 +44,9 @@ func (p NodePorts) finding(bridge string, isGuest bool) Result {
 	case p.Error != "":
 		return unknown("%s", p.Error)
 	case len(p.Listening) > 0:
-		return warning(remedy, "the pod listens, but %s", lost(p.Listening))
+		return warning(podevent.NodePortsDiverted, "the pod listens, but %s", lost(p.Listening)).advise(remedy)
 	case isGuest:
-		return warning("if the guest listens on one of them, "+remedy, "%s", lost(p.Diverted))
+		return warning(podevent.NodePortsDiverted, "%s", lost(p.Diverted)).advise("if the guest listens on one of them, " + remedy)
 	}
 	return ok("%s; the pod has no TCP or UDP socket there", lost(p.Diverted))
 }

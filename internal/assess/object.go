@@ -39,7 +39,7 @@ func OfObject(p ObjectProblem) finding.Finding {
 
 func (p ObjectProblem) subjectKind() finding.Kind {
 	switch {
-	case p.Kind == "NetworkGrant", p.Reason == podevent.InvalidGrant, p.Reason == podevent.UnknownNamespace:
+	case p.Kind == "NetworkGrant", finding.RowOf(p.Reason).Subject == finding.Grant:
 		return finding.Grant // The annotation of a user-defined network grants ranges too.
 	case p.Kind == "MultiNetworkPolicy", p.Kind == "NetworkQoS", p.Kind == "Namespace":
 		return finding.Policy // A namespace configures only the logging of its policies.
@@ -51,8 +51,7 @@ func (p ObjectProblem) subjectKind() finding.Kind {
 
 // impact is Advice if the object does its job in spite of the problem.
 func (p ObjectProblem) impact() finding.Impact {
-	switch p.Reason {
-	case podevent.UnknownNetworkConfigKey, podevent.UnknownNamespace, podevent.InvalidACLLogging:
+	if finding.RowOf(p.Reason).Impact == finding.Advice {
 		return finding.Advice
 	}
 	return finding.AtRisk

@@ -26,11 +26,11 @@ func lookAtController(a *attachment) Result {
 	case apierrors.IsForbidden(a.ControllerError):
 		return unknown("not asked: %v", a.ControllerError)
 	case a.Controller == nil:
-		r := failed(remedy, "the leading controller does not answer: %v", a.ControllerError)
+		r := failed(podevent.ControllerNotReady, "the leading controller does not answer: %v", a.ControllerError).advise(remedy)
 		r.Subject.Kind = finding.Network // It may serve all nodes. Otherwise the error names its zone.
 		return r
 	case a.Controller.ZoneError != "":
-		return failed("set the controller's --zone to the zone of its northbound database", "%s", a.Controller.ZoneError)
+		return failed(podevent.ControllerNotReady, "%s", a.Controller.ZoneError).advise("set the controller's --zone to the zone of its northbound database")
 	}
 	return ok("answers")
 }
@@ -42,9 +42,10 @@ func lookAtNorthbound(a *attachment) Result {
 	case a.Controller == nil:
 		return unknown(controllerNotAsked)
 	case a.Controller.NorthboundError != "":
-		return failed("check that its ovsdb-server is running, and that the controller's --nb has its address (the chart's databases.northbound or paths.ovnRun)", "the controller can't reach it: %s", a.Controller.NorthboundError)
+		return failed(podevent.NorthboundUnavailable, "the controller can't reach it: %s", a.Controller.NorthboundError).
+			advise("check that its ovsdb-server is running, and that the controller's --nb has its address (the chart's databases.northbound or paths.ovnRun)")
 	case a.Controller.Busy:
-		return warning("if this persists, see the controller's log", "the controller is too busy to look at the port").as(podevent.ControllerNotReady)
+		return warning(podevent.ControllerNotReady, "the controller is too busy to look at the port").advise("if this persists, see the controller's log")
 	}
 	return ok("the controller is connected to it")
 }
@@ -54,14 +55,15 @@ func lookAtSouthbound(a *attachment) Result {
 	case a.Controller == nil:
 		return unknown(controllerNotAsked)
 	case a.Controller.SouthboundError != "":
-		return failed("check that its ovsdb-server is running, and that the controller's --sb has its address; without this database, ovn-controller binds no port", "the controller can't reach it: %s", a.Controller.SouthboundError)
+		return failed(podevent.SouthboundUnavailable, "the controller can't reach it: %s", a.Controller.SouthboundError).
+			advise("check that its ovsdb-server is running, and that the controller's --sb has its address; without this database, ovn-controller binds no port")
 	}
 	return a.withOVNFault(ok("the controller reports no problem with it"), northdAbort)
 }
 
 // aboutAddresses reports whether a problem with this reason is about the port's address.
 func aboutAddresses(reason string) bool {
-	return slices.Contains([]string{podevent.AddressInUse, podevent.AddressRefused}, reason)
+	return finding.RowOf(reason).Place == finding.PlaceAddress
 }
 
 // problems returns the controller's problems that have such a reason, and that keep the attachment from working.
@@ -122,22 +124,24 @@ func lookAtPort(a *attachment) Result {
 	name := a.portName()
 	switch {
 	case len(refused) > 0:
-		return failed(remedy, "%s", list(refused)).as(a.worstReason(refused))
+		return failed(a.worstReason(refused), "%s", list(refused)).advise(remedy)
 	case a.stuckAt(StepAwaitOVN) && a.add.quotesProblems():
-		return failed(remedy, "%s", a.add.Error).as(podevent.NotAttached)
+		return failed(podevent.NotAttached, "%s", a.add.Error).advise(remedy)
 	case a.Controller == nil || a.Controller.Busy || a.Controller.NorthboundError != "":
 		return unknown("no information from the controller")
 	case a.Controller.Port != nil && a.Controller.Port.Standby:
-		return warning("nothing: it is ready for the guest to migrate to this pod", "%s is on standby: %s", name, guestElsewhere)
+		return warning(podevent.AwaitsMigration, "%s is on standby: %s", name, guestElsewhere).advise("nothing: it is ready for the guest to migrate to this pod")
 	case a.Controller.Port != nil && a.Controller.Port.Disabled:
-		return warning("nothing: it is enabled once the guest has migrated to this pod", "%s is disabled: the virtual machine's guest runs in another pod", name)
+		return warning(podevent.AwaitsMigration, "%s is disabled: the virtual machine's guest runs in another pod", name).
+			advise("nothing: it is enabled once the guest has migrated to this pod")
 	case a.Controller.Port != nil:
 		return ok("%s exists", name)
 	case a.Controller.PodUnseen && a.stuckAt(StepAwaitOVN): // a failed ADD has removed its entry
-		return failed("see in the controller's log whether it can watch pods; if this persists after the next ADD, restart the controller",
-			"the controller has not created %s, because it has not seen the pod's attachment", name)
+		return failed(podevent.PortOutOfDate, "the controller has not created %s, because it has not seen the pod's attachment", name).
+			advise("see in the controller's log whether it can watch pods; if this persists after the next ADD, restart the controller")
 	case a.hasEntry:
-		return failed("see the controller's log; check that it serves this zone (--zone), and has --plugin-type "+a.PluginType, "the controller has not created %s", name)
+		return failed(podevent.PortOutOfDate, "the controller has not created %s", name).
+			advise("see the controller's log; check that it serves this zone (--zone), and has --plugin-type " + a.PluginType)
 	}
 	return pending("%s is created when the container runtime calls ADD", name)
 }
@@ -152,13 +156,13 @@ func lookAtBinding(a *attachment) Result {
 		return pending("OVN needs the pod's Open vSwitch port")
 	}
 	if refused := a.problems(func(reason string) bool { return reason == podevent.PortNotBound }); len(refused) > 0 {
-		return failed(remedy, "%s", list(refused))
+		return failed(podevent.PortNotBound, "%s", list(refused)).advise(remedy)
 	}
 	if check != nil && check.Part == PartBinding {
-		return failed(remedy, "%s", check.Error)
+		return failed(podevent.PortNotBound, "%s", check.Error).advise(remedy)
 	}
 	if a.stuckAt(StepAwaitOVN) {
-		return failed(remedy, "%s", cmp.Or(a.add.Error, "the ADD is waiting for OVN to install the port on the node"))
+		return failed(podevent.PortNotBound, "%s", cmp.Or(a.add.Error, "the ADD is waiting for OVN to install the port on the node")).advise(remedy)
 	}
 	switch c := a.Controller; {
 	case c == nil || c.Busy || c.Port == nil && a.hasEntry:
@@ -166,7 +170,7 @@ func lookAtBinding(a *attachment) Result {
 	case c.Port == nil:
 		return pending("there is no port")
 	case !c.Port.Bound:
-		return failed(remedy, "no chassis has bound port %s", c.Port.Name)
+		return failed(podevent.PortNotBound, "no chassis has bound port %s", c.Port.Name).advise(remedy)
 	case c.Port.Chassis != "":
 		return ok("chassis %s has bound the port", c.Port.Chassis)
 	}
@@ -184,7 +188,7 @@ func lookAtPortSecurity(a *attachment) Result {
 	case c == nil || c.Port == nil:
 		return unknown("no information from the controller")
 	case !listsAddress(c.Port.Addresses, a.address()):
-		return failed(portBehindRemedy, "the annotation has %s, but the port still has %q", a.address(), c.Port.Addresses)
+		return failed(podevent.PortOutOfDate, "the annotation has %s, but the port still has %q", a.address(), c.Port.Addresses).advise(portBehindRemedy)
 	default:
 		return a.lookAtFurtherAddresses(c.Port)
 	}
@@ -201,12 +205,13 @@ func (a *attachment) lookAtFurtherAddresses(port *Port) Result {
 	case isOlderNode && a.Node.Forwarded != nil:
 		return a.droppedForwarding(a.Node.Forwarded, port)
 	case isOlderNode && a.Node.Dropped != nil && !a.entry.Adoption.Grants(a.Node.Dropped.Address):
-		return warning("remove the address from the guest, make it a virtual IP (docs/guides/virtual-ips.md), or give the virtual machine another interface for it",
-			"the guest also used %s at %s, which port security drops; %s", a.Node.Dropped.Address, localTime(a.Node.Dropped.Time), a.allowedSources(port))
+		return warning(podevent.CheckWarned, "the guest also used %s at %s, which port security drops; %s", a.Node.Dropped.Address, localTime(a.Node.Dropped.Time), a.allowedSources(port)).
+			advise("remove the address from the guest, make it a virtual IP (docs/guides/virtual-ips.md), or give the virtual machine another interface for it")
 	case droppedMAC != "":
-		return warning("do what the Event says, if that MAC address is still in use", "%s; an Event says: %s", a.allowedSources(port), droppedMAC)
+		return warning(podevent.CheckWarned, "%s; an Event says: %s", a.allowedSources(port), droppedMAC).
+			advise("do what the Event says, if that MAC address is still in use")
 	case a.isApplianceWithoutPrivileges():
-		return warning(a.grantAdvice(), "%s", a.allowedSources(port))
+		return warning(podevent.CheckWarned, "%s", a.allowedSources(port)).advise(a.grantAdvice())
 	case a.entry.DHCP.State == podnet.StateOpen && podnet.VMName(a.Subject) != "":
 		return ok("the port is open, with %s; ACLs restrict the guest until its address is confirmed%s", a.describeSecurity(port), clause(a.privileges()))
 	default:
@@ -230,8 +235,7 @@ func (a *attachment) missingAddresses(port *Port) portaddr.List {
 // droppedAddresses is the finding about a port that lacks further addresses. That is a failure only if the controller has
 // granted one of them, because a workload doesn't depend on its stations, or on each IPv6 address that it has formed.
 func (a *attachment) droppedAddresses(port *Port, missing portaddr.List) Result {
-	f := warning(portBehindRemedy, "the annotation has %s, but the port still has %q; %s",
-		strings.Join(podnet.Texts(missing.Addrs()), ", "), port.Addresses, a.allowedSources(port)).as(reasonPortOutOfDate)
+	f := warning(podevent.PortOutOfDate, "the annotation has %s, but the port still has %q; %s", strings.Join(podnet.Texts(missing.Addrs()), ", "), port.Addresses, a.allowedSources(port)).advise(portBehindRemedy)
 	if slices.ContainsFunc(missing, portaddr.Address.HasGrant) {
 		f.Verdict = Failed
 	}

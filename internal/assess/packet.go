@@ -12,6 +12,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/tracerow"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -207,23 +208,24 @@ func (p Packet) finding() Result {
 	case p.reply != nil && p.reply.Unsent != "":
 		return p.unsent()
 	case way.unresolved:
-		return warning("see the check of the next hop", "%s; the router has no MAC address for its next hop, and would send an ARP request instead", said).as(reasonNextHopSilent)
+		return warning(podevent.NextHopSilent, "%s; the router has no MAC address for its next hop, and would send an ARP request instead", said).
+			advise("see the check of the next hop")
 	case way.dropped != "":
-		return failed(way.remedy(), "%s; OVN drops it, in table %s", said, way.dropped).as(reasonPacketDropped).withImpact(way.impact())
+		return failed(podevent.PacketDropped, "%s; OVN drops it, in table %s", said, way.dropped).advise(way.remedy()).withImpact(way.impact())
 	case way.output != "" && p.reply == nil:
 		return ok("%s; it %s", said, course.would)
 	case way.output != "" && p.isLinkSound:
-		return warning("", "%s; it %s", said, course.does).causedBy(unknownCause(p.nextStep())).as(reasonUnanswered)
+		return warning(podevent.PacketUnanswered, "%s; it %s", said, course.does).causedBy(unknownCause(p.nextStep()))
 	case way.output != "" && p.Name == arpRequest:
-		return failed(course.beyond, "%s; it %s", said, course.does).as(reasonUnanswered)
+		return failed(podevent.PacketUnanswered, "%s; it %s", said, course.does).advise(course.beyond)
 	case way.output != "":
-		return warning(course.beyond, "%s; it %s", said, course.does).as(reasonUnanswered)
+		return warning(podevent.PacketUnanswered, "%s; it %s", said, course.does).advise(course.beyond)
 	}
 	remedy := "to see whether OVN drops it, run this where OVN's tools are: " + plaintext.ShellLine(p.Command)
 	if plaintext.Line(remedy) != remedy { // A tenant's names would keep the command from being printed as it is.
 		remedy = "to see whether OVN drops it, follow it with ovn-trace"
 	}
-	return newResult(Unknown, remedy, said)
+	return unknown(said).advise(remedy)
 }
 
 // nextStep says what to look at if the packet has no answer, although another one has.

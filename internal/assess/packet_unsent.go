@@ -3,6 +3,8 @@
 
 package assess
 
+import "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+
 // These are the values of Reply.Unsent.
 const (
 	UnsentFirewall  = "firewall"
@@ -18,7 +20,7 @@ func (p Packet) unsent() Result {
 	if !isKnown {
 		return unknown("the node could not send it: %s", p.reply.Error)
 	}
-	return warning("", "the %s to %s doesn't leave the pod: %s", p.Name, p.to, p.reply.Error).causedBy(cause).as(reasonNotSent)
+	return warning(podevent.PacketNotSent, "the %s to %s doesn't leave the pod: %s", p.Name, p.to, p.reply.Error).causedBy(cause)
 }
 
 // causeInPod returns the cause that a value of Reply.Unsent stands for. isKnown is false if it says nothing about the pod.

@@ -67,7 +67,7 @@ func lookAtPolicies(a *attachment) Result {
 	if a.Controller == nil || a.Controller.Busy {
 		return unknown("no information from the controller")
 	}
-	f := a.policyIsolation().as(reasonIsolated).withImpact(finding.Advice)
+	f := a.policyIsolation().withImpact(finding.Advice)
 	if len(a.Controller.Policies) > 0 {
 		f = a.withOVNFault(f, lostPortGroup)
 		f = a.withOVNFault(f, conntrackAbort)
@@ -77,8 +77,8 @@ func lookAtPolicies(a *attachment) Result {
 		return f
 	}
 	const remedy = "correct the port's name or protocol, or declare it in the ports of a container, unless it is meant for other pods"
-	return warning(remedy+clause(f.Advice()), "a named port allows nothing here, because no destination pod declares it: %s; %s", undeclared, f.Message()).
-		as(reasonUndeclaredPort)
+	return warning(podevent.UndeclaredPort, "a named port allows nothing here, because no destination pod declares it: %s; %s", undeclared, f.Message()).
+		advise(remedy + clause(f.Advice()))
 }
 
 // policyIsolation is the finding about the directions that policies close.
@@ -88,15 +88,15 @@ func (a *attachment) policyIsolation() Result {
 	egress := policyEffectIn("Egress", a.Controller.Policies)
 	switch {
 	case egress.deniesAll() && ingress.deniesAll():
-		return failed(addRule, "Egress and Ingress: only DHCP and ARP are allowed, by %s", policyNames(egress.isolating, ingress.isolating))
+		return failed(podevent.IsolatedByPolicy, "Egress and Ingress: only DHCP and ARP are allowed, by %s", policyNames(egress.isolating, ingress.isolating)).advise(addRule)
 	case egress.deniesAll() && len(ingress.allowing) == 0:
-		return failed(addRule, "Egress: only DHCP and ARP are allowed, by %s; Ingress: all connections pass, with their replies", policyNames(egress.isolating))
+		return failed(podevent.IsolatedByPolicy, "Egress: only DHCP and ARP are allowed, by %s; Ingress: all connections pass, with their replies", policyNames(egress.isolating)).advise(addRule)
 	case egress.deniesAll():
-		return warning("nothing if the pod is only a server; otherwise add an egress rule, or correct the policy if it has an InvalidPolicy Event",
-			"Egress: only DHCP, ARP and replies are allowed, by %s; Ingress: what %s allows can pass", policyNames(egress.isolating), policyNames(ingress.allowing))
+		return warning(podevent.IsolatedByPolicy, "Egress: only DHCP, ARP and replies are allowed, by %s; Ingress: what %s allows can pass", policyNames(egress.isolating), policyNames(ingress.allowing)).
+			advise("nothing if the pod is only a server; otherwise add an egress rule, or correct the policy if it has an InvalidPolicy Event")
 	case ingress.deniesAll():
-		return warning("nothing if the pod is only a client; otherwise add an ingress rule, or correct the policy if it has an InvalidPolicy Event",
-			"Ingress: only DHCP, ARP and replies are allowed, by %s", policyNames(ingress.isolating))
+		return warning(podevent.IsolatedByPolicy, "Ingress: only DHCP, ARP and replies are allowed, by %s", policyNames(ingress.isolating)).
+			advise("nothing if the pod is only a client; otherwise add an ingress rule, or correct the policy if it has an InvalidPolicy Event")
 	case len(a.Controller.Policies) > 0:
 		return ok("only what %s allows can pass", policyNames(ingress.isolating, egress.isolating))
 	case a.Controller.Port == nil:

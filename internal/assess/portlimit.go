@@ -62,7 +62,7 @@ func lookAtPortLimit(a *attachment) Result {
 	case a.Node == nil:
 		return unknown(notAsked)
 	case a.add != nil && a.add.NodeFull:
-		return failed(movePods, "%s", a.add.Error).as(podevent.ManyPortsOnNode)
+		return failed(podevent.ManyPortsOnNode, "%s", a.add.Error).advise(movePods)
 	case a.Node.Ports == nil:
 		return unknown("the node's daemon has not counted its ports")
 	}
@@ -83,7 +83,7 @@ func (u PortUsage) judgeBacklog() Result {
 	if u.Backlog == nil {
 		return Result{}
 	}
-	return warning(u.Backlog.Remedy(), "%s", u.Backlog.Problem()).as(podevent.NodeBacklogTooSmall)
+	return warning(podevent.NodeBacklogTooSmall, "%s", u.Backlog.Problem()).advise(u.Backlog.Remedy())
 }
 
 // judgeCount warns from 90% of an enforced limit on. A limit that is not enforced is itself only a warning.
@@ -92,18 +92,15 @@ func (u PortUsage) judgeCount() Result {
 	if !u.Enforced {
 		usage = fmt.Sprintf("%d in use, with no limit enforced (%s)", u.Count, u.Origin)
 	}
-	var r Result
 	switch {
 	case u.Limit == 0, u.Count < u.Limit && (!u.Enforced || 10*u.Count < 9*u.Limit):
 		return ok("%s", usage)
 	case !u.Enforced:
-		r = warning(movePods, "%s; with this many ports, Open vSwitch may drop broadcasts", usage)
+		return warning(podevent.ManyPortsOnNode, "%s; with this many ports, Open vSwitch may drop broadcasts", usage).advise(movePods)
 	case u.Count < u.Limit:
-		r = warning(movePods, "%s; the node will refuse pods beyond the limit", usage)
+		return warning(podevent.ManyPortsOnNode, "%s; the node will refuse pods beyond the limit", usage).advise(movePods)
 	case u.Count == u.Limit:
-		r = warning(movePods, "%s; the node refuses further pods", usage)
-	default:
-		r = failed(movePods, "%s; Open vSwitch may be dropping broadcasts for all of them", usage)
+		return warning(podevent.ManyPortsOnNode, "%s; the node refuses further pods", usage).advise(movePods)
 	}
-	return r.as(podevent.ManyPortsOnNode)
+	return failed(podevent.ManyPortsOnNode, "%s; Open vSwitch may be dropping broadcasts for all of them", usage).advise(movePods)
 }

@@ -40,12 +40,12 @@ func (a *attachment) withMissingGrant(r Result) Result {
 	addrs := slices.DeleteFunc(slices.Concat(proposal.Addrs, proposal.Gateways), func(addr netip.Addr) bool { return !addr.IsValid() })
 	for _, addr := range addrs {
 		if owner := owners.ownerOf(addr); owner != "" {
-			return failed("choose another address, or take it from the host that uses it", "%s; %s", r.Message(), owner).as(r.Reason)
+			return failed(r.Reason, "%s; %s", r.Message(), owner).advise("choose another address, or take it from the host that uses it")
 		}
 	}
 	for _, prefix := range proposal.RoutedPrefixes {
 		if owner := ownersIn(*a.Evidence).reservedFor(prefix); owner != "" {
-			return failed(r.Advice(), "%s; %s has addresses of %s", r.Message(), prefix, owner).as(r.Reason)
+			return failed(r.Reason, "%s; %s has addresses of %s", r.Message(), prefix, owner).advise(r.Advice())
 		}
 	}
 	if refusal := a.Controller.RequestRefusal; refusal != nil && *refusal != "" && len(proposal.Gateways) == 0 {

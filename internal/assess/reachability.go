@@ -112,8 +112,8 @@ func (a *attachment) answeringHost() Result {
 	case a.Node.Reachability.PeerRole == RoleDHCPServer:
 		return ok("there is none, but %s answers", hostName(RoleDHCPServer, a.Node.Reachability.Peer))
 	case a.Node.Reachability.LosesPings && a.entry.DHCP.Server.IsValid() && a.surveyed() && len(a.Node.Servers.Servers) == 0:
-		return warning("look for a filter that drops IP at the node's switch port; if the gateway or a policy always drops ICMP, only the DHCP server is at fault",
-			"%s answers ARP but no ping, and no DHCP server answers either", a.Node.Reachability.Peer).as(podevent.HostSilent)
+		return warning(podevent.HostSilent, "%s answers ARP but no ping, and no DHCP server answers either", a.Node.Reachability.Peer).
+			advise("look for a filter that drops IP at the node's switch port; if the gateway or a policy always drops ICMP, only the DHCP server is at fault")
 	case a.Node.Reachability.IsOwn && podnet.VMName(a.Subject) == "" && a.Node.Reachability.LosesPings:
 		return ok("answers the pod's address resolution, but not its pings, which a policy or firewall may drop")
 	case a.Node.Reachability.IsOwn && podnet.VMName(a.Subject) == "":
@@ -155,7 +155,7 @@ func (a *attachment) otherHolder() Result {
 	const remedy = "find that host by its MAC address; give it another address, or take this one out of the DHCP pool and "
 	switch {
 	case a.Node != nil && a.Node.OtherHolder != nil && a.Node.OtherHolder.MAC != "":
-		return failed(remedy+a.recreate(), "%s", ConflictProblem(a.Node.OtherHolder.MAC, a.address()).Message).as(podevent.DuplicateAddress)
+		return failed(podevent.DuplicateAddress, "%s", ConflictProblem(a.Node.OtherHolder.MAC, a.address()).Message).advise(remedy + a.recreate())
 	case a.Controller == nil || a.Controller.Busy:
 		return unknown("not checked: no information from the controller")
 	case a.Node == nil || a.Node.OtherHolder == nil || a.Node.OtherHolder.Error != "" || a.measured().Reason == podevent.SiteUnreachable:

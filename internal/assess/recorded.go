@@ -4,7 +4,6 @@
 package assess
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -86,22 +85,18 @@ func (a *attachment) isRecorded(reason string) bool {
 
 // newFinding returns a finding with one observation, and with the usual meaning of its reason.
 func (a *attachment) newFinding(reason, observation string) finding.Finding {
-	m := meaningOf(reason)
+	row := finding.RowOf(reason)
 	return finding.Finding{
-		Subject: a.subject(m.kind), Reason: reason, Impact: a.impactOf(reason),
+		Subject: a.subject(row.Subject), Reason: reason, Impact: a.impactOf(reason),
 		Observations: []finding.Observation{{Text: observation}},
-		Remedies:     []finding.Remedy{{Text: remedyFor(reason)}},
+		Remedies:     []finding.Remedy{{Text: row.Step()}},
 	}
-}
-
-func remedyFor(reason string) string {
-	return cmp.Or(meaningOf(reason).remedy, "see "+reason+" in docs/reference/events.md")
 }
 
 // impactOf returns the impact of a fault. What only puts a running workload at risk keeps a new one from starting.
 func (a *attachment) impactOf(reason string) finding.Impact {
-	impact := meaningOf(reason).impact
-	if impact == finding.AtRisk && a.isStarting() {
+	impact := finding.RowOf(reason).Impact
+	if impact == finding.AtRisk && a.isStarting() || reason == podevent.RenewalNotSent && !a.hasUsableAddress() {
 		return finding.Outage
 	}
 	return impact
@@ -144,6 +139,5 @@ func hasReason(findings []finding.Finding, reason string) bool {
 // cutsOff reports whether a finding shows that no frame of full size passes. The state of a lease never does, since a guest
 // may keep its address.
 func cutsOff(f finding.Finding) bool {
-	reasons := []string{podevent.SiteUnreachable, podevent.LargePacketsLost, podevent.InterfaceBroken, podevent.NoBridgeMapping}
-	return f.Impact == finding.Outage && slices.Contains(reasons, f.Reason)
+	return f.Impact == finding.Outage && finding.RowOf(f.Reason).Has(finding.CutsOff)
 }

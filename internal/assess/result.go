@@ -50,12 +50,6 @@ func (all Results) Rows() (rows []tracerow.Finding) {
 
 func (r Result) hasFailed() bool { return r.Verdict == Failed }
 
-// as returns the result with another reason than the usual one of its place.
-func (r Result) as(reason string) Result {
-	r.Reason = reason
-	return r
-}
-
 // withImpact returns the result with another impact than its reason and verdict would give it.
 func (r Result) withImpact(impact finding.Impact) Result {
 	r.Impact = impact
@@ -93,31 +87,34 @@ func unknownCause(next string) Cause {
 	return Cause{Name: finding.UnknownCause.Name, Text: finding.UnknownCause.Text, Remedy: next}
 }
 
-// newResult returns a result with one observation. remedy is a step for a person, or "" for none.
-func newResult(verdict Verdict, remedy, observation string) Result {
-	r := Result{Verdict: verdict}
-	r.Observations = []finding.Observation{{Text: observation}}
-	if remedy == "" {
+// advise returns the result with a step for a person, unless that is "".
+func (r Result) advise(step string) Result {
+	if step == "" {
 		return r
 	}
-	return r.withRemedies(finding.Remedy{Text: remedy})
+	return r.withRemedies(finding.Remedy{Text: step})
+}
+
+func newResult(verdict Verdict, reason, observation string) Result {
+	return Result{Verdict: verdict, Finding: finding.Finding{Reason: reason, Observations: []finding.Observation{{Text: observation}}}}
 }
 
 // NotChecked returns the result of a check whose tool has failed.
 func NotChecked(place string, err error, remedy string) Result {
-	r := newResult(Unknown, remedy, err.Error())
+	r := unknown("%v", err).advise(remedy)
 	r.Place = place
 	return r
 }
 
 func ok(format string, args ...any) Result { return newResult(OK, "", fmt.Sprintf(format, args...)) }
 
-func failed(remedy, format string, args ...any) Result {
-	return newResult(Failed, remedy, fmt.Sprintf(format, args...))
+// failed returns a result with its reason's impact. That of a warning is advice.
+func failed(reason, format string, args ...any) Result {
+	return newResult(Failed, reason, fmt.Sprintf(format, args...))
 }
 
-func warning(remedy, format string, args ...any) Result {
-	return newResult(Warning, remedy, fmt.Sprintf(format, args...))
+func warning(reason, format string, args ...any) Result {
+	return newResult(Warning, reason, fmt.Sprintf(format, args...))
 }
 
 func unknown(format string, args ...any) Result {

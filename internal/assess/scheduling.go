@@ -140,7 +140,7 @@ func (p *Placement) lacksOnlyTest(requests map[corev1.ResourceName]int64, node *
 func (a *attachment) placementFindings(p *Placement) []finding.Finding {
 	a.Placement = p
 	r := a.unscheduled()
-	if r.Reason != reasonNoNodeForNetwork {
+	if r.Reason != podevent.NoNodeForNetwork {
 		return nil
 	}
 	return a.withCancelRemedy(a.complete(Results{r})).Findings()
@@ -148,7 +148,7 @@ func (a *attachment) placementFindings(p *Placement) []finding.Finding {
 
 // unscheduled explains a pod that has no node. It blames our resources only if they rule out all nodes that the pod could use.
 func (a *attachment) unscheduled() Result {
-	r := failed("see what the scheduler is waiting for: kubectl describe pod", "it is not scheduled to a node yet")
+	r := failed(podevent.PodNotRunning, "it is not scheduled to a node yet").advise("see what the scheduler is waiting for: kubectl describe pod")
 	p := a.Placement
 	if p == nil {
 		return r
@@ -176,7 +176,7 @@ func (a *attachment) unscheduled() Result {
 	case len(free) > 0:
 		r = r.alsoSeen("its networks have room on %s", someNodes(free))
 	case awaitsTest:
-		r = failed("", "it is not scheduled yet, because a node is still testing its networks").as(reasonPodStarting)
+		r = failed(podevent.PodStarting, "it is not scheduled yet, because a node is still testing its networks")
 	case len(short.order) > 0:
 		r = a.unschedulable(requests)
 	}
@@ -186,7 +186,7 @@ func (a *attachment) unscheduled() Result {
 
 // unschedulable returns the beginning of the finding about a pod that our resources keep from all nodes.
 func (a *attachment) unschedulable(requests map[corev1.ResourceName]int64) Result {
-	r := failed("", "it can't be scheduled, because no node that it may use has its networks available").as(reasonNoNodeForNetwork)
+	r := failed(podevent.NoNodeForNetwork, "it can't be scheduled, because no node that it may use has its networks available")
 	if isAwaitedTarget(a.Subject) { // The guest runs on in its present pod.
 		r = r.withImpact(finding.AtRisk)
 	}
@@ -209,8 +209,8 @@ func (a *attachment) wrongResource() (r Result, isWrong bool) {
 	if a.NADOwner != "" {
 		object = "ClusterUserDefinedNetwork " + a.NADOwner
 	}
-	r = warning("correct the annotation, and recreate the pods that are pending", "%s: %s", object, mistake)
-	return r.as(podevent.WrongResourceName).withImpact(finding.AtRisk), true
+	r = warning(podevent.WrongResourceName, "%s: %s", object, mistake).advise("correct the annotation, and recreate the pods that are pending")
+	return r.withImpact(finding.AtRisk), true
 }
 
 // withSchedulingPlace adds a check after that of the network, if the network has opted in.
@@ -218,7 +218,7 @@ func (a *attachment) withSchedulingPlace(all []place) []place {
 	if a.NADResource == "" {
 		return all
 	}
-	network := slices.IndexFunc(all, func(p place) bool { return p.name == placeNetwork })
+	network := slices.IndexFunc(all, func(p place) bool { return p.name == finding.PlaceNetwork })
 	return slices.Insert(all, network+1, place{"scheduling", lookAtRequest})
 }
 
@@ -238,5 +238,6 @@ func lookAtRequest(a *attachment) Result {
 	case podnet.VMName(a.Subject) != "":
 		remedy = "unless the pod is older than the network's annotation, disable KubeVirt's feature gate ExternalNetResourceInjection, or install the network resources injector"
 	}
-	return warning(remedy+" (docs/guides/scheduling.md)", "the pod doesn't request %s, so the scheduler doesn't consider this network for it", a.NADResource).as(reasonNotRequested)
+	return warning(podevent.ResourceNotRequested, "the pod doesn't request %s, so the scheduler doesn't consider this network for it", a.NADResource).
+		advise(remedy + " (docs/guides/scheduling.md)")
 }

@@ -62,25 +62,25 @@ func TestPendingPod(t *testing.T) {
 		change       func(*Evidence)
 		reason, text string
 	}{
-		"another cause":    {func(*Evidence) {}, reasonPodNotRunning, "have room on good"},
-		"used up":          {fill(corev1.PodRunning), reasonNoNodeForNetwork, "on good, too little"},
-		"completed pods":   {fill(corev1.PodSucceeded), reasonPodNotRunning, "have room on good"},
-		"cordon":           {func(e *Evidence) { e.Placement.Nodes[0].Spec.Unschedulable = true }, reasonNoNodeForNetwork, "nothing on the VLAN answers"},
-		"taint":            {taint(corev1.TaintEffectNoSchedule), reasonNoNodeForNetwork, "doesn't tolerate the taint control-plane"},
-		"first test":       {func(e *Evidence) { e.Placement.Nodes[0] = nodeWithLAN("good", noderesource.Testing) }, reasonPodStarting, "wait for a minute"},
-		"cut off":          {func(e *Evidence) { e.Placement.Nodes = e.Placement.Nodes[1:] }, reasonNoNodeForNetwork, `trace network default/lan"`},
-		"weak taint":       {taint(corev1.TaintEffectPreferNoSchedule), reasonPodNotRunning, "have room on good"},
-		"tolerated taint":  {taint(corev1.TaintEffectNoExecute, corev1.Toleration{Key: "control-plane"}), reasonPodNotRunning, "have room on good"},
-		"no mapping":       {func(e *Evidence) { e.Placement.Nodes[0] = nodeWithLAN("good", noderesource.NoMapping) }, reasonNoNodeForNetwork, "an existing bridge"},
-		"no node selected": {func(e *Evidence) { e.Subject.Spec.NodeSelector = map[string]string{"a": "b"} }, reasonPodNotRunning, "nodeSelector"},
-		"older daemon":     {func(e *Evidence) { e.Placement.Nodes[0] = &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "old"}} }, reasonNoNodeForNetwork, "has not reported"},
-		"newer daemon":     {func(e *Evidence) { e.Placement.Nodes[0] = nodeWithLAN("good", "Novel") }, reasonNoNodeForNetwork, `reports "Novel"`},
-		"unread nodes":     {func(e *Evidence) { e.Placement.NodesError = errors.New("forbidden") }, reasonPodNotRunning, "were not read: forbidden"},
-		"unread pods":      {func(e *Evidence) { e.Placement.PodsError = errors.New("forbidden") }, reasonPodNotRunning, "may have used them up"},
+		"another cause":    {func(*Evidence) {}, podevent.PodNotRunning, "have room on good"},
+		"used up":          {fill(corev1.PodRunning), podevent.NoNodeForNetwork, "on good, too little"},
+		"completed pods":   {fill(corev1.PodSucceeded), podevent.PodNotRunning, "have room on good"},
+		"cordon":           {func(e *Evidence) { e.Placement.Nodes[0].Spec.Unschedulable = true }, podevent.NoNodeForNetwork, "nothing on the VLAN answers"},
+		"taint":            {taint(corev1.TaintEffectNoSchedule), podevent.NoNodeForNetwork, "doesn't tolerate the taint control-plane"},
+		"first test":       {func(e *Evidence) { e.Placement.Nodes[0] = nodeWithLAN("good", noderesource.Testing) }, podevent.PodStarting, "wait for a minute"},
+		"cut off":          {func(e *Evidence) { e.Placement.Nodes = e.Placement.Nodes[1:] }, podevent.NoNodeForNetwork, `trace network default/lan"`},
+		"weak taint":       {taint(corev1.TaintEffectPreferNoSchedule), podevent.PodNotRunning, "have room on good"},
+		"tolerated taint":  {taint(corev1.TaintEffectNoExecute, corev1.Toleration{Key: "control-plane"}), podevent.PodNotRunning, "have room on good"},
+		"no mapping":       {func(e *Evidence) { e.Placement.Nodes[0] = nodeWithLAN("good", noderesource.NoMapping) }, podevent.NoNodeForNetwork, "an existing bridge"},
+		"no node selected": {func(e *Evidence) { e.Subject.Spec.NodeSelector = map[string]string{"a": "b"} }, podevent.PodNotRunning, "nodeSelector"},
+		"older daemon":     {func(e *Evidence) { e.Placement.Nodes[0] = &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "old"}} }, podevent.NoNodeForNetwork, "has not reported"},
+		"newer daemon":     {func(e *Evidence) { e.Placement.Nodes[0] = nodeWithLAN("good", "Novel") }, podevent.NoNodeForNetwork, `reports "Novel"`},
+		"unread nodes":     {func(e *Evidence) { e.Placement.NodesError = errors.New("forbidden") }, podevent.PodNotRunning, "were not read: forbidden"},
+		"unread pods":      {func(e *Evidence) { e.Placement.PodsError = errors.New("forbidden") }, podevent.PodNotRunning, "may have used them up"},
 		"wrong name": {func(e *Evidence) {
 			e.NADResource = "ovn-dhcp-ipam.io/lan"
 			e.Subject.Spec.Containers[0].Resources.Limits = corev1.ResourceList{e.NADResource: resource.MustParse("1")}
-		}, reasonNoNodeForNetwork, "must be " + string(lanResource)},
+		}, podevent.NoNodeForNetwork, "must be " + string(lanResource)},
 		"migration": {func(e *Evidence) {
 			makeMigrationTarget(e.Subject)
 			source := e.Subject.DeepCopy()
@@ -88,7 +88,7 @@ func TestPendingPod(t *testing.T) {
 			source.Spec.NodeName = "good"
 			source.Status.Phase = corev1.PodRunning
 			e.Placement.Count(source, e.Subject)
-		}, reasonNoNodeForNetwork, "virtctl migrate-cancel -n default db"},
+		}, podevent.NoNodeForNetwork, "virtctl migrate-cancel -n default db"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			e := healthy()
@@ -106,7 +106,7 @@ func TestPendingPod(t *testing.T) {
 				t.Errorf("got %+v, want one short %s with %q", got, test.reason, test.text)
 			}
 			listed := Around(e.Subject, e.NADKey, Surroundings{Placement: e.Placement}, nil)
-			if hasReason(listed, reasonNoNodeForNetwork) != isFault(got[0]) {
+			if hasReason(listed, podevent.NoNodeForNetwork) != isFault(got[0]) {
 				t.Errorf("status has %+v, but trace has %+v", listed, got)
 			}
 		})
@@ -132,7 +132,7 @@ func TestResourceOfRunningPod(t *testing.T) {
 	}{
 		{"", 0, ""},
 		{lanResource, 1, ""},
-		{lanResource, 0, reasonNotRequested},
+		{lanResource, 0, podevent.ResourceNotRequested},
 		{"ovn-dhcp-ipam.io/physnet.7", 1, podevent.WrongResourceName},
 	} {
 		e := healthy()

@@ -31,7 +31,7 @@ func OfUnansweredAdd(add UnansweredAdd) finding.Finding {
 	client := dhcpClient{need: needsLease, macText: add.MAC, isVM: add.IsVM, isStarting: true, isAskedFor: true, wasServed: add.WasServed}
 	f := serverFacts{conf: add.Conf, siteAnswers: add.SiteAnswers, holdersServer: add.AnsweringServer, client: client}
 	if add.CutOff != "" && !add.SiteAnswers {
-		f.cutOff = new(failed("", "other workloads on the node don't reach the site either: %s", add.CutOff).as(podevent.SiteUnreachable))
+		f.cutOff = new(failed(podevent.SiteUnreachable, "other workloads on the node don't reach the site either: %s", add.CutOff))
 	}
 	return f.judge().Finding
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/uplink"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -94,7 +95,7 @@ func (f serverFacts) judge() Result {
 		r.Observations = slices.Concat(f.silent().Observations, r.Observations)
 		return r
 	}
-	return f.explainSilence().as(reasonServerSilent)
+	return f.explainSilence()
 }
 
 func (f serverFacts) where() string { return segment(f.conf.PhysicalNetworkName, f.conf.VLANID) }
@@ -112,7 +113,7 @@ func (f serverFacts) judgeOffers(offers []Server) Result {
 		return ok("%s through the relay", all)
 	case slices.ContainsFunc(offers, func(s Server) bool { return s.Offer.Masked() != offers[0].Offer.Masked() }):
 		const remedy = "nothing if the VLAN is meant to have these subnets; otherwise find the server that doesn't belong there by its address, and take it off the network"
-		return warning(remedy, "%d DHCP servers with different subnets answer on %s: %s", len(offers), f.where(), all).as(reasonServersDiffer)
+		return warning(podevent.DHCPServersDiffer, "%d DHCP servers with different subnets answer on %s: %s", len(offers), f.where(), all).advise(remedy)
 	case len(offers) > 1:
 		return ok("%d DHCP servers answer on %s: %s", len(offers), f.where(), all)
 	}
@@ -126,12 +127,12 @@ func (f serverFacts) judgeMissingOffer() Result {
 	const harmless = "nothing if it serves only known clients; otherwise "
 	switch c := f.client; {
 	case c.need == needsLease && (c.isAskedFor || !c.wasServed):
-		return failed("", "%s", seen).causedBy(causes...).as(reasonNoOffer)
+		return failed(podevent.NoDHCPOffer, "%s", seen).causedBy(causes...)
 	case isRelayed:
-		return warning(harmless+f.checkScope(), "%s", seen).as(reasonNoOffer)
+		return warning(podevent.NoDHCPOffer, "%s", seen).advise(harmless + f.checkScope())
 	case c.need == willNeedLease:
 		const remedy = harmless + "check that its scope has free addresses, of which this check may hold as many as --parallel"
-		return warning(remedy, "%s", seen).as(reasonNoOffer)
+		return warning(podevent.NoDHCPOffer, "%s", seen).advise(remedy)
 	}
 	return ok("%s", seen)
 }
@@ -152,7 +153,7 @@ func (f serverFacts) judgeHarmlessSilence() Result {
 	if f.client.need == needsRenewals {
 		remedy += "; " + f.client.outcomeOfExpiry
 	}
-	return warning(remedy, "%s now", f.silence()).as(reasonServerSilent)
+	return warning(podevent.DHCPServerSilent, "%s now", f.silence()).advise(remedy)
 }
 
 func (f serverFacts) silence() string {

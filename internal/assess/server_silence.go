@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
 // explainMissingOffer says how the node knows that a server runs, and why that server may make no offer.
@@ -84,11 +85,11 @@ func (f serverFacts) explainSilentRelay() Result {
 }
 
 func (f serverFacts) silent(causes ...Cause) Result {
-	return failed("", "%s", f.silence()).causedBy(causes...)
+	return failed(podevent.DHCPServerSilent, "%s", f.silence()).causedBy(causes...)
 }
 
 func (f serverFacts) silentAlthough(contrast string, causes ...Cause) Result {
-	return failed("", "%s, although %s", f.silence(), contrast).causedBy(causes...)
+	return failed(podevent.DHCPServerSilent, "%s, although %s", f.silence(), contrast).causedBy(causes...)
 }
 
 func (f serverFacts) servedElsewhere() string {
@@ -163,7 +164,7 @@ func (f serverFacts) suspectVLAN() Result {
 	for _, vlan := range slices.Sorted(maps.Keys(f.elsewhere)) {
 		found = append(found, describeHosts(serverAddresses(f.elsewhere[vlan].Servers))+" on "+segment(f.conf.PhysicalNetworkName, vlan))
 	}
-	r := failed("", "wrong VLAN? No DHCP server answers on %s, but one does elsewhere: %s", f.where(), strings.Join(found, "; "))
+	r := failed(podevent.DHCPServerSilent, "wrong VLAN? No DHCP server answers on %s, but one does elsewhere: %s", f.where(), strings.Join(found, "; "))
 	if !f.isUnused {
 		return r.causedByOneOf(f.serverDown(), f.wrongVLAN())
 	}

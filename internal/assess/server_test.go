@@ -85,7 +85,7 @@ func TestCausesAtTheServer(t *testing.T) {
 		for _, change := range test.changes {
 			change(e)
 		}
-		r := tracedAt(e, placeServer)
+		r := tracedAt(e, finding.PlaceServer)
 		// Running workloads would follow an edit of the VLAN.
 		if hasPatch := slices.ContainsFunc(r.Remedies, func(r finding.Remedy) bool { return len(r.Changes) > 0 }); hasPatch != e.Controller.SegmentUnused {
 			t.Errorf("%s: proposes a patch: %t", name, hasPatch)
@@ -106,7 +106,7 @@ func TestNetworkOfAnotherType(t *testing.T) {
 	if r := tracedAt(e, "network"); r.Verdict != Failed || !strings.Contains(r.Advice(), `change the NAD's type to "ovn-k8s-cni-overlay"`) {
 		t.Errorf("network: %+v", r.Row())
 	}
-	if r := tracedAt(e, PlaceDaemon); r.Verdict == Failed {
+	if r := tracedAt(e, finding.PlaceDaemon); r.Verdict == Failed {
 		t.Errorf("a daemon that runs is blamed: %+v", r.Row())
 	}
 }

@@ -52,7 +52,7 @@ func (j SiteJudgement) Message() string {
 }
 
 func (j SiteJudgement) result(verdict Verdict) Result {
-	r := newResult(verdict, "", j.Evidence).as(j.Reason).causedByOneOf(j.Causes...)
+	r := newResult(verdict, j.Reason, j.Evidence).causedByOneOf(j.Causes...)
 	r.Observations[0].Since = j.Since
 	if j.IsOwn {
 		r.Subject.Kind = finding.Workload

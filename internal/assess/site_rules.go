@@ -188,11 +188,6 @@ func (o SiteObservation) silence() string {
 	return o.peerName() + " doesn't answer ARP requests from a workload's address"
 }
 
-// IsMeasured reports whether the problems with a reason come from the node's probes.
-func IsMeasured(reason string) bool {
-	return slices.Contains([]string{podevent.SiteUnreachable, podevent.LargePacketsLost, podevent.GatewaySilent, podevent.HostSilent, podevent.DuplicateAddress}, reason)
-}
-
 // explainMissingLink says why Open vSwitch reports no link for an uplink. It reports the MTU of every device that it has opened,
 // even of one that is down.
 func explainMissingLink(uplink string, mtu int) (evidence string, cause Cause) {

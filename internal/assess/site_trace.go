@@ -96,9 +96,3 @@ func (j SiteJudgement) without(cause Cause) SiteJudgement {
 	j.Causes = slices.DeleteFunc(slices.Clone(j.Causes), func(c Cause) bool { return c.Name == cause.Name })
 	return j
 }
-
-// byProbes reports whether the node has just tested the way to the site. A workload without a host to ask gets its verdict from
-// its neighbors, so its entry knows more.
-func byProbes(a *attachment) bool {
-	return a.Node != nil && a.Node.SiteUntested == "" && a.measured().Verdict != sitereport.Unknown
-}

@@ -12,9 +12,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
-// NoWorkloadStarts is the reason of a workload whose ADD fails, as those of all others on its node and segment do.
-const NoWorkloadStarts = "NoWorkloadStarts"
-
 // FailedStart is what a node knows about a workload whose last ADD has failed.
 type FailedStart struct {
 	Subject finding.Subject
@@ -40,7 +37,7 @@ func OfFailedStarts(starts []FailedStart) []finding.Finding {
 	for _, s := range starts {
 		reason := podevent.FailedCreatePodSandBox
 		if s.mayConcernAll() && blocked[s.Subject.Segment] {
-			reason = NoWorkloadStarts
+			reason = podevent.NoWorkloadStarts
 		}
 		seen := finding.Observation{Text: s.Error, Time: s.Time, Since: s.Since}
 		findings = append(findings, finding.Finding{Subject: s.Subject, Reason: reason, Impact: finding.Outage, Observations: []finding.Observation{seen}})

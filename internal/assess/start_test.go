@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
 func TestOfFailedStarts(t *testing.T) {
@@ -32,9 +33,9 @@ func TestOfFailedStarts(t *testing.T) {
 		if len(findings) != len(c.starts) {
 			t.Errorf("%s: %d findings for %d workloads", c.name, len(findings), len(c.starts))
 		}
-		blocked := slices.DeleteFunc(findings, func(f finding.Finding) bool { return f.Reason != NoWorkloadStarts })
+		blocked := slices.DeleteFunc(findings, func(f finding.Finding) bool { return f.Reason != podevent.NoWorkloadStarts })
 		if len(blocked) != c.blocked {
-			t.Errorf("%s: %d workloads have the reason %s, want %d", c.name, len(blocked), NoWorkloadStarts, c.blocked)
+			t.Errorf("%s: %d workloads have the reason %s, want %d", c.name, len(blocked), podevent.NoWorkloadStarts, c.blocked)
 		}
 	}
 }

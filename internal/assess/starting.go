@@ -37,7 +37,8 @@ func (a *attachment) allowingForStart(results Results) Results {
 	if i < 0 || results[i].Reason != podevent.NotAttached || !a.awaitsFirstAdd() {
 		return results
 	}
-	r := results[i].as(reasonPodStarting).withImpact(finding.Advice)
+	r := results[i].withImpact(finding.Advice)
+	r.Reason = podevent.PodStarting
 	results[i] = a.complete(Results{r.alsoSeen("the pod is still starting, and no ADD is known to have failed")})[0]
 	return results
 }

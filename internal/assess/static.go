@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -43,9 +44,9 @@ func (a *attachment) requestAdvice() string {
 func (a *attachment) staticLease() Result {
 	switch {
 	case a.stuckAt(StepAwaitGrant):
-		return a.withMissingGrant(failed(a.requestAdvice(), "%s", cmp.Or(a.add.Error, "the ADD is waiting for the controller's grant")))
+		return a.withMissingGrant(failed(podevent.NotAttached, "%s", cmp.Or(a.add.Error, "the ADD is waiting for the controller's grant")).advise(a.requestAdvice()))
 	case a.stuckAt(StepClaimStatic) && a.add.Error != "":
-		return failed("choose another address, or take it from the host that uses it", "%s", a.add.Error)
+		return failed(podevent.NotAttached, "%s", a.add.Error).advise("choose another address, or take it from the host that uses it")
 	case !a.entry.Leased().IsValid():
 		return pending("the pod doesn't have its static address yet")
 	}

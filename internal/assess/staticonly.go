@@ -5,6 +5,7 @@ package assess
 
 import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -19,11 +20,11 @@ func (a *attachment) chosenLease() Result {
 	wasLeased := a.entry.DHCP.State != "" && !a.entry.DHCP.StaticOnly
 	switch {
 	case wasLeased && a.hasAddress():
-		return warning(request+"; then "+a.recreate(), "%s, but ipam.ipv4 has become static since the pod was attached", a.lease()).as(reasonRestartNeeded)
+		return warning(podevent.RestartNeeded, "%s, but ipam.ipv4 has become static since the pod was attached", a.lease()).advise(request + "; then " + a.recreate())
 	case wasLeased:
-		return failed(request+"; then "+a.recreate(), "the pod has no lease, and ipam.ipv4 has become static since it was attached").as(reasonRestartNeeded)
+		return failed(podevent.RestartNeeded, "the pod has no lease, and ipam.ipv4 has become static since it was attached").advise(request + "; then " + a.recreate())
 	case podnet.VMName(a.Subject) == "":
-		return failed(request, "ipam.ipv4 is static, but the pod has no static IPv4 address")
+		return failed(podevent.NotAttached, "ipam.ipv4 is static, but the pod has no static IPv4 address").advise(request)
 	case a.hasAddress():
 		return ok("%s is configured in the guest", a.entry.Leased())
 	case a.guestIsElsewhere():

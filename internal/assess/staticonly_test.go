@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -40,7 +41,7 @@ func TestStaticOnly(t *testing.T) {
 			if f.Place == "lease" && (f.Verdict != test.verdict || !strings.Contains(f.Evidence, test.text)) {
 				t.Errorf("%s: got %+v, want %s and %q", name, f, test.verdict, test.text)
 			}
-			if strings.Contains(f.Evidence+f.Remedy, "DHCP server") || f.Place == placeServer && f.Verdict != OK {
+			if strings.Contains(f.Evidence+f.Remedy, "DHCP server") || f.Place == finding.PlaceServer && f.Verdict != OK {
 				t.Errorf("%s: %+v blames a DHCP server", name, f)
 			}
 		}

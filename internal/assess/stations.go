@@ -26,8 +26,8 @@ func lookAtStations(a *attachment) Result {
 		return skipped("the port gets its stations when the guest has migrated to this pod")
 	}
 	if a.Node != nil && a.Node.StationsUnseen {
-		return warning("if the guest has stations, give it a NIC without SR-IOV on a network without learn: off (docs/guides/appliances.md)",
-			"stations are granted, but none can be admitted, because the node doesn't see the DHCP messages of this NIC").as(reasonStationWaits)
+		return warning(podevent.StationNotBound, "stations are granted, but none can be admitted, because the node doesn't see the DHCP messages of this NIC").
+			advise("if the guest has stations, give it a NIC without SR-IOV on a network without learn: off (docs/guides/appliances.md)")
 	}
 	var bound, troubles, remedies []string
 	for _, s := range a.entry.Stations {
@@ -43,7 +43,7 @@ func lookAtStations(a *attachment) Result {
 	}
 	count := fmt.Sprintf("%d of %d granted stations are bound", len(bound), a.entry.Static.Privileges().Stations)
 	if len(troubles) > 0 {
-		return warning(remedies[0], "%s; %s", count, strings.Join(troubles, "; ")).as(reasonStationWaits)
+		return warning(podevent.StationNotBound, "%s; %s", count, strings.Join(troubles, "; ")).advise(remedies[0])
 	}
 	return ok("%s", strings.Join(append([]string{count}, bound...), "; "))
 }

@@ -14,14 +14,13 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent/catalog"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 )
 
@@ -39,19 +38,12 @@ func (l eventList) String() string {
 
 // matching returns the Events that have exactly this reason, and text in their message.
 func (l eventList) matching(reason, text string) (eventList, error) {
-	declared, err := catalogReasons()
-	if err != nil {
-		return nil, fmt.Errorf("find the product's Event reasons: %w", err)
-	}
-	if !slices.ContainsFunc(declared, func(r catalog.Reason) bool { return r.Name == reason }) {
+	if _, isDeclared := finding.Rows()[reason]; !isDeclared { // A test for the absence of such a reason could never fail.
 		return nil, fmt.Errorf("the product declares no Event reason %q", reason)
 	}
 	differs := func(e corev1.Event) bool { return e.Reason != reason || !strings.Contains(e.Message, text) }
 	return slices.DeleteFunc(slices.Clone(l), differs), nil
 }
-
-// catalogReasons returns the product's reasons. A test for the absence of a reason that doesn't exist could never fail.
-var catalogReasons = sync.OnceValues(func() ([]catalog.Reason, error) { return catalog.Read("../..") })
 
 // readEvents returns the Events in a file of a site's directory of objects. A missing file means that there are none.
 func readEvents(objects, file string) (eventList, error) {

@@ -32,7 +32,7 @@ func (t tracedAttachment) text(now time.Time, width int) string {
 // summary returns the line that ends the checks, unless something has failed.
 func (t tracedAttachment) summary() string {
 	isNotAsked := func(row tracerow.Finding) bool {
-		return row.Place == assess.PlaceDaemon && row.Verdict == assess.Unknown
+		return row.Place == finding.PlaceDaemon && row.Verdict == assess.Unknown
 	}
 	switch {
 	case t.failure() != nil, t.NotAsked:

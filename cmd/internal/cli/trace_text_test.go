@@ -18,7 +18,7 @@ func TestTraceEndsWithItsConclusion(t *testing.T) {
 	long := strings.Repeat("a frame is dropped, ", 40)
 	for impact, fails := range map[finding.Impact]bool{finding.Outage: true, finding.Advice: false} {
 		traced := tracedAttachment{
-			Findings:   []tracerow.Finding{{Place: assess.PlaceDrops, Verdict: assess.Warning, Evidence: long}},
+			Findings:   []tracerow.Finding{{Place: finding.PlaceDrops, Verdict: assess.Warning, Evidence: long}},
 			Assessment: []finding.Finding{{Impact: impact, Remedies: []finding.Remedy{{Text: long + "so grant it"}}}},
 		}
 		text := traced.text(time.Now(), width)

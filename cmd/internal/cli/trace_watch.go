@@ -11,7 +11,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/tracerow"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
@@ -73,7 +72,7 @@ func changedFindings(before []tracedAttachment, now tracedAttachment) []tracerow
 	known := shown(earlierTrace(before, now))
 	return slices.DeleteFunc(shown(now), func(f tracerow.Finding) bool {
 		return slices.ContainsFunc(known, func(old tracerow.Finding) bool {
-			if f.Place != assess.PlaceDrops && f.Place != assess.PlaceAudit {
+			if f.Place != finding.PlaceDrops && f.Place != finding.PlaceAudit {
 				old.Evidence = f.Evidence
 			}
 			return old == f

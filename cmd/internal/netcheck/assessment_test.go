@@ -39,7 +39,7 @@ func TestAssessment(t *testing.T) {
 		"native VLAN":           {localnetConfig, []change{everywhere(noServer), on(1, untagged), unused}, "at-risk DHCPServerSilent wrong-vlan"},
 		"stopped server":        {localnetConfig, []change{everywhere(noServer), everywhere(untagged), on(2, hasLeases)}, "at-risk DHCPServerSilent server-down"},
 		"known clients only":    {localnetConfig, []change{everywhere(noServer), everywhere(untagged), on(2, holderIsServed)}, "advice NoDHCPOffer"},
-		"one node is cut off":   {localnetConfig, []change{on(2, cutOff)}, "outage DHCPServerSilent switch-port"},
+		"one node is cut off":   {localnetConfig, []change{on(2, cutOff)}, "outage SiteUnreachable switch-port"},
 		"all nodes are cut off": {localnetConfig, []change{everywhere(cutOff), everywhere(hasLeases)}, "outage SiteUnreachable unknown"},
 		"uplink is down":        {localnetConfig, []change{on(3, noServer), on(3, uplinks(assess.Device{Name: "eth1", MTU: 1500, Down: true}))}, "outage SiteUnreachable uplink-down"},
 		"room for a VLAN tag":   {localnetConfig, []change{everywhere(passes(1400)), on(1, passes(1404))}, "advice LargePacketsLost unknown"},

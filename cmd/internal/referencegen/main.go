@@ -25,8 +25,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent/catalog"
 )
 
 // folders hold the code that can make a CNI call fail, and the node daemon's Events.
@@ -58,22 +56,18 @@ func run(root string) error {
 
 // generate returns the text of each page, by its path in the module.
 func generate(root string) (map[string]string, error) {
-	reasons, err := catalog.Read(root)
-	if err != nil {
-		return nil, err
-	}
 	code, err := parseFolders(root)
 	if err != nil {
 		return nil, err
 	}
 	codes, codesErr := code.errorCodes()
 	messages, messagesErr := code.errorMessages()
-	err = errors.Join(codesErr, messagesErr, code.checkEventTypes(reasons))
+	err = errors.Join(codesErr, messagesErr, code.checkEventTypes())
 	if err != nil {
 		return nil, err
 	}
 	return map[string]string{
-		"docs/reference/events.md": eventsPage(reasons),
+		"docs/reference/events.md": eventsPage(),
 		"docs/reference/errors.md": errorsPage(codes, messages),
 	}, nil
 }

@@ -11,8 +11,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent/catalog"
 )
 
 func parseBody(t *testing.T, body string) source {
@@ -51,7 +49,6 @@ func TestErrorMessages(t *testing.T) {
 
 // TestGapsAreFound checks that the generator fails if a page would be incomplete or wrong.
 func TestGapsAreFound(t *testing.T) {
-	reasons := []catalog.Reason{{Name: "DHCPLeaseLost", Type: "Warning"}}
 	for body, want := range map[string]string{
 		`cnierr.WithCode(code, errors.New("no such thing"))`:         "needs a comment with a remedy",
 		"// Remedy: None.\nreturn err":                               "no message follows",
@@ -61,7 +58,7 @@ func TestGapsAreFound(t *testing.T) {
 		s := parseBody(t, body)
 		_, messagesErr := s.errorMessages()
 		_, codesErr := s.errorCodes()
-		err := errors.Join(messagesErr, codesErr, s.checkEventTypes(reasons))
+		err := errors.Join(messagesErr, codesErr, s.checkEventTypes())
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", body, err, want)
 		}

@@ -15,7 +15,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 )
 
 // publishTimeout bounds a task's write of the annotation, so that time remains for its Events.
@@ -161,7 +161,7 @@ func (g *Tracker) publish(ctx context.Context, a state.Attachment, t portTask) e
 
 // recordEvent creates an Event. mac is "" unless the Event is about a further MAC address behind the NIC.
 func (g *Tracker) recordEvent(ctx context.Context, a state.Attachment, mac string, e watcher.Event) {
-	if a.IsAudited() && podevent.IsAboutEnforcement(e.Reason) {
+	if a.IsAudited() && finding.RowOf(e.Reason).Has(finding.Enforcement) {
 		return
 	}
 	kind := corev1.EventTypeNormal

@@ -12,6 +12,7 @@ import (
 	"slices"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entry"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
@@ -27,7 +28,8 @@ const (
 
 // IsAdvisory reports whether the controller's problems with this reason never keep an attachment from working.
 func IsAdvisory(reason string) bool {
-	return slices.Contains([]string{podevent.AddressContested, podevent.StaticRangeMismatch, podevent.TooManyAddresses, podevent.NetworkSelectionIgnored}, reason)
+	row := finding.RowOf(reason)
+	return row.Subject == finding.Workload && row.Impact == finding.Advice
 }
 
 // Report is the value of a Field. It is stored data: new fields must be optional.

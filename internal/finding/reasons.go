@@ -1,0 +1,127 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package finding
+
+import (
+	"cmp"
+	"fmt"
+	"path"
+	"regexp"
+	"strings"
+	"sync"
+)
+
+// A Row defines one reason of a finding, an Event or a condition. The rules read a reason's properties only here, and
+// "make generate" turns the rows into docs/reference/events.md.
+type Row struct {
+	Reason string
+	// Subject and Impact are those of a finding about a running workload, unless its rule knows better.
+	Subject Kind
+	Impact  Impact
+	// Event is the type of the reason's Events, and Status that of its conditions. On lists the kinds of objects that get them.
+	Event, Status, On string
+	// Place is where a trace shows a finding that it has from the API. Rechecked says whose answer makes that finding outdated.
+	Place     string
+	Rechecked Source
+	Traits    Traits
+	// The reasons that explain this one are those that break one of the parts in followsFrom.
+	breaks, followsFrom parts
+	// Meaning and Remedy are Markdown, with links relative to the generated page. There is no Remedy if each rule has its own.
+	Meaning, Remedy string
+}
+
+// Source is something that a trace asks for new facts.
+type Source int
+
+// These are the sources.
+const (
+	ByNode Source = iota + 1
+	ByController
+	ByProbes
+)
+
+// Traits is a set of the properties that only some reasons have.
+type Traits uint
+
+const (
+	// Measured means that the problem comes from the node's probes.
+	Measured Traits = 1 << iota
+	// CutsOff means that no frame of full size passes during an outage.
+	CutsOff
+	// LacksAddress means that the node's Event says why a workload lacks an address that it needs. Its other Events are advice.
+	LacksAddress
+	// Incident means that the Event is about one moment. While such a thing goes on and does harm, another finding says so.
+	Incident
+	// Enforcement means only that port security doesn't allow what a workload uses. In audit mode that is no problem.
+	Enforcement
+	// BlocksStarts means that running workloads outlast the fault, but that no new one can start.
+	BlocksStarts
+	// NothingAttached means that a trace has no attachment to check.
+	NothingAttached
+	// NeedsTrace means that the remedy depends on facts that only the daemons have.
+	NeedsTrace
+)
+
+// A Section is a part of the table, with its heading in the manual.
+type Section struct {
+	Title string
+	Rows  []Row
+}
+
+// Table returns the rows of all reasons.
+func Table() []Section {
+	return []Section{
+		{"Events of the node daemon", nodeEvents},
+		{"Events of the node daemon about VMs", guestEvents},
+		{"Events of the controller about pods", portEvents},
+		{"Events of the controller about networks and policies", networkEvents},
+		{"Events about Services", serviceEvents},
+		{"Findings without an Event", checkFindings},
+		{"Events of Kubernetes", kubeletEvents},
+		{"The NetworkCreated condition", networkConditions},
+		{"The condition of policies and QoS", policyConditions},
+		{"The Ready condition of a NetworkGrant", grantConditions},
+	}
+}
+
+// Rows returns the table by reason. Callers must not change it.
+var Rows = sync.OnceValue(func() map[string]Row {
+	rows := map[string]Row{}
+	for _, section := range Table() {
+		for _, row := range section.Rows {
+			rows[row.Reason] = row
+		}
+	}
+	return rows
+})
+
+// RowOf returns the row of a reason. One that this version doesn't know counts as an outage of the logical port.
+func RowOf(reason string) Row {
+	if row, ok := Rows()[reason]; ok {
+		return row
+	}
+	return Row{Reason: reason, Subject: Workload, Impact: Outage, Place: PlacePort, Rechecked: ByController}
+}
+
+// Has reports whether the reason has a trait.
+func (r Row) Has(trait Traits) bool { return r.Traits&trait != 0 }
+
+// Step returns the Remedy for a terminal, for a finding that has only a message to go by.
+func (r Row) Step() string {
+	switch {
+	case r.Has(NeedsTrace):
+		return "run trace as a user who may ask the daemons, which shows the cause and what to do"
+	case r.Remedy == "":
+		return "see " + r.Reason + " in docs/reference/events.md"
+	}
+	text := markdownLink.ReplaceAllStringFunc(r.Remedy, func(link string) string {
+		match := markdownLink.FindStringSubmatch(link)
+		return fmt.Sprintf("%s (%s)", match[1], path.Join("docs/reference", cmp.Or(match[2], "events.md")))
+	})
+	text = strings.ReplaceAll(text, "`", "")
+	return strings.ToLower(text[:1]) + strings.TrimSuffix(text[1:], ".")
+}
+
+// markdownLink matches the text and the file of a link.
+var markdownLink = regexp.MustCompile(`\[([^\]]+)\]\(([^)#]*)[^)]*\)`)

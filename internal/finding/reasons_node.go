@@ -1,0 +1,127 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package finding
+
+import "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+
+var nodeEvents = []Row{{
+	Reason: podevent.DHCPAddressChanged, Subject: Workload, Impact: Advice, Event: "Normal", On: "Pod",
+	Meaning: "The pod or guest has a new address, or has regained an address.",
+	Remedy:  "Nothing, if the change was intended.",
+}, {
+	Reason: podevent.SiteUnreachable, Subject: Segment, Impact: Outage, Event: "Warning", On: "Node, Pod",
+	Place: PlaceGateway, Rechecked: ByProbes, Traits: NeedsTrace | Measured | CutsOff, breaks: theWay, followsFrom: onTheNode,
+	Meaning: "The site doesn't answer [the node's probes](diagnostics.md#reachability). The Event is on the Node if that concerns all its workloads in a subnet.",
+	Remedy:  "Check the causes that the message names. `trace` also asks other nodes.",
+}, {
+	Reason: podevent.LargePacketsLost, Subject: Segment, Impact: Outage, Event: "Warning", On: "Node",
+	Place: PlaceMTU, Rechecked: ByProbes, Traits: NeedsTrace | Measured | CutsOff,
+	Meaning: "The site answers small packets, but not those of the network's MTU. The message has the size that passes.",
+	Remedy:  "Raise the MTU of the uplink, switch ports and gateway, or lower the network's `mtu`.",
+}, {
+	Reason: podevent.GatewaySilent, Subject: Segment, Impact: Outage, Event: "Warning", On: "Node",
+	Place: PlaceGateway, Rechecked: ByProbes, Traits: Measured, breaks: theWay, followsFrom: onTheNode,
+	Meaning: "Hosts on the VLAN answer the node's workloads, but their gateway doesn't.",
+	Remedy:  "Check the gateway, and its address in the DHCP scope.",
+}, {
+	Reason: podevent.HostSilent, Subject: Segment, Impact: Advice, Event: "Warning", On: "Node",
+	Place: PlaceGateway, Traits: Measured, followsFrom: anyPart,
+	Meaning: "The host that the node probes doesn't answer, but no workload is known to lose traffic. Without a router, that is the DHCP server.",
+	Remedy:  "If the host is running, check the node's switch port.",
+}, {
+	Reason: podevent.SiteReachable, Subject: Workload, Impact: Advice, Event: "Normal", On: "Node",
+	Meaning: "The site answers again.",
+	Remedy:  "Nothing.",
+}, {
+	Reason: podevent.DuplicateAddress, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
+	Place: PlaceAddress, Rechecked: ByNode, Traits: Measured, breaks: theAddress,
+	Meaning: "Another host answers ARP for the workload's address, so either may lose traffic.",
+	Remedy:  "Find the host by the MAC address in the message. Change its address, or take that out of the DHCP pool and recreate the pod.",
+}, {
+	Reason: podevent.DHCPRouteOmitted, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod",
+	Meaning: "Some [routes](../concepts/leases.md#routes) from the DHCP server were not installed. The message explains why.",
+	Remedy:  "If a gateway is outside the subnet, configure the server to send an on-link route to it.",
+}, {
+	Reason: podevent.DHCPMTUTooLarge, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod",
+	Meaning: "The server's MTU exceeds the network's. Pods, and guests that OVN answers, keep the network's MTU. Other guests may use the server's and " +
+		"lose large packets.",
+	Remedy: "Raise `mtu` in the NAD, or lower option 26 on the server.",
+}, {
+	Reason: podevent.DHCPOptionIgnored, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod",
+	Meaning: "The DHCP or DHCPv6 server sent a [value that the node can't use](replies.md). The lease and its other options apply. The message shows the " +
+		"option's number and first bytes.",
+	Remedy: "Correct the option on the server.",
+}, {
+	Reason: podevent.DHCPOptionOmitted, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod",
+	Meaning: "The lease contains routes, servers or names that OVN can't pass to the guest. The message lists them.",
+	Remedy:  "Keep the server's options within the [limits](limits.md#numbers).",
+}, {
+	Reason: podevent.DHCPAddressRestored, Subject: Workload, Impact: Advice, Event: "Normal", On: "Pod",
+	Meaning: "The pod's interface had lost its address. The node daemon restored the address and its routes at a renewal.",
+	Remedy:  "Find the program that removed the address.",
+}, {
+	Reason: podevent.DHCPLeaseChanged, Subject: Workload, Impact: Advice, Event: "Normal", On: "Pod",
+	Meaning: "The lease's mask, gateway, routes, MTU or DNS settings changed, or a different server renewed it. A running pod's DNS configuration does not change.",
+	Remedy:  "If the new server is unexpected, find out why the previous server did not reply.",
+}, {
+	Reason: podevent.NetworkSelectionIgnored, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod",
+	Meaning: "A field of the pod's [network selection](configuration.md#pods) has no effect. The pod still starts. The controller reports this too, for a " +
+		"field that no plugin of the NAD serves.",
+	Remedy: "Remove or correct the field, or add the plugin that serves it to the NAD.",
+}, {
+	Reason: podevent.DHCPLeaseLost, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
+	Place: PlaceLease, Traits: LacksAddress, breaks: theAddress, followsFrom: onTheNode | theWay | theServer,
+	Meaning: "The lease expired without a renewal, or the server rejected it. For a guest, the message says [why the node no longer keeps the " +
+		"address](../concepts/virtual-machines.md#a-running-vm-keeps-its-address).",
+	Remedy: "Check the DHCP server and the path to it. When a server replies, the pod gets an address again, the same one if possible.",
+}, {
+	Reason: podevent.DHCPLeaseNotRecorded, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod",
+	Meaning: "The lease could not be saved to disk. It stays in memory until the write succeeds.",
+	Remedy:  "Check the free space in `--state-dir` on the node.",
+}, {
+	Reason: podevent.IPv6AddressChanged, Subject: Workload, Impact: Advice, Event: "Normal", On: "Pod",
+	Meaning: "The pod lost an IPv6 address. The message lists the old and current addresses.",
+	Remedy:  "Unless the network was renumbered, check the router advertisements.",
+}, {
+	Reason: podevent.IPv6AddressDuplicate, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod",
+	Meaning: "Another host claims an IPv6 address derived from the pod's MAC address, so the pod does not use it. Or a guest claimed an address that " +
+		"belongs to another host or MAC address, and OVN drops traffic from it.",
+	Remedy: "Find the host that uses or answers for the MAC address. For a guest, configure a different address.",
+}, {
+	Reason: podevent.DeviceOwnerUnchecked, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod",
+	Meaning: "The pod got a VF without an ownership check, because kubelet's PodResources socket was not found.",
+	Remedy:  "Mount kubelet's `pod-resources` directory in the node daemon, or set `--pod-resources`. An empty `--pod-resources=` disables the check and this Event.",
+}, {
+	Reason: podevent.ManyPortsOnNode, Subject: Segment, Impact: AtRisk, Event: "Warning", On: "Pod", breaks: theADD,
+	Meaning: "The node has 200 or more ports on this VLAN, and the [port limit](limits.md#ports-per-node) is unknown, because ovn-controller has not " +
+		"reported its version. A finding also has this reason from 90% of a known limit on.",
+	Remedy: "Check `--ovn-run-dir`, or set `--max-ports`.",
+}, {
+	Reason: podevent.NodeBacklogTooSmall, Subject: Segment, Impact: AtRisk, Event: "Warning", On: "Pod",
+	Meaning: "The node's `net.core.netdev_max_backlog` is [too small for its ports](limits.md#the-kernels-backlog), so pods can miss broadcasts. The pod " +
+		"still starts.",
+	Remedy: "Set the sysctl on the node to the value in the message.",
+}, {
+	Reason: podevent.FramesDropped, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
+	Place: PlaceDrops, Rechecked: ByNode, Traits: NeedsTrace | Incident,
+	Meaning: "[Frames are dropped](../operations/troubleshooting.md#find-out-where-packets-are-dropped) because they have a VLAN tag, exceed a rate limit," +
+		" hide their headers, or advertise a router.",
+	Remedy: "Follow the message.",
+}, {
+	Reason: podevent.FiltersNotInstalled, Subject: Workload, Impact: AtRisk, Event: "Warning", On: "Pod",
+	Place: PlaceFilters, Rechecked: ByNode,
+	Meaning: "The kernel rejects some of [the node's filters](../concepts/node-filters.md#where-the-rules-apply) for the pod. The pod runs without them.",
+	Remedy:  "Remove `hostUsers: false` from the pod, or give the node Linux 5.16 or later with nftables.",
+}, {
+	Reason: podevent.PodNetworksRestored, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod", Traits: Incident,
+	Meaning: "The attachment's entry in the pod's annotation was changed or removed, and the node daemon restored it.",
+	Remedy:  "Find what changed it, such as a backup tool or another controller.",
+}}
+
+var kubeletEvents = []Row{{
+	Reason: podevent.FailedCreatePodSandBox, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
+	Place: PlaceCall, Rechecked: ByNode, Traits: NeedsTrace | LacksAddress, breaks: theADD, followsFrom: anyPart,
+	Meaning: "The kubelet reports this when the ADD of any CNI plugin has failed. The message contains the error.",
+	Remedy:  "[Look up the error](errors.md), or run `trace`.",
+}}

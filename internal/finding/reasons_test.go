@@ -1,0 +1,63 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package finding
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"strings"
+	"testing"
+)
+
+func TestEveryReasonHasOneRow(t *testing.T) {
+	file, err := parser.ParseFile(token.NewFileSet(), "../podevent/reasons.go", nil, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	rows := map[string]int{}
+	for _, section := range Table() {
+		for _, row := range section.Rows {
+			rows[row.Reason]++
+			isAboutObject := row.Status != "" || row.On == "Service"
+			if row.Meaning == "" || row.Remedy == "" && row.On+row.Place != "" || !isAboutObject && (row.Subject == "" || row.Impact == "") {
+				t.Errorf("the row of %s is incomplete: %+v", row.Reason, row)
+			}
+		}
+	}
+	for node := range ast.Preorder(file) {
+		if constant, ok := node.(*ast.ValueSpec); ok && rows[constant.Names[0].Name] != 1 {
+			t.Errorf("reason %s needs its name as its value, and exactly one row", constant.Names[0])
+		}
+	}
+}
+
+func TestStepIsPlainText(t *testing.T) {
+	row := Row{Remedy: "[Correct](../guides/a.md#b) the `mtu`, or see [Other](#other)."}
+	if got, want := row.Step(), "correct (docs/guides/a.md) the mtu, or see Other (docs/reference/events.md)"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestWithoutConsequences(t *testing.T) {
+	for all, want := range map[string]string{
+		"DHCPLeaseLost SiteUnreachable NoBridgeMapping": "NoBridgeMapping",
+		"DHCPRenewalUnanswered GatewaySilent":           "GatewaySilent",
+		"DHCPLeaseLost LargePacketsLost":                "DHCPLeaseLost LargePacketsLost",
+		"ControllerNotReady PortNotBound":               "ControllerNotReady PortNotBound",
+		"NotAttached FailedCreatePodSandBox":            "NotAttached",
+	} {
+		var findings []Finding
+		for _, reason := range strings.Fields(all) {
+			findings = append(findings, Finding{Reason: reason, Impact: RowOf(reason).Impact})
+		}
+		var got []string
+		for _, f := range WithoutConsequences(findings) {
+			got = append(got, f.Reason)
+		}
+		if strings.Join(got, " ") != want {
+			t.Errorf("of %s remain %s, want %s", all, got, want)
+		}
+	}
+}
