@@ -11,7 +11,7 @@ import (
 
 	coordinationv1 "k8s.io/api/coordination/v1"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/outcome"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derived"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/records/adopted"
@@ -130,7 +130,7 @@ func (l *loop) maintainAdoptions() {
 }
 
 // adopt takes the next step in the adoption of a port's addresses.
-func (l *loop) adopt(k rowgroup.Key, step outcome.AdoptionStep) {
+func (l *loop) adopt(k rowgroup.Key, step derived.AdoptionStep) {
 	l.setEdit(k, adoptionEdit, l.adoptionEdit(k, step.Edit))
 	if step.Write != nil {
 		l.writeAdoption(k.String(), step.Write)
@@ -138,7 +138,7 @@ func (l *loop) adopt(k rowgroup.Key, step outcome.AdoptionStep) {
 }
 
 // adoptionEdit returns the edit that answers a guest's claims and counts the answers, or nil if answer is nil.
-func (l *loop) adoptionEdit(k rowgroup.Key, answer *outcome.AdoptionEdit) *edit {
+func (l *loop) adoptionEdit(k rowgroup.Key, answer *derived.AdoptionEdit) *edit {
 	if answer == nil {
 		return nil
 	}
@@ -155,12 +155,12 @@ func (l *loop) adoptionEdit(k rowgroup.Key, answer *outcome.AdoptionEdit) *edit 
 }
 
 // writeAdoption writes a record, beside the loop. about is as in tasks.add.
-func (l *loop) writeAdoption(about string, w *outcome.AdoptionWrite) {
+func (l *loop) writeAdoption(about string, w *derived.AdoptionWrite) {
 	write := l.source.CreateAdoption
 	switch w.Verb {
-	case outcome.UpdateRecord:
+	case derived.UpdateRecord:
 		write = l.source.UpdateAdoption
-	case outcome.DeleteRecord:
+	case derived.DeleteRecord:
 		write = l.source.DeleteAdoption
 	}
 	l.state.BeginAdoptionWrite(w)

@@ -14,7 +14,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/outcome"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derived"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entry"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitesurvey"
@@ -88,7 +88,7 @@ type edit struct {
 }
 
 // entryEdit returns the immediate edit that makes a change in a port's entry, or nil if change is nil.
-func (l *loop) entryEdit(k rowgroup.Key, change outcome.EntryEdit) *edit {
+func (l *loop) entryEdit(k rowgroup.Key, change derived.EntryEdit) *edit {
 	if change == nil {
 		return nil
 	}
@@ -97,7 +97,7 @@ func (l *loop) entryEdit(k rowgroup.Key, change outcome.EntryEdit) *edit {
 }
 
 // auditGrantEdit returns the edit that grants or withdraws a port's audit mode, or nil if change is nil.
-func auditGrantEdit(k rowgroup.Key, change *outcome.AuditEdit) *edit {
+func auditGrantEdit(k rowgroup.Key, change *derived.AuditEdit) *edit {
 	if change == nil {
 		return nil
 	}

@@ -17,7 +17,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/outcome"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derived"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entry"
@@ -25,7 +25,7 @@ import (
 )
 
 // withEntry returns the value of an annotation after an edit of a port's entry, if there is one.
-func withEntry(annotation podnet.AnnotationKey, value string, k rowgroup.Key, edit outcome.EntryEdit) (string, error) {
+func withEntry(annotation podnet.AnnotationKey, value string, k rowgroup.Key, edit derived.EntryEdit) (string, error) {
 	return entry.Edit(annotation, value, k.NADKey(), edit)
 }
 

@@ -16,7 +16,7 @@ import (
 	"k8s.io/client-go/util/workqueue"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/outcome"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derived"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/ownership"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
@@ -114,7 +114,7 @@ func newLoop(cfg Config, p *pending) *loop {
 		flood:      newFloodRepairs(),
 		outages:    map[string]string{},
 
-		nextHops:    silentNextHops{byPort: map[rowgroup.Key]outcome.Neighbor{}},
+		nextHops:    silentNextHops{byPort: map[rowgroup.Key]derived.Neighbor{}},
 		routerMoves: map[rowgroup.Key]routerMove{},
 	}
 	problems.Observe = func(o object.Ref, messages map[string]string) {

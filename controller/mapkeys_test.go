@@ -14,7 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"k8s.io/apimachinery/pkg/util/sets"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/outcome"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derived"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -27,7 +27,7 @@ func (b *bench) derivedRows() map[string]nbdb.Rows {
 	}
 	all := map[string]nbdb.Rows{}
 	for k := range b.loop.state.Keys() {
-		b.loop.state.Derive(k, func(out outcome.Outcome) bool {
+		b.loop.state.Derive(k, func(out derived.Outcome) bool {
 			if !out.Rows.Empty() && !b.loop.isRetried(k) {
 				all[k.String()] = out.Rows
 			}

@@ -11,7 +11,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/sets"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/outcome"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derived"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
 )
@@ -33,12 +33,12 @@ const (
 
 // silentNextHops holds the next hops of the ports that don't reach the site.
 type silentNextHops struct {
-	byPort      map[rowgroup.Key]outcome.Neighbor
+	byPort      map[rowgroup.Key]derived.Neighbor
 	isScheduled bool
 }
 
 // setSilentNextHop notes which next hop a port doesn't reach; nil for none.
-func (l *loop) setSilentNextHop(k rowgroup.Key, hop *outcome.Neighbor) {
+func (l *loop) setSilentNextHop(k rowgroup.Key, hop *derived.Neighbor) {
 	if hop == nil || l.learning.sb == nil {
 		delete(l.nextHops.byPort, k)
 		return
@@ -56,7 +56,7 @@ func (l *loop) forgetStaleNextHops() {
 	if len(hops) == 0 {
 		return
 	}
-	maps.DeleteFunc(hops, func(hop outcome.Neighbor, _ sets.Empty) bool { return l.state.ReachesSite(hop.Network) })
+	maps.DeleteFunc(hops, func(hop derived.Neighbor, _ sets.Empty) bool { return l.state.ReachesSite(hop.Network) })
 	staleBefore := time.Now().Add(-nextHopStaleAfter)
 	l.learning.tasks.add("next hops", func(ctx context.Context) {
 		ctx, cancel := context.WithTimeout(ctx, writeTimeout)

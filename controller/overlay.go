@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/outcome"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derived"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/sbdb"
 )
@@ -49,12 +49,12 @@ const forgetRouterEvery, forgetRouterFor = time.Second, 30 * time.Second
 
 // routerMove is the last change of a router's location.
 type routerMove struct {
-	to outcome.RouterLocation
+	to derived.RouterLocation
 	at time.Time
 }
 
 // followRouter corrects what a transit switch has learned about the router. location is nil if there is no such switch.
-func (l *loop) followRouter(k rowgroup.Key, location *outcome.RouterLocation) {
+func (l *loop) followRouter(k rowgroup.Key, location *derived.RouterLocation) {
 	if location == nil || l.learning.sb == nil {
 		delete(l.routerMoves, k)
 		return

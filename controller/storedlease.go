@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/outcome"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derived"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/records/storedlease"
 )
@@ -137,7 +137,7 @@ func (l *loop) publishLease(k rowgroup.Key, r *storedlease.Record) {
 
 // readLease starts the read for which a new port waits, unless read is nil. The port is created afterwards, even if the
 // read has failed.
-func (l *loop) readLease(port rowgroup.Key, read *outcome.LeaseRead) {
+func (l *loop) readLease(port rowgroup.Key, read *derived.LeaseRead) {
 	if read == nil {
 		return
 	}

@@ -14,8 +14,8 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derivation"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derived"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/panics"
@@ -140,7 +140,7 @@ func (l *loop) steps(db Database, keys []rowgroup.Key) []step {
 
 // step returns what to do about one key; act is false if there is nothing to do.
 func (l *loop) step(db Database, k rowgroup.Key) (s step, act bool) {
-	bug := l.state.Derive(k, func(desired outcome.Outcome) bool {
+	bug := l.state.Derive(k, func(desired derived.Outcome) bool {
 		s, act = l.plan(db, k, desired)
 		return act
 	})
@@ -148,7 +148,7 @@ func (l *loop) step(db Database, k rowgroup.Key) (s step, act bool) {
 }
 
 // plan compares what was derived for a group with the database.
-func (l *loop) plan(db Database, k rowgroup.Key, desired outcome.Outcome) (s step, act bool) {
+func (l *loop) plan(db Database, k rowgroup.Key, desired derived.Outcome) (s step, act bool) {
 	s = step{key: k, outcome: desired}
 	if err := l.zone.err(); err != nil && !isNewNetwork(db, k, s.outcome.Rows) {
 		l.suspended(k, err)
@@ -185,7 +185,7 @@ func (l *loop) plan(db Database, k rowgroup.Key, desired outcome.Outcome) (s ste
 
 // previousAddressEdit returns the edit that tells the node the previous address of a port's client, or nil if previous is
 // nil. The port is created after the write, even if that has failed.
-func (l *loop) previousAddressEdit(k rowgroup.Key, previous *outcome.PreviousAddress) *edit {
+func (l *loop) previousAddressEdit(k rowgroup.Key, previous *derived.PreviousAddress) *edit {
 	if previous == nil {
 		return nil
 	}
@@ -262,7 +262,7 @@ func (l *loop) isRetried(k rowgroup.Key) bool { return l.retries.NumRequeues(k) 
 // step is one key's part of a transaction.
 type step struct {
 	key     rowgroup.Key
-	outcome outcome.Outcome
+	outcome derived.Outcome
 	want    nbdb.Rows
 	change  nbdb.Change
 }
@@ -312,7 +312,7 @@ func (l *loop) refused(s step, err error) {
 
 // target returns the rows that a group should have at this moment; act is false if
 // there is nothing to do now.
-func (l *loop) target(k rowgroup.Key, d outcome.Outcome) (want nbdb.Rows, act bool) {
+func (l *loop) target(k rowgroup.Key, d derived.Outcome) (want nbdb.Rows, act bool) {
 	if d.Keep || !d.Rows.Empty() || !l.state.Exists(k) {
 		delete(l.unwanted, k)
 		return d.Rows, !d.Rows.Empty()

@@ -47,7 +47,7 @@ var layers = []layer{
 	{controller + "acllog", controller + "problem", controller + "rowgroup"},
 	{derive + "derivation"},
 	{derive + "nbrows"},
-	{derive + "outcome"},
+	{derive + "derived"},
 	{derive + "input"},
 	{derive + "netdef"},
 	{derive + "grants"},

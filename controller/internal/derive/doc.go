@@ -17,7 +17,7 @@
 //
 //	derivation  the types of facts, and which work has panicked
 //	nbrows      how rows encode ports and networks, what is in the database, and the members of groups and sets
-//	outcome     the result of a derivation
+//	derived     the result of a derivation
 //	input       the NADs, pods, nodes and namespaces, and the indexes of ports
 //	netdef      which NADs are served, and the networks that they define
 //	grants      static ranges, the records of adopted addresses, and the status of NetworkGrants

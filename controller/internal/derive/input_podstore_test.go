@@ -16,8 +16,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derived"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/input"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
@@ -121,9 +121,9 @@ func (z *testZone) settle() map[string]string {
 		z.DeriveDue(keys)
 		for _, k := range slices.SortedFunc(maps.Keys(keys), rowgroup.Key.Compare) {
 			z.UpdateMemberships([]rowgroup.Key{k})
-			var out outcome.Outcome
-			z.Derive(k, func(derived outcome.Outcome) bool {
-				out = derived
+			var out derived.Outcome
+			z.Derive(k, func(o derived.Outcome) bool {
+				out = o
 				return false
 			})
 			if !out.Keep {

@@ -13,8 +13,8 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/collections"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derivation"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derived"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/input"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
@@ -104,7 +104,7 @@ func (o *Observer) updatePort(k rowgroup.Key) (changed bool) {
 	if o.st.run(derivation.WorkDerive, k, func() { now = o.attachmentOf(k) }) != nil {
 		now = Attachment{} // an address that can't be checked may be another pod's
 	}
-	if o.st.needsNoMoreRows(k, outcome.Outcome{}) {
+	if o.st.needsNoMoreRows(k, derived.Outcome{}) {
 		o.st.in.Derivations.End(k)
 	}
 	old := o.byPod[k.PodName()][k]

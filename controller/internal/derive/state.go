@@ -5,12 +5,12 @@ package derive
 
 import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/arbiter"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derived"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/grants"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/guests"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/input"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/learning"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/netdef"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/policyrows"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/portrows"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/switchrows"
@@ -73,14 +73,14 @@ type State struct {
 	switches    *switchrows.Switches
 
 	// derivedPorts is the cache of ports' outcomes. The State removes those that are out of date.
-	derivedPorts map[rowgroup.Key]outcome.Outcome
+	derivedPorts map[rowgroup.Key]derived.Outcome
 
 	attachments nodeCounts
 }
 
 // New returns a State without objects and rows.
 func New(o Options) *State {
-	derivedPorts := map[rowgroup.Key]outcome.Outcome{}
+	derivedPorts := map[rowgroup.Key]derived.Outcome{}
 	d := facts.NewGraph(func(k rowgroup.Key) { delete(derivedPorts, k) })
 	st := &State{derivedPorts: derivedPorts}
 	st.in = input.New(d, input.Options{PluginType: o.PluginType, Zone: o.Zone, AnnotationKey: o.AnnotationKey, Panics: o.Panics})

@@ -6,7 +6,7 @@ package derive
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/outcome"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derived"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/records/adopted"
 )
 
@@ -29,15 +29,15 @@ func (st *State) SetAdoption(name string, r *adopted.Record) {
 func (st *State) SetAdoptionsError(err error) { st.adopted.SetReadError(err) }
 
 // TakeAdoptionWrites returns the writes that DeriveDue has found the records to need. Those of a port are in its Outcome.
-func (st *State) TakeAdoptionWrites() []*outcome.AdoptionWrite {
+func (st *State) TakeAdoptionWrites() []*derived.AdoptionWrite {
 	return st.adoptions.TakeWrites()
 }
 
 // BeginAdoptionWrite records that the caller is about to make a write.
-func (st *State) BeginAdoptionWrite(w *outcome.AdoptionWrite) { st.adopted.BeginWrite(w) }
+func (st *State) BeginAdoptionWrite(w *derived.AdoptionWrite) { st.adopted.BeginWrite(w) }
 
 // EndAdoptionWrite records the result of a write, and reports whether it is a failure that is worth logging.
-func (st *State) EndAdoptionWrite(w *outcome.AdoptionWrite, err error) (failed bool) {
+func (st *State) EndAdoptionWrite(w *derived.AdoptionWrite, err error) (failed bool) {
 	return st.adopted.EndWrite(w, err)
 }
 

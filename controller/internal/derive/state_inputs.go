@@ -10,10 +10,10 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derivation"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derived"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/input"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/learning"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
@@ -211,7 +211,7 @@ func (st *State) SetPolicy(o object.Ref, from *unstructured.Unstructured) (chang
 
 // ForgetPreviousAddress forgets a client's previous address, so that its port no longer waits for the address to be
 // written. A stored lease is kept.
-func (st *State) ForgetPreviousAddress(k rowgroup.Key, c outcome.DHCPClient) {
+func (st *State) ForgetPreviousAddress(k rowgroup.Key, c derived.DHCPClient) {
 	st.previous.MarkWritten(k, c)
 }
 
@@ -283,12 +283,12 @@ func (st *State) SetZonePublishes(zone string, publishes bool) (pods []object.Re
 }
 
 // BeginLeaseRead records that the caller has started the read in a port's Outcome.
-func (st *State) BeginLeaseRead(port rowgroup.Key, read *outcome.LeaseRead) {
+func (st *State) BeginLeaseRead(port rowgroup.Key, read *derived.LeaseRead) {
 	st.leases.BeginRead(port, read)
 }
 
 // EndLeaseRead stores the result of a read, unless the port no longer waits for it.
-func (st *State) EndLeaseRead(port rowgroup.Key, read *outcome.LeaseRead, result storedlease.Record) {
+func (st *State) EndLeaseRead(port rowgroup.Key, read *derived.LeaseRead, result storedlease.Record) {
 	st.leases.EndRead(port, read, result)
 }
 

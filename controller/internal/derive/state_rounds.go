@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derivation"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derived"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/input"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 )
 
@@ -102,7 +102,7 @@ func (st *State) setMemberships(port rowgroup.Key) {
 // Derive derives the rows of the port, network or policy with key k, and passes them to plan, which reports whether
 // something has to be written. Whatever plan reads from the State becomes a dependency of these rows, so they are
 // derived again when that changes. Derive returns an error after a panic, and the rows must then stay as they are.
-func (st *State) Derive(k rowgroup.Key, plan func(outcome.Outcome) (write bool)) error {
+func (st *State) Derive(k rowgroup.Key, plan func(derived.Outcome) (write bool)) error {
 	return st.run(derivation.WorkPlan, k, func() {
 		out := st.desiredRows(k)
 		if !plan(out) && st.needsNoMoreRows(k, out) {
@@ -164,7 +164,7 @@ func (st *State) membershipsOf(k rowgroup.Key) []nbrows.Membership {
 }
 
 // desiredRows returns the rows that the port, network or policy with key k should have. It depends on the State alone.
-func (st *State) desiredRows(k rowgroup.Key) (out outcome.Outcome) {
+func (st *State) desiredRows(k rowgroup.Key) (out derived.Outcome) {
 	if k.IsSlots() {
 		return st.guards.DesiredGuestACLPool(k) // these rows already include their members
 	}
@@ -203,7 +203,7 @@ func (st *State) desiredRows(k rowgroup.Key) (out outcome.Outcome) {
 
 // needsNoMoreRows reports whether the port, network or policy with key k has no rows and will get none, so that its
 // derivation can end. Having no rows is not enough: a QoS that selects no address yet, for example, may get some later.
-func (st *State) needsNoMoreRows(k rowgroup.Key, now outcome.Outcome) bool {
+func (st *State) needsNoMoreRows(k rowgroup.Key, now derived.Outcome) bool {
 	if st.in.Rows.Peek(k).Present || now.Keep || !now.Rows.Empty() || now.Publish != nil {
 		return false
 	}

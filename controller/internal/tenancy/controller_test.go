@@ -13,8 +13,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derived"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
@@ -123,7 +123,7 @@ func (c *cluster) transact(keys []rowgroup.Key) {
 	c.state.UpdateMemberships(keys)
 	var commits []func()
 	for _, k := range keys {
-		_ = c.state.Derive(k, func(out outcome.Outcome) bool { // Without a Catcher, there is no error.
+		_ = c.state.Derive(k, func(out derived.Outcome) bool { // Without a Catcher, there is no error.
 			c.problems[k.String()] = out.Problems
 			c.editBeforeRows(k, out)
 			if !c.mustWrite(k, out) {
@@ -139,14 +139,14 @@ func (c *cluster) transact(keys []rowgroup.Key) {
 	}
 }
 
-func (c *cluster) mustWrite(k rowgroup.Key, out outcome.Outcome) bool {
+func (c *cluster) mustWrite(k rowgroup.Key, out derived.Outcome) bool {
 	if out.Keep || !out.Rows.Empty() || !c.state.Exists(k) {
 		return !out.Rows.Empty()
 	}
 	return k.Kind != rowgroup.KindNetwork || !c.state.HasPorts(k.Network())
 }
 
-func (c *cluster) commit(k rowgroup.Key, out outcome.Outcome) {
+func (c *cluster) commit(k rowgroup.Key, out derived.Outcome) {
 	if !c.accepts(k, out.Rows) {
 		c.refused[k] = true
 		return
@@ -159,7 +159,7 @@ func (c *cluster) commit(k rowgroup.Key, out outcome.Outcome) {
 	c.editPortRecord(k, out.Record)
 }
 
-func (c *cluster) editBeforeRows(k rowgroup.Key, out outcome.Outcome) {
+func (c *cluster) editBeforeRows(k rowgroup.Key, out derived.Outcome) {
 	if previous := out.Previous; previous != nil {
 		c.editLater(k, previous.Edit)
 		c.writes = append(c.writes, func() { c.state.ForgetPreviousAddress(k, previous.Client) })
@@ -172,7 +172,7 @@ func (c *cluster) editBeforeRows(k rowgroup.Key, out outcome.Outcome) {
 	}
 }
 
-func (c *cluster) editLater(k rowgroup.Key, change outcome.EntryEdit) {
+func (c *cluster) editLater(k rowgroup.Key, change derived.EntryEdit) {
 	c.writes = append(c.writes, func() { c.editEntry(object.Pod(k.PodName()), change) })
 }
 
@@ -185,14 +185,14 @@ func (c *cluster) editPortRecord(k rowgroup.Key, record *nbrows.RecordEdit) {
 }
 
 // writeRecord can't lose a race, because there is only one zone.
-func (c *cluster) writeRecord(w *outcome.AdoptionWrite) {
+func (c *cluster) writeRecord(w *derived.AdoptionWrite) {
 	c.state.BeginAdoptionWrite(w)
 	c.writes = append(c.writes, func() {
 		name := adopted.Name(w.Record.Network, w.Record.Addr)
 		record := w.Record
 		record.Version += "1"
 		c.records[name] = &record
-		if w.Verb == outcome.DeleteRecord {
+		if w.Verb == derived.DeleteRecord {
 			delete(c.records, name)
 		}
 		c.state.EndAdoptionWrite(w, nil)

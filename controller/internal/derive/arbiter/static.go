@@ -10,8 +10,8 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derived"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/input"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
@@ -33,7 +33,7 @@ const maxVirtualIPSharers = 32
 
 // AnswerStaticRequest returns the edit of a pod's annotation that grants or rejects an attachment's request for static
 // addresses and virtual IPs. It returns nil if there is nothing to answer.
-func (arb *Arbiter) AnswerStaticRequest(k rowgroup.Key, p *input.Pod, e input.Entry, network string) outcome.EntryEdit {
+func (arb *Arbiter) AnswerStaticRequest(k rowgroup.Key, p *input.Pod, e input.Entry, network string) derived.EntryEdit {
 	if e.Static == nil || e.Static.Refusal != "" {
 		return nil
 	}
@@ -89,7 +89,7 @@ func (arb *Arbiter) awaitsAdoptions(e input.Entry, network string) bool {
 	})
 }
 
-func staticAnswerEdit(request *podnet.Static, grant *podnet.Grant, refusal error) outcome.EntryEdit {
+func staticAnswerEdit(request *podnet.Static, grant *podnet.Grant, refusal error) derived.EntryEdit {
 	answer := request.Request()
 	if refusal != nil {
 		answer.Refusal = plaintext.Line(refusal.Error())

@@ -8,7 +8,7 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/outcome"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derived"
 )
 
 const (
@@ -20,7 +20,7 @@ const (
 
 // writeAttempt is the latest write of a record. It is immutable.
 type writeAttempt struct {
-	*outcome.AdoptionWrite
+	*derived.AdoptionWrite
 	// ended is zero while the write is running.
 	ended time.Time
 	// repeated means that the watch has shown no change since an earlier write.
@@ -30,7 +30,7 @@ type writeAttempt struct {
 }
 
 // BeginWrite records that the controller is about to make a write.
-func (ar *AdoptionRecords) BeginWrite(w *outcome.AdoptionWrite) {
+func (ar *AdoptionRecords) BeginWrite(w *derived.AdoptionWrite) {
 	at := AddrOf(w.Record)
 	attempt := &writeAttempt{AdoptionWrite: w}
 	if previous := ar.attempts.Peek(at); previous != nil {
@@ -42,7 +42,7 @@ func (ar *AdoptionRecords) BeginWrite(w *outcome.AdoptionWrite) {
 
 // EndWrite records the result of a write, and reports whether that is a failure. To lose a race against another zone is
 // none, unless the watch never shows what that zone has written.
-func (ar *AdoptionRecords) EndWrite(w *outcome.AdoptionWrite, err error) (failed bool) {
+func (ar *AdoptionRecords) EndWrite(w *derived.AdoptionWrite, err error) (failed bool) {
 	at := AddrOf(w.Record)
 	attempt := ar.attempts.Peek(at)
 	if attempt == nil || attempt.AdoptionWrite != w {
@@ -70,7 +70,7 @@ func (ar *AdoptionRecords) setAttempt(at AddrOnNetwork, attempt *writeAttempt) {
 
 // PendingWrite returns the write of a record whose result the watch has yet to show, or nil. Meanwhile the record must
 // not be written again.
-func (ar *AdoptionRecords) PendingWrite(at AddrOnNetwork) *outcome.AdoptionWrite {
+func (ar *AdoptionRecords) PendingWrite(at AddrOnNetwork) *derived.AdoptionWrite {
 	attempt := ar.attempts.Get(at)
 	if attempt == nil || !attempt.ended.IsZero() && ar.derivations.Passed(attempt.ended.Add(retryWriteAfter)) {
 		return nil

@@ -13,12 +13,12 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/arbiter"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derivation"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derived"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/grants"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/input"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/learning"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/netdef"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
@@ -53,7 +53,7 @@ type Adoptions struct {
 	// stoppedSince holds when this controller first saw that a record without an expiry has no pod.
 	stoppedSince map[grants.AddrOnNetwork]time.Time
 	// upkeep holds the writes that Maintain has derived since the last call of TakeWrites.
-	upkeep map[grants.AddrOnNetwork]*outcome.AdoptionWrite
+	upkeep map[grants.AddrOnNetwork]*derived.AdoptionWrite
 }
 
 // NewAdoptions returns the rules for adoption. enabled means that the controller can write annotations.
@@ -78,13 +78,13 @@ func NewAdoptions(
 		learner:      learner,
 		enabled:      enabled,
 		stoppedSince: map[grants.AddrOnNetwork]time.Time{},
-		upkeep:       map[grants.AddrOnNetwork]*outcome.AdoptionWrite{},
+		upkeep:       map[grants.AddrOnNetwork]*derived.AdoptionWrite{},
 	}
 }
 
 // AdoptionOutcome is what was derived about the adopted addresses of a port.
 type AdoptionOutcome struct {
-	outcome.AdoptionStep
+	derived.AdoptionStep
 	Problems []problem.Problem
 	// HoldsPort means that the port must not be created yet. Its ADD reads the entry as soon as the port exists.
 	HoldsPort bool
@@ -129,7 +129,7 @@ func (ad *Adoptions) Derive(k rowgroup.Key, p *input.Pod, e input.Entry, network
 	}
 	upToDate := nic.want.IsZero() && e.Adoption.IsZero() || derivation.DeepEqual(&nic.want, e.Adoption)
 	if !upToDate {
-		nic.Edit = &outcome.AdoptionEdit{MAC: e.MAC, Adoption: nic.want}
+		nic.Edit = &derived.AdoptionEdit{MAC: e.MAC, Adoption: nic.want}
 	}
 	isNew := !ad.rows.Get(k).Present && (e.State == "" || p.Launcher.Awaited())
 	nic.HoldsPort = nic.HoldsPort || isNew && !upToDate
@@ -224,12 +224,12 @@ func (ad *Adoptions) grantRecords(nic *adoptingNIC) {
 }
 
 // write makes a write the port's next one, unless it has one already or the record has a pending write.
-func (ad *Adoptions) write(nic *adoptingNIC, verb outcome.AdoptionVerb, r adopted.Record) {
+func (ad *Adoptions) write(nic *adoptingNIC, verb derived.AdoptionVerb, r adopted.Record) {
 	if err := ad.adopted.WriteError(grants.AddrOf(r)); err != nil {
 		nic.report(podevent.AdoptionNotRecorded, "can't %s the record of %s: %v", verb, r.Addr, err)
 	}
 	if ad.adopted.PendingWrite(grants.AddrOf(r)) == nil && nic.Write == nil {
-		nic.Write = &outcome.AdoptionWrite{Verb: verb, Record: r}
+		nic.Write = &derived.AdoptionWrite{Verb: verb, Record: r}
 	}
 }
 
@@ -245,13 +245,13 @@ func (ad *Adoptions) putRecord(nic *adoptingNIC, a netip.Addr) {
 	}
 	previous := ad.adopted.Get(r.Network, a)
 	if previous == nil {
-		ad.write(nic, outcome.CreateRecord, r)
+		ad.write(nic, derived.CreateRecord, r)
 		return
 	}
 	r.Term = previous.Term + 1
 	r.Version = previous.Version
 	r.UID = previous.UID
-	ad.write(nic, outcome.UpdateRecord, r)
+	ad.write(nic, derived.UpdateRecord, r)
 }
 
 // recordedVMName returns the name by which a record knows a pod's VM. The pod's owner can put any text into the

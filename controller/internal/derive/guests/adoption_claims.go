@@ -11,8 +11,8 @@ import (
 	"slices"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/arbiter"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derived"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/grants"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/granttext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/staticrange"
@@ -58,7 +58,7 @@ func (ad *Adoptions) followGuest(nic *adoptingNIC) {
 	}
 	ad.restoreRecords(nic)
 	for _, a := range ad.learner.RecentlyLearned(nic.entry.Key) {
-		if !nic.want.Grants(a) && !nic.entry.UsesAddr(a) && outcome.RejectionOf(&nic.want, a) == nil {
+		if !nic.want.Grants(a) && !nic.entry.UsesAddr(a) && derived.RejectionOf(&nic.want, a) == nil {
 			nic.want.Learned = append(nic.want.Learned, a)
 		}
 	}
@@ -66,7 +66,7 @@ func (ad *Adoptions) followGuest(nic *adoptingNIC) {
 
 // reject answers a claim with an error. An earlier final answer is kept as it is.
 func (nic *adoptingNIC) reject(a netip.Addr, err error, tooOften bool) {
-	if earlier := outcome.FinalRejectionOf(nic.entry.Adoption, a); earlier != nil {
+	if earlier := derived.FinalRejectionOf(nic.entry.Adoption, a); earlier != nil {
 		nic.want.Rejected = append(nic.want.Rejected, *earlier)
 		return
 	}
@@ -100,7 +100,7 @@ func (ad *Adoptions) dropAbandoned(nic *adoptingNIC, abandoned []netip.Addr) (do
 	done = true
 	for _, a := range abandoned {
 		if r := ad.adopted.Get(nic.holder.Network, a); r != nil {
-			ad.write(nic, outcome.DeleteRecord, r.Record)
+			ad.write(nic, derived.DeleteRecord, r.Record)
 			done = false
 			continue
 		}
@@ -121,7 +121,7 @@ func (ad *Adoptions) answerClaim(nic *adoptingNIC, a netip.Addr, abandoned []net
 	if r != nil && r.Holder == nic.holder {
 		return ad.confirmClaim(nic, r)
 	}
-	if earlier := outcome.FinalRejectionOf(nic.entry.Adoption, a); earlier != nil {
+	if earlier := derived.FinalRejectionOf(nic.entry.Adoption, a); earlier != nil {
 		return errors.New(earlier.Message) // the node's probe is stale by now, so it has to claim the address again
 	}
 	if err := ad.checkLearning(nic, a); err != nil {
@@ -152,13 +152,13 @@ func (ad *Adoptions) confirmClaim(nic *adoptingNIC, r *grants.AdoptionRecord) er
 	})
 	beingDeleted := false
 	if w := ad.adopted.PendingWrite(grants.AddrOf(r.Record)); w != nil {
-		beingDeleted = w.Verb == outcome.DeleteRecord
+		beingDeleted = w.Verb == derived.DeleteRecord
 	}
 	isSecond := slices.ContainsFunc(ad.arbiter.Reservations(r.Network, r.Addr), func(other *grants.AdoptionRecord) bool {
 		return other.Position <= r.Position && !ad.arbiter.HoldsRecord(nic.entry, other)
 	})
 	if beingDeleted || overShare || isSecond || ad.admitClaim(nic, r.Addr) != nil {
-		ad.write(nic, outcome.DeleteRecord, r.Record)
+		ad.write(nic, derived.DeleteRecord, r.Record)
 		return errUndecided
 	}
 	nic.grant(r.Addr, from)

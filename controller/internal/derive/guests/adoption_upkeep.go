@@ -10,9 +10,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derived"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/grants"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/input"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/staticrange"
 )
@@ -47,7 +47,7 @@ func (ad *Adoptions) Maintain(k rowgroup.Key) {
 }
 
 // upkeepOf returns the write that a record needs now, or nil.
-func (ad *Adoptions) upkeepOf(r *grants.AdoptionRecord) *outcome.AdoptionWrite {
+func (ad *Adoptions) upkeepOf(r *grants.AdoptionRecord) *derived.AdoptionWrite {
 	at := grants.AddrOf(r.Record)
 	holders := ad.portsOfHolder(r)
 	if len(holders) > 0 || !r.Expires.IsZero() {
@@ -60,7 +60,7 @@ func (ad *Adoptions) upkeepOf(r *grants.AdoptionRecord) *outcome.AdoptionWrite {
 		if !ad.derivations.Passed(r.Expires.Add(ad.upkeepDelay(r))) {
 			return nil
 		}
-		return &outcome.AdoptionWrite{Verb: outcome.DeleteRecord, Record: r.Record}
+		return &derived.AdoptionWrite{Verb: derived.DeleteRecord, Record: r.Record}
 	}
 	if ad.stoppedSince[at].IsZero() {
 		ad.stoppedSince[at] = ad.derivations.Now()
@@ -70,7 +70,7 @@ func (ad *Adoptions) upkeepOf(r *grants.AdoptionRecord) *outcome.AdoptionWrite {
 	}
 	stopped := r.Record
 	stopped.Expires = ad.stoppedSince[at].Add(ad.keepFor(r)).UTC()
-	return &outcome.AdoptionWrite{Verb: outcome.UpdateRecord, Record: stopped}
+	return &derived.AdoptionWrite{Verb: derived.UpdateRecord, Record: stopped}
 }
 
 // portsOfHolder returns the ports of a record's NIC in active pods of VMs, in all zones. A port whose network isn't known
@@ -93,7 +93,7 @@ func (ad *Adoptions) portsOfHolder(r *grants.AdoptionRecord) (ports []rowgroup.K
 // followVM returns the update that makes a record name the VM, namespace and zone in which its guest runs, or nil if
 // none is needed. Only the controller of that zone writes it. A pod that isn't granted the address, because the ranges no
 // longer allow it or the pod has it as a static address, keeps the record from being deleted but doesn't renew it.
-func (ad *Adoptions) followVM(r *grants.AdoptionRecord, holders []rowgroup.Key) *outcome.AdoptionWrite {
+func (ad *Adoptions) followVM(r *grants.AdoptionRecord, holders []rowgroup.Key) *derived.AdoptionWrite {
 	for _, k := range holders {
 		p, e, _ := ad.objects.EntryOf(k)
 		if !e.Adoption.Grants(r.Addr) || !ad.runsGuest(p, e) {
@@ -113,7 +113,7 @@ func (ad *Adoptions) followVM(r *grants.AdoptionRecord, holders []rowgroup.Key) 
 		if running == r.Record {
 			return nil
 		}
-		return &outcome.AdoptionWrite{Verb: outcome.UpdateRecord, Record: running}
+		return &derived.AdoptionWrite{Verb: derived.UpdateRecord, Record: running}
 	}
 	return nil
 }
@@ -140,7 +140,7 @@ func (ad *Adoptions) keepFor(r *grants.AdoptionRecord) time.Duration {
 }
 
 // TakeWrites returns the writes that Maintain has found the records to need. Those of a port are in its Outcome.
-func (ad *Adoptions) TakeWrites() []*outcome.AdoptionWrite {
+func (ad *Adoptions) TakeWrites() []*derived.AdoptionWrite {
 	writes := slices.Collect(maps.Values(ad.upkeep))
 	clear(ad.upkeep)
 	return writes

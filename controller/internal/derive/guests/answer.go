@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/arbiter"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derived"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/input"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/netdef"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -92,16 +92,16 @@ func (da *DHCPAnswers) OptionsUUID(p *input.Pod, e input.Entry, addrs []netip.Ad
 
 // DesiredOptions returns a DHCP_Options row. It is built from any one of the ports that need it, because they all need
 // the same options. The row is kept until no port refers to it.
-func (da *DHCPAnswers) DesiredOptions(k rowgroup.Key) outcome.Outcome {
+func (da *DHCPAnswers) DesiredOptions(k rowgroup.Key) derived.Outcome {
 	for port := range da.members.MembersOf(k.Name()).All() {
 		of, _ := rowgroup.Parse(port)
 		if _, e, ok := da.objects.EntryOf(of); ok && e.Answer != nil && len(e.Addrs) > 0 {
 			if row := DHCPOptionsOf(e, k.Network()); row.ExternalIDs[nbdb.OwnIDKey] == k.Name() {
-				return outcome.Outcome{Rows: nbdb.Rows{DHCPOptions: []nbdb.DHCPOptions{row}}}
+				return derived.Outcome{Rows: nbdb.Rows{DHCPOptions: []nbdb.DHCPOptions{row}}}
 			}
 		}
 	}
-	return outcome.Outcome{Keep: da.rows.ByOptions.Has(nbdb.DHCPOptionsUUID(k.Name()))}
+	return derived.Outcome{Keep: da.rows.ByOptions.Has(nbdb.DHCPOptionsUUID(k.Name()))}
 }
 
 // DHCPOptionsOf returns the DHCP_Options row from which OVN answers the guest's DHCP requests on this attachment.

@@ -11,11 +11,11 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/arbiter"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derivation"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derived"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/input"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/learning"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/netdef"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/facts"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
@@ -55,7 +55,7 @@ type StoredLeases struct {
 	enabled bool
 	// publishes means that the caller writes and reads published records.
 	publishes bool
-	reads     *derivation.Map[rowgroup.Key, *outcome.LeaseRead] // by port
+	reads     *derivation.Map[rowgroup.Key, *derived.LeaseRead] // by port
 }
 
 // NewStoredLeases returns the rules for stored leases. enabled means that the controller can write annotations, and
@@ -71,7 +71,7 @@ func NewStoredLeases(in input.Facts, nets *netdef.Networks, arb *arbiter.Arbiter
 		learner:     learner,
 		enabled:     enabled,
 		publishes:   publishes,
-		reads:       facts.NewMap[rowgroup.Key, *outcome.LeaseRead](in.Derivations, derivation.Equal),
+		reads:       facts.NewMap[rowgroup.Key, *derived.LeaseRead](in.Derivations, derivation.Equal),
 	}
 }
 
@@ -125,14 +125,14 @@ func (sl *StoredLeases) BeginTrackingLease(port rowgroup.Key) {
 }
 
 // DesiredLease returns the row and the published record for the network, namespace and MAC address in k.
-func (sl *StoredLeases) DesiredLease(k rowgroup.Key) outcome.Outcome {
+func (sl *StoredLeases) DesiredLease(k rowgroup.Key) derived.Outcome {
 	existing := parseLeaseRow(sl.rows.Get(k).LeaseJSON)
 	nads := sl.networks.Served.Get(k.Network())
 	if len(nads) == 0 {
 		if sl.rows.Get(rowgroup.Network(k.Network())).Present {
-			return outcome.Outcome{Keep: sl.rows.Get(k).Present}
+			return derived.Outcome{Keep: sl.rows.Get(k).Present}
 		}
-		return outcome.Outcome{Publish: sl.withdrawal(k, existing)}
+		return derived.Outcome{Publish: sl.withdrawal(k, existing)}
 	}
 	conf := nads[0].Conf
 	p, e := sl.newestReport(k)
@@ -140,24 +140,24 @@ func (sl *StoredLeases) DesiredLease(k rowgroup.Key) outcome.Outcome {
 		return sl.reportedLease(k, p, e, conf, existing)
 	}
 	if sl.isStillValid(k, existing.StoredLease, existing.Scope, conf) {
-		return outcome.Outcome{Rows: existing.rows(k)}
+		return derived.Outcome{Rows: existing.rows(k)}
 	}
-	return outcome.Outcome{Publish: sl.withdrawal(k, existing)}
+	return derived.Outcome{Publish: sl.withdrawal(k, existing)}
 }
 
 // reportedLease is DesiredLease for a NIC whose newest pod is p.
-func (sl *StoredLeases) reportedLease(k rowgroup.Key, p *input.Pod, e input.Entry, conf *podnet.NetConf, existing leaseRow) outcome.Outcome {
+func (sl *StoredLeases) reportedLease(k rowgroup.Key, p *input.Pod, e input.Entry, conf *podnet.NetConf, existing leaseRow) derived.Outcome {
 	if p.VM != "" && !sl.objects.StoresLeasesOf(p) {
 		// The VM has moved to a zone that takes over its record, so only the row is removed.
-		return outcome.Outcome{}
+		return derived.Outcome{}
 	}
 	row := leaseRow{StoredLease: sl.leaseInEntry(k, p, e, conf), Scope: leaseScopeOf(conf)}
 	if !sl.publishes || sl.objects.LocationOf(p) != input.InOurZone {
-		return outcome.Outcome{Rows: row.rows(k), Publish: sl.withdrawal(k, existing)}
+		return derived.Outcome{Rows: row.rows(k), Publish: sl.withdrawal(k, existing)}
 	}
 	record := &storedlease.Record{NIC: nicOfLease(k), Scope: row.Scope, Lease: row.StoredLease, PodCreated: p.Created.UTC()}
 	row.PublishedFor = &record.PodCreated
-	return outcome.Outcome{Rows: row.rows(k), Publish: record}
+	return derived.Outcome{Rows: row.rows(k), Publish: record}
 }
 
 // withdrawal returns the record that removes what this zone has published for a row, or nil if it has published nothing.

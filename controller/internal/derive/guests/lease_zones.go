@@ -4,8 +4,8 @@
 package guests
 
 import (
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derived"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/input"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/records/storedlease"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -31,7 +31,7 @@ func (sl *StoredLeases) ForgetReads(old, now *input.Pod) {
 
 // leaseToStartOn returns the lease with key k on which a new port may start, or nil if there is none. If the port has to
 // wait for the published record, it returns the port's outcome instead.
-func (sl *StoredLeases) leaseToStartOn(port, k rowgroup.Key) (lease *podnet.StoredLease, wait *outcome.Outcome) {
+func (sl *StoredLeases) leaseToStartOn(port, k rowgroup.Key) (lease *podnet.StoredLease, wait *derived.Outcome) {
 	nads := sl.networks.Served.Get(k.Network())
 	if len(nads) == 0 {
 		return nil, nil
@@ -49,9 +49,9 @@ func (sl *StoredLeases) leaseToStartOn(port, k rowgroup.Key) (lease *podnet.Stor
 	}
 	switch read := sl.reads.Get(port); {
 	case read == nil || read.NIC != nicOfLease(k):
-		return nil, &outcome.Outcome{Keep: true, ReadLease: &outcome.LeaseRead{NIC: nicOfLease(k)}}
+		return nil, &derived.Outcome{Keep: true, ReadLease: &derived.LeaseRead{NIC: nicOfLease(k)}}
 	case read.Result == nil:
-		return nil, &outcome.Outcome{Keep: true}
+		return nil, &derived.Outcome{Keep: true}
 	case sl.isStillValid(k, read.Result.Lease, read.Result.Scope, conf):
 		return read.Result.Lease, nil
 	}
@@ -63,13 +63,13 @@ func nicOfLease(k rowgroup.Key) storedlease.NIC {
 }
 
 // BeginRead records that the caller has started the read in a port's Outcome.
-func (sl *StoredLeases) BeginRead(port rowgroup.Key, read *outcome.LeaseRead) {
+func (sl *StoredLeases) BeginRead(port rowgroup.Key, read *derived.LeaseRead) {
 	sl.reads.Set(port, read, true)
 }
 
 // EndRead stores the result of a read, unless the port no longer waits for it.
-func (sl *StoredLeases) EndRead(port rowgroup.Key, read *outcome.LeaseRead, result storedlease.Record) {
+func (sl *StoredLeases) EndRead(port rowgroup.Key, read *derived.LeaseRead, result storedlease.Record) {
 	if sl.reads.Peek(port) == read {
-		sl.reads.Set(port, &outcome.LeaseRead{NIC: read.NIC, Result: &result}, true)
+		sl.reads.Set(port, &derived.LeaseRead{NIC: read.NIC, Result: &result}, true)
 	}
 }

@@ -8,10 +8,10 @@ import (
 
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derived"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/input"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/netdef"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -52,7 +52,7 @@ type MigrationState struct {
 	NewToNetwork bool
 	// Edit changes the annotation of the port's pod once the port's row is written. It is nil if there is nothing to
 	// change.
-	Edit outcome.EntryEdit
+	Edit derived.EntryEdit
 	// AnswerWith is the source pod's entry while ovnkube-node waits for a DHCP answer on this port, and otherwise nil.
 	AnswerWith *input.Entry
 }
@@ -136,7 +136,7 @@ func (mig *Migrations) SiblingPorts(k rowgroup.Key) []rowgroup.Key {
 
 // migrationHandoverEdit returns the edit which records in a pod's annotation that an attachment's port was disabled in
 // favor of a migration's target pod.
-func migrationHandoverEdit(to types.UID) outcome.EntryEdit {
+func migrationHandoverEdit(to types.UID) derived.EntryEdit {
 	return func(e *podnet.Entry) {
 		e.Migration = cmp.Or(e.Migration, &podnet.Migration{})
 		e.Migration.YieldedTo = to
@@ -146,7 +146,7 @@ func migrationHandoverEdit(to types.UID) outcome.EntryEdit {
 // copyLeaseEdit returns the edit that copies a guest's lease from the pod in which the guest runs to the annotation of
 // the migration's target pod. k is the port of the pod that runs the guest, and must have a valid entry in that pod's
 // annotation.
-func (mig *Migrations) copyLeaseEdit(k rowgroup.Key, guest *input.Pod) outcome.EntryEdit {
+func (mig *Migrations) copyLeaseEdit(k rowgroup.Key, guest *input.Pod) derived.EntryEdit {
 	from, _, _ := mig.objects.Annotation.EntryIn(guest.Annotation, k.NADKey())
 	return func(e *podnet.Entry) {
 		if e.Migration == nil || !e.Migration.Arrived { // after the arrival, the target's node maintains the lease

@@ -7,8 +7,8 @@ import (
 	"net"
 	"slices"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derived"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/input"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -67,7 +67,7 @@ func (mig *Migrations) inheritedMAC(p *input.Pod, e input.Entry, source *input.P
 
 // replaceMACEdit returns the edit that sets an entry's MAC address. It leaves an entry without an IP address alone,
 // because ovnkube-node cancels an ADD whose MAC address changes.
-func replaceMACEdit(mac net.HardwareAddr) outcome.EntryEdit {
+func replaceMACEdit(mac net.HardwareAddr) derived.EntryEdit {
 	return func(e *podnet.Entry) {
 		if len(e.Addrs) > 0 {
 			e.MAC = mac

@@ -11,11 +11,11 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/arbiter"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derivation"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derived"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/grants"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/input"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/netdef"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/facts"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/dhcpidentity"
@@ -42,7 +42,7 @@ type PreviousAddresses struct {
 
 	enabled bool // the caller can write annotations
 
-	byClient *derivation.Map[outcome.DHCPClient, outcome.PreviousAddress]
+	byClient *derivation.Map[derived.DHCPClient, derived.PreviousAddress]
 	// order maps a namespace to its clients, in the order in which they were remembered.
 	order map[string]*lru.Cache
 	// written marks the ports of VMs for which the write of the previous address has succeeded or been given up since
@@ -67,21 +67,21 @@ func NewPreviousAddresses(
 		arbiter:  arb,
 		leases:   leases,
 		enabled:  enabled,
-		byClient: facts.NewMap[outcome.DHCPClient, outcome.PreviousAddress](in.Derivations, nil),
+		byClient: facts.NewMap[derived.DHCPClient, derived.PreviousAddress](in.Derivations, nil),
 		written:  facts.NewMap[rowgroup.Key, bool](in.Derivations, nil),
 		order:    map[string]*lru.Cache{},
 	}
 }
 
-func (pa *PreviousAddresses) remember(c outcome.DHCPClient, a netip.Addr, neverUsed bool) {
+func (pa *PreviousAddresses) remember(c derived.DHCPClient, a netip.Addr, neverUsed bool) {
 	if pa.order[c.Namespace] == nil {
-		pa.order[c.Namespace] = lru.NewWithEvictionFunc(maxPreviousAddresses, func(old lru.Key, _ any) { pa.byClient.Set(old.(outcome.DHCPClient), outcome.PreviousAddress{}, false) })
+		pa.order[c.Namespace] = lru.NewWithEvictionFunc(maxPreviousAddresses, func(old lru.Key, _ any) { pa.byClient.Set(old.(derived.DHCPClient), derived.PreviousAddress{}, false) })
 	}
 	pa.order[c.Namespace].Add(c, nil)
-	pa.byClient.Set(c, outcome.PreviousAddress{Client: c, Addr: a, NeverUsed: neverUsed}, true)
+	pa.byClient.Set(c, derived.PreviousAddress{Client: c, Addr: a, NeverUsed: neverUsed}, true)
 }
 
-func (pa *PreviousAddresses) forget(c outcome.DHCPClient) {
+func (pa *PreviousAddresses) forget(c derived.DHCPClient) {
 	order := pa.order[c.Namespace]
 	if order == nil {
 		return
@@ -106,7 +106,7 @@ func (pa *PreviousAddresses) RememberRemovedAddresses(old, now *input.Pod) {
 				continue
 			}
 		}
-		c := outcome.DHCPClient{Network: pa.networks.NetworkOfPort(e.Key), Namespace: e.Key.Namespace(), MAC: e.MAC}
+		c := derived.DHCPClient{Network: pa.networks.NetworkOfPort(e.Key), Namespace: e.Key.Namespace(), MAC: e.MAC}
 		if c.Network == "" || !e.LastLeasedAddr().IsValid() {
 			continue
 		}
@@ -125,7 +125,7 @@ func (pa *PreviousAddresses) RememberAddressOfRow(k rowgroup.Key, row nbrows.Sum
 	}
 	for _, a := range row.OwnIPv4() {
 		if !a.IsUnspecified() {
-			pa.remember(outcome.DHCPClient{Network: row.Network, Namespace: k.Namespace(), MAC: row.MAC}, a, false)
+			pa.remember(derived.DHCPClient{Network: row.Network, Namespace: k.Namespace(), MAC: row.MAC}, a, false)
 			return
 		}
 	}
@@ -133,11 +133,11 @@ func (pa *PreviousAddresses) RememberAddressOfRow(k rowgroup.Key, row nbrows.Sum
 
 // WaitForAddress returns the outcome of a new port that has to wait, because its node should request a previous address or
 // stored lease from the DHCP server. It returns nil if the port has or had an address, or if none is remembered.
-func (pa *PreviousAddresses) WaitForAddress(k rowgroup.Key, p *input.Pod, e input.Entry, network string) *outcome.Outcome {
+func (pa *PreviousAddresses) WaitForAddress(k rowgroup.Key, p *input.Pod, e input.Entry, network string) *derived.Outcome {
 	if !pa.enabled || p.Launcher.Awaited() || e.State != "" || len(e.Addrs) > 0 || e.Stored != nil || !e.LeasesIPv4() {
 		return nil
 	}
-	c := outcome.DHCPClient{Network: network, Namespace: k.Namespace(), MAC: e.MAC}
+	c := derived.DHCPClient{Network: network, Namespace: k.Namespace(), MAC: e.MAC}
 	// A node may have got the address meanwhile. The client would decline it, and then ask for it again.
 	isUsable := func(a netip.Addr) bool { return pa.networks.LayoutOfPort(k).CheckAddress(a) == nil }
 	if p.VM != "" && !pa.written.Get(k) {
@@ -147,13 +147,13 @@ func (pa *PreviousAddresses) WaitForAddress(k rowgroup.Key, p *input.Pod, e inpu
 		}
 		if lease != nil && isUsable(lease.Addr.Addr()) {
 			lease = pa.withoutOthersIdentity(e, network, *lease)
-			return &outcome.Outcome{Keep: true, Previous: &outcome.PreviousAddress{Client: c, Addr: lease.Addr.Addr(), Lease: lease}}
+			return &derived.Outcome{Keep: true, Previous: &derived.PreviousAddress{Client: c, Addr: lease.Addr.Addr(), Lease: lease}}
 		}
 	}
 	// An address from an old row may be an adopted one, which no DHCP server has leased.
 	previous := pa.byClient.Get(c)
 	if a := previous.Addr; a.IsValid() && isUsable(a) && !pa.arbiter.IsListedByOtherNIC(c.MAC, c.Network, a) && !pa.ranges.IsOpen(network, a) {
-		return &outcome.Outcome{Keep: true, Previous: &previous}
+		return &derived.Outcome{Keep: true, Previous: &previous}
 	}
 	return nil
 }
@@ -170,7 +170,7 @@ func (pa *PreviousAddresses) withoutOthersIdentity(e input.Entry, network string
 
 // MarkWritten forgets a client's previous address, so that its port no longer waits for the address to be written. A
 // stored lease is kept.
-func (pa *PreviousAddresses) MarkWritten(k rowgroup.Key, c outcome.DHCPClient) {
+func (pa *PreviousAddresses) MarkWritten(k rowgroup.Key, c derived.DHCPClient) {
 	pa.forget(c)
 	if p, _, ok := pa.objects.EntryOf(k); ok && p.VM != "" {
 		pa.written.Set(k, true, true)

@@ -8,8 +8,8 @@ import (
 	"net/netip"
 	"testing"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derived"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/input"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/facts"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 )
@@ -18,11 +18,11 @@ import (
 func TestFormerAddressesAreBounded(t *testing.T) {
 	f := NewPreviousAddresses(input.New(facts.NewGraph(func(rowgroup.Key) {}), input.Options{}), nil, nil, nil, nil, true)
 	a := netip.MustParseAddr("10.1.0.5")
-	other := outcome.DHCPClient{Network: "net", Namespace: "other", MAC: "0a:00:00:00:00:01"}
+	other := derived.DHCPClient{Network: "net", Namespace: "other", MAC: "0a:00:00:00:00:01"}
 	f.remember(other, a, false)
-	last := outcome.DHCPClient{}
+	last := derived.DHCPClient{}
 	for i := range 3 * maxPreviousAddresses {
-		last = outcome.DHCPClient{Network: "net", Namespace: "ns", MAC: fmt.Sprint(i)}
+		last = derived.DHCPClient{Network: "net", Namespace: "ns", MAC: fmt.Sprint(i)}
 		f.remember(last, a, false)
 	}
 	f.remember(last, a, false) // again

@@ -9,8 +9,8 @@ import (
 	"net/netip"
 	"strconv"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derived"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -70,7 +70,7 @@ func (l layer2Layout) CheckAddress(a netip.Addr) error {
 	return nil
 }
 
-func (l layer2Layout) SiteRows(pods nbdb.Switch) outcome.Outcome {
+func (l layer2Layout) SiteRows(pods nbdb.Switch) derived.Outcome {
 	names := l.names
 	ids := func() map[string]string {
 		return map[string]string{l.nets.IDPrefix + "network": l.conf.Name, nbrows.PluginKey: pods.ExternalIDs[nbrows.PluginKey]}
@@ -121,5 +121,5 @@ func (l layer2Layout) SiteRows(pods nbdb.Switch) outcome.Outcome {
 		rows.ACLs = []nbdb.ACL{l.standbyProbeGuard()}
 	}
 	protectControlPlane(&rows, &rows.Routers[0])
-	return outcome.Outcome{Rows: rows, Problems: problems, Outage: l.nets.gateways.outageReason(l.conf)}
+	return derived.Outcome{Rows: rows, Problems: problems, Outage: l.nets.gateways.outageReason(l.conf)}
 }

@@ -6,8 +6,8 @@ package netdef
 import (
 	"fmt"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derived"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 )
 
@@ -29,7 +29,7 @@ func (l zonedLayer2Layout) whyUnsupported() string {
 	return ""
 }
 
-func (l zonedLayer2Layout) SiteRows(pods nbdb.Switch) outcome.Outcome {
+func (l zonedLayer2Layout) SiteRows(pods nbdb.Switch) derived.Outcome {
 	out := l.layer2Layout.SiteRows(pods)
 	own := l.nets.objects.OwnNode()
 	if l.nets.gateways.activeGateway(l.conf).node != own {

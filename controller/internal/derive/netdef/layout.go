@@ -6,8 +6,8 @@ package netdef
 import (
 	"net/netip"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derived"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
@@ -20,7 +20,7 @@ type Layout interface {
 	// whyUnsupported says why this installation can't have the network; "" if it can.
 	whyUnsupported() string
 	// SiteRows returns the network's switch, and the rows that join it to the physical network.
-	SiteRows(pods nbdb.Switch) outcome.Outcome
+	SiteRows(pods nbdb.Switch) derived.Outcome
 	// AddPortIDs adds the topology's own keys to the external_ids of a pod's port.
 	AddPortIDs(ids map[string]string)
 	// DisabledPortAddresses returns the value of the addresses column for a disabled port.
@@ -74,9 +74,9 @@ func (l localnetLayout) Subnets() []netip.Prefix {
 	return l.nets.nodeSubnetsOn(nbrows.VLANOf(l.conf))
 }
 
-func (l localnetLayout) SiteRows(pods nbdb.Switch) outcome.Outcome {
+func (l localnetLayout) SiteRows(pods nbdb.Switch) derived.Outcome {
 	port := localnetPort(podnet.LocalnetPortName(l.conf.Name), pods.Name, l.conf)
-	return outcome.Outcome{Rows: nbdb.Rows{Switches: []nbdb.Switch{pods}, Ports: []nbdb.Port{port}}}
+	return derived.Outcome{Rows: nbdb.Rows{Switches: []nbdb.Switch{pods}, Ports: []nbdb.Port{port}}}
 }
 
 // localnetPort returns the port that joins a switch to a configuration's physical network.

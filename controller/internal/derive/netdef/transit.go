@@ -12,9 +12,9 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derivation"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derived"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/input"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/facts"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
@@ -123,10 +123,10 @@ func (t *Transits) nodesOf(conf *podnet.NetConf) (all []string, used sets.Set[st
 }
 
 // Desired returns a network's transit switch with its ports.
-func (t *Transits) Desired(network string) outcome.Outcome {
+func (t *Transits) Desired(network string) derived.Outcome {
 	conf := t.ConfOf(network)
 	if conf == nil {
-		return outcome.Outcome{Keep: t.nets.objects.HasZones() && t.nets.rows.Topologies.Get(network) == podnet.TopologyLayer2}
+		return derived.Outcome{Keep: t.nets.objects.HasZones() && t.nets.rows.Topologies.Get(network) == podnet.TopologyLayer2}
 	}
 	names := topology.Layer2(network)
 	key := names.TunnelKey(conf.DHCP.Relay.TunnelKey)
@@ -143,7 +143,7 @@ func (t *Transits) Desired(network string) outcome.Outcome {
 	}
 	router, _ := topology.RouterOf(conf)
 	active := t.nets.gateways.activeGateway(conf).node
-	return outcome.Outcome{Rows: rows, Router: &outcome.RouterLocation{
+	return derived.Outcome{Rows: rows, Router: &derived.RouterLocation{
 		MAC:         router.GatewayMAC().String(),
 		SwitchKey:   key,
 		PortKey:     t.nets.objects.IDOfNode(active),

@@ -7,8 +7,8 @@ import (
 	"fmt"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/collections"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derived"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/input"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/policy"
@@ -69,18 +69,18 @@ func (ps *Policies) unindexAddressSet(network string, shared *sharedAddressSet) 
 }
 
 // DesiredAddressSet returns the row of a selector, or one for each number that a named port has.
-func (ps *Policies) DesiredAddressSet(k rowgroup.Key) outcome.Outcome {
+func (ps *Policies) DesiredAddressSet(k rowgroup.Key) derived.Outcome {
 	shared := ps.sets.Get(k.Name())
 	if shared == nil {
-		return outcome.Outcome{}
+		return derived.Outcome{}
 	}
 	if !shared.IsTemplate() {
-		return outcome.Outcome{Rows: nbdb.Rows{AddressSets: []nbdb.AddressSet{shared.Row}}}
+		return derived.Outcome{Rows: nbdb.Rows{AddressSets: []nbdb.AddressSet{shared.Row}}}
 	}
 	if !ps.resolving.Has(shared.Row.Name) {
-		return outcome.Outcome{}
+		return derived.Outcome{}
 	}
-	var out outcome.Outcome
+	var out derived.Outcome
 	for _, number := range ps.numbersOf(shared.Row.Name) {
 		out.Rows.AddressSets = append(out.Rows.AddressSets, shared.ForNumber(number))
 	}

@@ -9,9 +9,9 @@ import (
 	"net/netip"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/arbiter"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derived"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/input"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/netdef"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
@@ -38,7 +38,7 @@ type admittedPort struct {
 
 // admitPort decides whether an attachment gets a port. If ok is false, out is the port's whole outcome. Otherwise out
 // holds only the problems that were found on the way. The checks below return their results in the same way.
-func (pp *Ports) admitPort(k rowgroup.Key) (port admittedPort, out outcome.Outcome, ok bool) {
+func (pp *Ports) admitPort(k rowgroup.Key) (port admittedPort, out derived.Outcome, ok bool) {
 	p, e, out, ok := pp.admitPod(k)
 	if !ok {
 		return admittedPort{}, out, false
@@ -55,33 +55,33 @@ func (pp *Ports) admitPort(k rowgroup.Key) (port admittedPort, out outcome.Outco
 
 // admitPod checks that a port's pod is active in our zone and that its annotation has an entry for the port, valid or
 // not. An existing port is kept if the pod's node is unknown or its annotation can't be read.
-func (pp *Ports) admitPod(k rowgroup.Key) (p *input.Pod, e input.Entry, out outcome.Outcome, ok bool) {
+func (pp *Ports) admitPod(k rowgroup.Key) (p *input.Pod, e input.Entry, out derived.Outcome, ok bool) {
 	p = pp.objects.Pods.Get(k.PodName())
 	if p == nil || !p.Active {
-		return nil, input.Entry{}, outcome.Outcome{}, false
+		return nil, input.Entry{}, derived.Outcome{}, false
 	}
 	switch pp.objects.LocationOf(p) {
 	case input.OnUnknownNode:
-		return nil, input.Entry{}, outcome.Outcome{Keep: true}, false
+		return nil, input.Entry{}, derived.Outcome{Keep: true}, false
 	case input.InOtherZone:
-		return nil, input.Entry{}, outcome.Outcome{}, false
+		return nil, input.Entry{}, derived.Outcome{}, false
 	}
 	if p.Entries == nil {
-		return nil, input.Entry{}, outcome.Outcome{Keep: true}, false
+		return nil, input.Entry{}, derived.Outcome{Keep: true}, false
 	}
 	e, ok = p.Entry(k)
-	return p, e, outcome.Outcome{}, ok
+	return p, e, derived.Outcome{}, ok
 }
 
 // admitNAD checks that an attachment's entry in the pod's annotation is valid and that its NAD accepts it. status names
 // the port's network. served is the NAD, or nil if that is not served.
-func (pp *Ports) admitNAD(k rowgroup.Key, p *input.Pod, e input.Entry) (served *input.NAD, status netdef.NADStatus, out outcome.Outcome, ok bool) {
+func (pp *Ports) admitNAD(k rowgroup.Key, p *input.Pod, e input.Entry) (served *input.NAD, status netdef.NADStatus, out derived.Outcome, ok bool) {
 	n := pp.objects.NADs.Get(k.NAD())
 	if n == nil || !n.Ours {
 		mistyped := n != nil && n.MayBeTypoOf(pp.objects.Plugin) && pp.networks.LastKnownPort(k).Present
 		keep := n == nil && e.Err == nil || pp.rows.Get(k).OutlivesNAD || mistyped
 		if !keep {
-			return nil, netdef.NADStatus{}, outcome.Outcome{}, false
+			return nil, netdef.NADStatus{}, derived.Outcome{}, false
 		}
 		if n == nil {
 			return pp.admitWithoutNAD(k, e, "NetworkAttachmentDefinition %s does not exist", k.NAD())
@@ -99,24 +99,24 @@ func (pp *Ports) admitNAD(k rowgroup.Key, p *input.Pod, e input.Entry) (served *
 		out = rejectPort(k, false, podevent.NetworkUnusable, "NetworkAttachmentDefinition %s rejects new attachments: %v", k.NAD(), n.Err)
 		return nil, netdef.NADStatus{}, out, false
 	}
-	return n, status, outcome.Outcome{}, true
+	return n, status, derived.Outcome{}, true
 }
 
 // admitWithoutNAD returns admitNAD's results for a port whose NAD is not served, for the reason in the message. Such a port
 // is kept unchanged until the pod's annotation has a backup copy of its row. After that the port is derived from the
 // annotation again, on the network that the copy names.
-func (pp *Ports) admitWithoutNAD(k rowgroup.Key, e input.Entry, format string, args ...any) (*input.NAD, netdef.NADStatus, outcome.Outcome, bool) {
+func (pp *Ports) admitWithoutNAD(k rowgroup.Key, e input.Entry, format string, args ...any) (*input.NAD, netdef.NADStatus, derived.Outcome, bool) {
 	kept := rejectPort(k, true, podevent.NetworkUnusable, format, args...)
 	status := pp.networks.NADStatusOfPort(k)
 	if status.Conf == nil || e.Err != nil {
 		return nil, netdef.NADStatus{}, kept, false
 	}
-	return nil, status, outcome.Outcome{Problems: kept.Problems}, true
+	return nil, status, derived.Outcome{Problems: kept.Problems}, true
 }
 
 // admitToNetwork checks that no other port on a served network has the name, MAC address or DHCP client identifier of a
 // valid attachment. It also holds a new port back until the pod's previous address is in its annotation.
-func (pp *Ports) admitToNetwork(k rowgroup.Key, p *input.Pod, e input.Entry, status netdef.NADStatus) (port admittedPort, out outcome.Outcome, ok bool) {
+func (pp *Ports) admitToNetwork(k rowgroup.Key, p *input.Pod, e input.Entry, status netdef.NADStatus) (port admittedPort, out derived.Outcome, ok bool) {
 	network := status.Network
 	pp.rows.DependOn(rowgroup.Network(network)) // the port can be created once its switch exists
 	if other, found := pp.PortNameCollision(p, k); found {
@@ -142,7 +142,7 @@ func (pp *Ports) admitToNetwork(k rowgroup.Key, p *input.Pod, e input.Entry, sta
 	allowed, problems, clientTaken := pp.arbiter.AllowedAddresses(e, network)
 	if clientTaken {
 		if p.VM == "" {
-			return admittedPort{}, outcome.Outcome{Problems: problems}, false
+			return admittedPort{}, derived.Outcome{Problems: problems}, false
 		}
 		e.ClientID = "" // the guest chose this identifier, and needs its port to try another one
 	}
@@ -152,7 +152,7 @@ func (pp *Ports) admitToNetwork(k rowgroup.Key, p *input.Pod, e input.Entry, sta
 	}
 	port = admittedPort{key: k, pod: p, entry: e, network: network, layout: layout, uplink: uplink.Of(status.Conf)}
 	port.addrs, port.virtual = allowed.Own().Addrs(), allowed.Where(portaddr.Address.IsShared).Addrs()
-	return port, outcome.Outcome{Problems: problems}, true
+	return port, derived.Outcome{Problems: problems}, true
 }
 
 // PortNameCollision returns another attachment of the pod whose port has the same name as k's and takes precedence. This
@@ -180,6 +180,6 @@ func (pp *Ports) PortNameCollision(p *input.Pod, k rowgroup.Key) (rowgroup.Key, 
 
 // rejectPort returns the outcome for a port that can't be created now, with one problem. If keep is true, an existing
 // port is left unchanged, which is for cases in which too little is known to change or delete it.
-func rejectPort(k rowgroup.Key, keep bool, reason, format string, args ...any) outcome.Outcome {
-	return outcome.Outcome{Keep: keep, Problems: []problem.Problem{problem.New(object.Pod(k.PodName()), reason, fmt.Sprintf(format, args...))}}
+func rejectPort(k rowgroup.Key, keep bool, reason, format string, args ...any) derived.Outcome {
+	return derived.Outcome{Keep: keep, Problems: []problem.Problem{problem.New(object.Pod(k.PodName()), reason, fmt.Sprintf(format, args...))}}
 }

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derived"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -36,7 +36,7 @@ type portExtension struct {
 	// shared are addresses that policies match like the port's virtual IPs.
 	shared   []netip.Addr
 	problems []problem.Problem
-	edit     outcome.EntryEdit
+	edit     derived.EntryEdit
 }
 
 // extensionsOf returns what a port's privileges add to it.
@@ -54,7 +54,7 @@ func (pp *Ports) extensionsOf(port admittedPort) []portExtension {
 }
 
 // addTo adds the extension to the outcome of a port with the MAC address mac. A disabled port keeps its columns.
-func (x portExtension) addTo(out *outcome.Outcome, mac string) {
+func (x portExtension) addTo(out *derived.Outcome, mac string) {
 	out.Rows.ACLs = append(out.Rows.ACLs, x.acls...)
 	out.Problems = append(out.Problems, x.problems...)
 	out.Edit = out.Edit.Then(x.edit)

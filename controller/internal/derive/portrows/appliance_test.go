@@ -8,8 +8,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derived"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plugintype"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
@@ -20,7 +20,7 @@ func TestSummaryOfExtendedPort(t *testing.T) {
 	const mac = "0a:00:00:00:00:01"
 	key := rowgroup.Port("ns/lan", "ns", "pod")
 	for _, security := range []string{"10.1.0.5", nbrows.AnyAddress} {
-		out := outcome.Outcome{Rows: nbdb.Rows{Ports: []nbdb.Port{{
+		out := derived.Outcome{Rows: nbdb.Rows{Ports: []nbdb.Port{{
 			Addresses:    []string{mac + " 10.1.0.5"},
 			PortSecurity: []string{mac + " " + security},
 			ExternalIDs:  map[string]string{nbrows.PluginKey: plugintype.OVNKubernetes},

@@ -12,9 +12,9 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derivation"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derived"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/input"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/audit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
@@ -30,10 +30,10 @@ import (
 // FDB, and would keep sending to this port after an address has moved to another zone or to an outside host.
 
 // applyAuditMode changes the outcome of a port that is in audit mode, or is entering or leaving it.
-func (pp *Ports) applyAuditMode(out *outcome.Outcome, port admittedPort) {
+func (pp *Ports) applyAuditMode(out *derived.Outcome, port admittedPort) {
 	grant := pp.auditGrantOf(port)
 	if !grant.Equal(port.entry.Audit.Grant) {
-		out.Audit = &outcome.AuditEdit{Grant: grant}
+		out.Audit = &derived.AuditEdit{Grant: grant}
 	}
 	row := &out.Rows.Ports[0]
 	isDisabled := row.Enabled != nil && !*row.Enabled

@@ -4,10 +4,10 @@
 package portrows
 
 import (
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derived"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/guests"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/input"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 )
@@ -25,7 +25,7 @@ func withPortDisabled(rows nbdb.Rows, mac string, placeholder []string) nbdb.Row
 
 // prepareSwitchover changes the outcome of a port if it is the source or the target of a migration whose switchover needs
 // no controller.
-func (pp *Ports) prepareSwitchover(out *outcome.Outcome, port admittedPort, migration guests.MigrationState) {
+func (pp *Ports) prepareSwitchover(out *derived.Outcome, port admittedPort, migration guests.MigrationState) {
 	if migration.NewToNetwork {
 		// OVN answers DHCP only for a listed address, which OVN 23.03 would announce from the guest's MAC address.
 		out.Rows.Ports[0].DHCPv4Options = ""
@@ -48,7 +48,7 @@ func (pp *Ports) prepareSwitchover(out *outcome.Outcome, port admittedPort, migr
 
 // putOnStandby enables the disabled port of a target, for all that the source's port allows. It doesn't use the target's own
 // entry, which has no addresses yet when its ADD waits for the port.
-func (pp *Ports) putOnStandby(out *outcome.Outcome, target admittedPort, source input.Entry) {
+func (pp *Ports) putOnStandby(out *derived.Outcome, target admittedPort, source input.Entry) {
 	mirror := pp.mirrorOf(target, source)
 	row, mirrored := &out.Rows.Ports[0], mirror.Rows.Ports[0]
 	row.Enabled = nil
@@ -62,13 +62,13 @@ func (pp *Ports) putOnStandby(out *outcome.Outcome, target admittedPort, source 
 }
 
 // mirrorOf returns the outcome that a port would have with the pod and the entry of its migration's source.
-func (pp *Ports) mirrorOf(port admittedPort, source input.Entry) outcome.Outcome {
+func (pp *Ports) mirrorOf(port admittedPort, source input.Entry) derived.Outcome {
 	port.pod = pp.objects.Pods.Get(source.Key.PodName())
 	port.entry = source
 	allowed := pp.arbiter.AllowedOnPort(port.pod, source, pp.networks.NetworkOfPort(source.Key)).OfMAC(source.MAC)
 	port.addrs = allowed.Own().Addrs()
 	port.virtual = allowed.Where(portaddr.Address.IsShared).Addrs()
-	out := outcome.Outcome{Rows: pp.portRows(port.key, port.pod, source, port.addrs, port.virtual, port.network)}
+	out := derived.Outcome{Rows: pp.portRows(port.key, port.pod, source, port.addrs, port.virtual, port.network)}
 	out.Addrs = pp.addExtensions(&out, port)
 	return out
 }

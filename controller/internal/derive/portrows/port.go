@@ -8,13 +8,13 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/arbiter"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derivation"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derived"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/grants"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/guests"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/input"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/learning"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/netdef"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/policyrows"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
@@ -40,10 +40,10 @@ type Ports struct {
 
 	// derived caches the results of DesiredPort during one round of the controller's loop. A port is removed from it
 	// when something that its result depends on changes.
-	derived map[rowgroup.Key]outcome.Outcome
+	derived map[rowgroup.Key]derived.Outcome
 }
 
-// New returns the rules for ports. DesiredPort caches its results in derived. The caller must clear that map in each
+// New returns the rules for ports. DesiredPort caches its results in outcomes. The caller must clear that map in each
 // round, and remove a port from it when the port becomes due.
 func New(
 	in input.Facts,
@@ -56,7 +56,7 @@ func New(
 	previous *guests.PreviousAddresses,
 	answers *guests.DHCPAnswers,
 	policies *policyrows.Policies,
-	derived map[rowgroup.Key]outcome.Outcome,
+	outcomes map[rowgroup.Key]derived.Outcome,
 ) *Ports {
 	return &Ports{
 		failures:   in.Failures,
@@ -72,7 +72,7 @@ func New(
 		previous:   previous,
 		answers:    answers,
 		policies:   policies,
-		derived:    derived,
+		derived:    outcomes,
 	}
 }
 
@@ -82,7 +82,7 @@ const maxDerivedPorts = 100
 
 // DesiredPort returns the rows that a port should have, and its problems. It reuses the result from earlier in this
 // round of the controller's loop if nothing has changed since. Only the port's own derivation may call it.
-func (pp *Ports) DesiredPort(k rowgroup.Key) outcome.Outcome {
+func (pp *Ports) DesiredPort(k rowgroup.Key) derived.Outcome {
 	known := pp.derived
 	out, ok := known[k]
 	if !ok {
@@ -97,7 +97,7 @@ func (pp *Ports) DesiredPort(k rowgroup.Key) outcome.Outcome {
 }
 
 // FailedPort returns the outcome for a port whose derivation has panicked. It keeps its row as long as its pod runs here.
-func (pp *Ports) FailedPort(k rowgroup.Key, bug error) outcome.Outcome {
+func (pp *Ports) FailedPort(k rowgroup.Key, bug error) derived.Outcome {
 	if _, _, out, ok := pp.admitPod(k); !ok {
 		return out
 	}
@@ -106,20 +106,20 @@ func (pp *Ports) FailedPort(k rowgroup.Key, bug error) outcome.Outcome {
 
 // removeIfReservedMAC changes an outcome that keeps an existing port into one that deletes it, if the port has the MAC
 // address of a node or router.
-func (pp *Ports) removeIfReservedMAC(k rowgroup.Key, out outcome.Outcome) outcome.Outcome {
+func (pp *Ports) removeIfReservedMAC(k rowgroup.Key, out derived.Outcome) derived.Outcome {
 	if !out.Keep {
 		return out
 	}
 	if err := pp.networks.CheckPortLacksReservedMAC(k); err != nil {
 		h := pp.rows.Get(k)
 		message := fmt.Sprintf("MAC address %s is in use on network %q: %v", h.MAC, h.Network, err)
-		return outcome.Outcome{Problems: append(out.Problems, problem.New(object.Pod(k.PodName()), podevent.MACAddressInUse, message))}
+		return derived.Outcome{Problems: append(out.Problems, problem.New(object.Pod(k.PodName()), podevent.MACAddressInUse, message))}
 	}
 	return out
 }
 
 // derivePort decides whether an attachment gets a port, and if so, derives the port's rows.
-func (pp *Ports) derivePort(k rowgroup.Key) outcome.Outcome {
+func (pp *Ports) derivePort(k rowgroup.Key) derived.Outcome {
 	port, out, ok := pp.admitPort(k)
 	if !ok {
 		return out
@@ -127,7 +127,7 @@ func (pp *Ports) derivePort(k rowgroup.Key) outcome.Outcome {
 	adoption := pp.adoptions.Derive(k, port.pod, port.entry, port.network)
 	problems := append(out.Problems, adoption.Problems...)
 	if adoption.HoldsPort {
-		return outcome.Outcome{Keep: true, Problems: problems, Adoption: adoption.AdoptionStep}
+		return derived.Outcome{Keep: true, Problems: problems, Adoption: adoption.AdoptionStep}
 	}
 	out = pp.portOutcome(port, problems)
 	out.Adoption = adoption.AdoptionStep

@@ -9,11 +9,11 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/arbiter"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derivation"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derived"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/guests"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/input"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/netdef"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/policyrows"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 )
@@ -49,7 +49,7 @@ func NewRecords(
 
 // RecordEdit returns the edit that makes the backup copy of a port's row in the pod's annotation match the row that the
 // port should have, or nil if no edit is needed.
-func (pr *Records) RecordEdit(k rowgroup.Key, out outcome.Outcome) *nbrows.RecordEdit {
+func (pr *Records) RecordEdit(k rowgroup.Key, out derived.Outcome) *nbrows.RecordEdit {
 	p, e, ok := pr.objects.EntryOf(k)
 	if !ok || !pr.mayEditRecord(p, e) {
 		return nil

@@ -9,10 +9,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derived"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/input"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/learning"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
@@ -24,7 +24,7 @@ import (
 
 // portOutcome returns the rows of a port that has passed all checks, the edits of its pod's annotation, and its
 // problems. problems are those that admitPort has found.
-func (pp *Ports) portOutcome(port admittedPort, problems []problem.Problem) outcome.Outcome {
+func (pp *Ports) portOutcome(port admittedPort, problems []problem.Problem) derived.Outcome {
 	k, p, e, network := port.key, port.pod, port.entry, port.network
 	if p.VM != "" && pp.learner.IgnoresPort(k) {
 		problems = append(problems, problem.New(object.Pod(k.PodName()), podevent.TooManyAddresses, fmt.Sprintf(
@@ -33,7 +33,7 @@ func (pp *Ports) portOutcome(port admittedPort, problems []problem.Problem) outc
 	}
 	problems = append(problems, pp.turnedOffFamilyProblems(port)...)
 	migration := pp.migrations.StateOf(k, p, e)
-	out := outcome.Outcome{
+	out := derived.Outcome{
 		Rows:     pp.portRows(k, p, e, port.addrs, port.virtual, network),
 		Problems: slices.Concat(problems, pp.arbiter.SharedMACProblems(k, e.MAC, network), pp.arbiter.StaticRangeProblems(k, e, network)),
 		Edit:     migration.Edit.Then(pp.arbiter.AnswerStaticRequest(k, p, e, network)),
@@ -65,7 +65,7 @@ func (pp *Ports) portOutcome(port admittedPort, problems []problem.Problem) outc
 
 // addExtensions adds a port's privileges and shared addresses to its outcome. It returns the addresses by which policies
 // match the port.
-func (pp *Ports) addExtensions(out *outcome.Outcome, port admittedPort) []netip.Addr {
+func (pp *Ports) addExtensions(out *derived.Outcome, port admittedPort) []netip.Addr {
 	addrs := slices.Concat(port.addrs, port.virtual)
 	for _, extension := range pp.extensionsOf(port) {
 		extension.addTo(out, port.entry.MAC)

@@ -7,14 +7,14 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derived"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
 // passOnEditedUplink has the network's uplink written into a port's entry, if its node may know another one.
-func (pp *Ports) passOnEditedUplink(out *outcome.Outcome, port admittedPort) {
+func (pp *Ports) passOnEditedUplink(out *derived.Outcome, port admittedPort) {
 	var isOutdated bool
 	switch written, nic := port.entry.Uplink, port.entry.NIC(); {
 	case written != nil:
@@ -42,7 +42,7 @@ func (pp *Ports) hasEditedUplink(port admittedPort) bool {
 }
 
 // silentNextHop returns the next hop of a port's router if a working node says that the port doesn't reach the site.
-func (pp *Ports) silentNextHop(port admittedPort) *outcome.Neighbor {
+func (pp *Ports) silentNextHop(port admittedPort) *derived.Neighbor {
 	annotation := port.pod.Annotation
 	if !port.uplink.NextHop.IsValid() || !strings.Contains(annotation, podevent.SiteUnreachable) {
 		return nil // most ports return here, without parsing the annotation
@@ -52,5 +52,5 @@ func (pp *Ports) silentNextHop(port admittedPort) *outcome.Neighbor {
 	if !slices.ContainsFunc(problems, isSilence) || pp.objects.OnDeadNode(port.pod) {
 		return nil
 	}
-	return &outcome.Neighbor{Network: port.network, Addr: port.uplink.NextHop}
+	return &derived.Neighbor{Network: port.network, Addr: port.uplink.NextHop}
 }

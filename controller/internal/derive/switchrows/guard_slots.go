@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derived"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/policy"
 )
@@ -34,13 +34,13 @@ func aclSlotUsersListName(network string) string { return "slots on " + network 
 
 // DesiredGuestACLPool returns the rows of a network's pool of ready-made ACLs, each of which can allow one guest its own
 // address. They are created, kept and deleted together with the network's other ACLs that restrict guests.
-func (g *Guards) DesiredGuestACLPool(k rowgroup.Key) outcome.Outcome {
+func (g *Guards) DesiredGuestACLPool(k rowgroup.Key) derived.Outcome {
 	hasSwitch := g.rows.Get(rowgroup.Network(k.Network())).Present
 	if len(g.networks.Served.Get(k.Network())) == 0 {
-		return outcome.Outcome{Keep: hasSwitch && g.rows.Get(k).Present}
+		return derived.Outcome{Keep: hasSwitch && g.rows.Get(k).Present}
 	}
 	if !g.hasGuests(k.Network()) {
-		return outcome.Outcome{}
+		return derived.Outcome{}
 	}
 	addresses := map[string][]string{}
 	for member := range g.members.MembersOf(aclSlotUsersListName(k.Network())).All() {
@@ -56,7 +56,7 @@ func (g *Guards) DesiredGuestACLPool(k rowgroup.Key) outcome.Outcome {
 	replies := g.replyGuardRows(k.Network())
 	rows.AddressSets = append(rows.AddressSets, replies.AddressSets...)
 	rows.ACLs = append(rows.ACLs, replies.ACLs...)
-	return outcome.Outcome{Rows: rows}
+	return derived.Outcome{Rows: rows}
 }
 
 // assignMACsToACLSlots assigns guests to the slots of a pool of ready-made ACLs. It returns the MAC address in each

@@ -4,10 +4,10 @@
 package switchrows
 
 import (
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derived"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/input"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/netdef"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
@@ -46,23 +46,23 @@ func (np *NodePorts) Memberships(k rowgroup.Key, p *input.Pod, network string) [
 }
 
 // Desired returns the row of the port that a node's daemon has on a network.
-func (np *NodePorts) Desired(k rowgroup.Key) outcome.Outcome {
+func (np *NodePorts) Desired(k rowgroup.Key) derived.Outcome {
 	network, node := k.Network(), k.Name()
 	exists := np.rows.Get(k).Present
 	nads := np.networks.Served.Get(network)
 	if len(nads) == 0 {
-		return outcome.Outcome{Keep: exists && (nads != nil || np.rows.ByNetwork.Has(network))}
+		return derived.Outcome{Keep: exists && (nads != nil || np.rows.ByNetwork.Has(network))}
 	}
 	wanted := np.members.HasMembers(k.String()) || exists && !np.objects.IsNodeMissing(node)
 	if !wanted || !np.networks.LayoutOf(nads[0].Conf).HasNodePorts() {
-		return outcome.Outcome{}
+		return derived.Outcome{}
 	}
 	if np.rows.Topologies.Get(network) != nads[0].Conf.Topology {
-		return outcome.Outcome{Keep: true} // wait until the switch exists
+		return derived.Outcome{Keep: true} // wait until the switch exists
 	}
 	names := topology.Layer2(network)
 	mac := names.NodePortMAC(node).String()
-	return outcome.Outcome{Rows: nbdb.Rows{Ports: []nbdb.Port{{
+	return derived.Outcome{Rows: nbdb.Rows{Ports: []nbdb.Port{{
 		Name:         names.NodePort(node),
 		Switch:       names.Switch(),
 		Addresses:    []string{mac},

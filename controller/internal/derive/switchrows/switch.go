@@ -6,11 +6,11 @@ package switchrows
 import (
 	"strings"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derived"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/input"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/learning"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/netdef"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
@@ -39,20 +39,20 @@ func NewSwitches(in input.Facts, nets *netdef.Networks, learner *learning.Learne
 
 // DesiredNetwork returns the rows of a network as long as a NAD defines it. If the topology has changed, it returns no
 // rows until the old ones are deleted.
-func (sw *Switches) DesiredNetwork(k rowgroup.Key) outcome.Outcome {
+func (sw *Switches) DesiredNetwork(k rowgroup.Key) derived.Outcome {
 	nads := sw.networks.Served.Get(k.Network())
 	if len(nads) == 0 {
-		return outcome.Outcome{Keep: nads != nil}
+		return derived.Outcome{Keep: nads != nil}
 	}
 	if sw.rows.HasOtherTopology(nads[0].Conf) {
-		return outcome.Outcome{}
+		return derived.Outcome{}
 	}
 	sw.rows.NetworksBySwitch.DependOn(podnet.SwitchName(k.Network())) // another network may block the name until it is gone
 	return sw.networkRows(nads[0])
 }
 
 // DesiredTransit returns the rows that join the zones of a layer2 network.
-func (sw *Switches) DesiredTransit(k rowgroup.Key) outcome.Outcome {
+func (sw *Switches) DesiredTransit(k rowgroup.Key) derived.Outcome {
 	out := sw.networks.Transits.Desired(k.Network())
 	protectFromNodeCleanup(out.Rows, k.Network())
 	return out
@@ -60,7 +60,7 @@ func (sw *Switches) DesiredTransit(k rowgroup.Key) outcome.Outcome {
 
 // networkRows returns the rows of a network: its switch, the rows that connect it to the physical network, the ACLs
 // against spoofing and, if needed, the router that learns guests' addresses from ARP.
-func (sw *Switches) networkRows(n *input.NAD) outcome.Outcome {
+func (sw *Switches) networkRows(n *input.NAD) derived.Outcome {
 	conf := n.Conf
 	out := sw.networks.LayoutOf(conf).SiteRows(nbdb.Switch{
 		Name: topology.Of(conf.Topology, conf.Name).Switch,
