@@ -16,7 +16,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/util/sets"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/internal/lookup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/records/adopted"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/source/kube"
@@ -28,7 +28,7 @@ const addressKind = "address"
 
 // looksLikeAddress reports whether an argument is an address, or a mistyped one.
 func looksLikeAddress(arg string) bool {
-	if _, err := assess.ParseAddress(arg); err == nil {
+	if _, err := lookup.ParseAddress(arg); err == nil {
 		return true
 	}
 	return strings.Count(arg, ":") > 1 || strings.Contains(arg, ".") && strings.Trim(arg, "0123456789./:") == ""
@@ -37,7 +37,7 @@ func looksLikeAddress(arg string) bool {
 // addressHolder is an attachment that has an address, or was seen with it.
 type addressHolder struct {
 	Pod *corev1.Pod
-	assess.Holding
+	lookup.Holding
 }
 
 func (h addressHolder) String() string {
@@ -47,12 +47,12 @@ func (h addressHolder) String() string {
 // addressSearch finds the workloads that have an address.
 type addressSearch struct {
 	from    cluster
-	address assess.Address
+	address lookup.Address
 	// namespace is "" for all that the user may list. If that is only the context's, run changes it to that.
 	namespace string
 	// network and daemonNamespace are the values of these flags.
 	network, daemonNamespace string
-	// siteRole is the first result of assess.SiteRole that run has found.
+	// siteRole is the first result of lookup.SiteRole that run has found.
 	siteRole string
 }
 
@@ -65,9 +65,9 @@ func (s *addressSearch) run(ctx context.Context) (holders []addressHolder, err e
 	see := func(pods []corev1.Pod) error {
 		for i := range pods {
 			if s.siteRole == "" {
-				s.siteRole = assess.SiteRole(&pods[i], s.address)
+				s.siteRole = lookup.SiteRole(&pods[i], s.address)
 			}
-			for _, holding := range assess.Holdings(&pods[i], s.address) {
+			for _, holding := range lookup.Holdings(&pods[i], s.address) {
 				if isChosen(holding.NADKey) {
 					holders = append(holders, addressHolder{pods[i].DeepCopy(), holding})
 				}
@@ -185,7 +185,7 @@ func (s *sourceFlags) resolve(ctx context.Context, from cluster, r resourceArg, 
 	if r.kind != addressKind {
 		return r, network, nil
 	}
-	address, err := assess.ParseAddress(r.name)
+	address, err := lookup.ParseAddress(r.name)
 	if err != nil {
 		return resourceArg{}, "", err
 	}

@@ -16,6 +16,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/internal/lookup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podend"
@@ -33,7 +34,7 @@ type statusOptions struct {
 	// selects reports whether a pod is listed. nil stands for all.
 	selects func(*corev1.Pod) bool
 	// address limits the list to the attachments that have or use it, unless it is nil. holders are those that do now.
-	address *assess.Address
+	address *lookup.Address
 	holders []addressHolder
 }
 
@@ -81,7 +82,7 @@ type lister struct {
 	policies *policyReader // nil for a directory
 	nads     map[string]listedNAD
 	unread   []string
-	address  *assess.Address // as in statusOptions
+	address  *lookup.Address // as in statusOptions
 	// ignoresDeletedNADs keeps a NAD that a running pod selects, and that no longer exists, from counting as unread.
 	ignoresDeletedNADs bool
 	// placement has the nodes as they were at nodesReadAt.
@@ -225,7 +226,7 @@ func (l *lister) isOurs(pod *corev1.Pod, a status.Attachment) bool {
 }
 
 func (l *lister) hasAddress(pod *corev1.Pod, a status.Attachment) bool {
-	return l.address == nil || slices.ContainsFunc(assess.Holdings(pod, *l.address), func(h assess.Holding) bool { return h.NADKey == a.Network })
+	return l.address == nil || slices.ContainsFunc(lookup.Holdings(pod, *l.address), func(h lookup.Holding) bool { return h.NADKey == a.Network })
 }
 
 // watchPause is the time between the end of a watch and the next one.

@@ -14,7 +14,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/internal/lookup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/status"
 )
 
@@ -115,7 +115,7 @@ func (c *statusCommand) narrowTo(ctx context.Context, from cluster, only resourc
 		_, err := find(ctx, from, only.kind, only.namespace, only.name)
 		return err
 	}
-	address, err := assess.ParseAddress(only.name)
+	address, err := lookup.ParseAddress(only.name)
 	if err != nil {
 		return err
 	}

@@ -1,7 +1,8 @@
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package assess
+// Package lookup finds an IP or MAC address in the entries of pods, for the commands that accept one in place of a name.
+package lookup
 
 import (
 	"cmp"
@@ -15,6 +16,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podend"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -82,7 +84,7 @@ func Holdings(pod *corev1.Pod, address Address) (holdings []Holding) {
 		if err != nil || e.IPAMMode != podnet.IPAMTypeDHCP {
 			continue
 		}
-		if how, isHeld := RecordOf(pod, key, e).relationTo(address); how != "" {
+		if how, isHeld := relationTo(assess.RecordOf(pod, key, e), address); how != "" {
 			holdings = append(holdings, Holding{NADKey: key, How: how, IsHeld: isHeld})
 		}
 	}
@@ -110,7 +112,7 @@ var howHeld = map[portaddr.Source]string{
 var howNotHeld = map[portaddr.Phase]string{portaddr.Requested: "is requested by", portaddr.Rejected: howRejected, portaddr.Lost: howFormer}
 
 // relationTo returns the fields of a Holding. how is "" if the attachment has nothing to do with the address.
-func (r Record) relationTo(a Address) (how string, isHeld bool) {
+func relationTo(r assess.Record, a Address) (how string, isHeld bool) {
 	for _, p := range r.PortProblems {
 		if !p.Advisory && a.isEither(p.Fact.Address, p.Fact.MAC) {
 			return howRejected, false
@@ -135,15 +137,15 @@ func (r Record) relationTo(a Address) (how string, isHeld bool) {
 	case e.Static.Granted() && slices.Contains(e.Static.Privileges().VirtualMACs, a.MAC):
 		return "is a virtual MAC address of", true
 	}
-	return r.sightingOf(a), false
+	return sightingOf(r, a), false
 }
 
 // sightingOf returns Holding.How for an address that the attachment doesn't have.
-func (r Record) sightingOf(a Address) string {
+func sightingOf(r assess.Record, a Address) string {
 	e := r.Entry
 	isRejected := func(claim podnet.RejectedClaim) bool { return a.isEither(claim.Addr, "") }
 	switch {
-	case r.hasAudited(a):
+	case hasAudited(r, a):
 		return "was seen in audit mode in frames from"
 	case e.Adoption != nil && slices.ContainsFunc(e.Adoption.Rejected, isRejected):
 		return howRejected
@@ -163,7 +165,7 @@ func (r Record) sightingOf(a Address) string {
 	return ""
 }
 
-func (r Record) hasAudited(a Address) bool {
+func hasAudited(r assess.Record, a Address) bool {
 	report := r.Audit.Report
 	if report == nil {
 		return false
@@ -192,10 +194,10 @@ func SiteRole(pod *corev1.Pod, address Address) string {
 		}
 		var roles []string
 		if slices.Contains(e.Gateways, address.IP) {
-			roles = append(roles, RoleGateway)
+			roles = append(roles, assess.RoleGateway)
 		}
 		if e.DHCP.Server == address.IP {
-			roles = append(roles, RoleDHCPServer)
+			roles = append(roles, assess.RoleDHCPServer)
 		}
 		if len(roles) > 0 {
 			return fmt.Sprintf("the %s of network %s", strings.Join(roles, " and "), podnet.NADName(key))

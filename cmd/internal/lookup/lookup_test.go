@@ -1,7 +1,7 @@
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package assess
+package lookup
 
 import (
 	"fmt"
@@ -14,6 +14,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/audit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -50,7 +51,7 @@ func FuzzParseAddress(f *testing.F) {
 func TestRelationToAddress(t *testing.T) {
 	ip := netip.MustParseAddr
 	prefix := netip.MustParsePrefix
-	r := Record{Pod: &corev1.Pod{}, Entry: podnet.Entry{
+	r := assess.Record{Pod: &corev1.Pod{}, Entry: podnet.Entry{
 		MAC:      net.HardwareAddr{2, 0, 0, 0, 0, 1},
 		Addrs:    []netip.Prefix{prefix("10.0.0.1/24"), prefix("fd00::1/64"), prefix("fd00::2/64"), prefix("fd00::3/64")},
 		DHCP:     podnet.DHCPStatus{State: podnet.StateBound, Former: ip("10.0.0.2"), Source: netip.IPv4Unspecified()},
@@ -85,7 +86,7 @@ func TestRelationToAddress(t *testing.T) {
 		"02:00:00:00:00:99": "false ",
 	} {
 		a, err := ParseAddress(text)
-		how, isHeld := r.relationTo(a)
+		how, isHeld := relationTo(r, a)
 		if got := fmt.Sprint(isHeld, " ", how); err != nil || got != want {
 			t.Errorf("%s: got %q, %v; want %q", text, got, err, want)
 		}
