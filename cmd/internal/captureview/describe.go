@@ -1,7 +1,7 @@
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package captureview turns captured frames into lines of text, and into files for Wireshark.
+// Package captureview runs "capture" on the nodes, and turns their frames into lines of text and files for Wireshark.
 package captureview
 
 import (

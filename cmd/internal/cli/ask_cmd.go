@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/internal/captureview"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/capture"
@@ -54,7 +55,7 @@ func askLocalDaemon(ctx context.Context, socket, pluginType string, arguments []
 		if err := json.Unmarshal([]byte(arguments[1]), &r); err != nil {
 			return fmt.Errorf("question: %w", err)
 		}
-		return relayCapture(ctx, captureAtSocket(socket, r), os.Stdin, os.Stdout)
+		return captureview.Relay(ctx, captureview.AtSocket(socket, r), os.Stdin, os.Stdout)
 	}
 	var q assess.Question
 	if err := json.Unmarshal([]byte(arguments[1]), &q); err != nil {

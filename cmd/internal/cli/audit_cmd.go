@@ -7,12 +7,15 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"os"
+	"strings"
 
 	"github.com/spf13/cobra"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/internal/auditview"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 )
 
@@ -125,18 +128,18 @@ func (c *auditCommand) chooseWorkloads(ctx context.Context, args []string) error
 }
 
 func (c *auditCommand) print(report assess.AuditReport) error {
-	text := auditText{AuditReport: report, now: c.facts.Now, width: min(outputWidth(), auditTextWidth), showsNamespaces: c.namespace == ""}
+	text := auditview.Text{AuditReport: report, Now: c.facts.Now, Width: outputWidth(), ShowsNamespaces: c.namespace == ""}
 	switch {
 	case c.output == formatJSON:
 		return c.output.print(report)
 	case len(report.Workloads) == 0:
-		printLine(os.Stderr, "No workload in audit mode was found in %s%s.", text.scope(c.namespace), c.filterClause())
+		printLine(os.Stderr, "No workload in audit mode was found in %s%s.", namespaceScope(c.namespace), c.filterClause())
 		return nil
 	case c.output == formatYAML:
-		fmt.Fprint(os.Stderr, text.besideGrants())
+		fmt.Fprint(os.Stderr, text.BesideGrants())
 		return printProposedGrants(os.Stdout, report.Grants)
 	}
-	_, err := fmt.Fprint(os.Stdout, text.whole())
+	_, err := fmt.Fprint(os.Stdout, text.Whole())
 	return err
 }
 
@@ -146,4 +149,32 @@ func (c *auditCommand) filterClause() string {
 		return networkClause(c.network) + " that matches " + filter
 	}
 	return networkClause(c.network)
+}
+
+func namespaceScope(namespace string) string {
+	if namespace == "" {
+		return "any namespace"
+	}
+	return "namespace " + namespace
+}
+
+// printProposedGrants prints grants for kubectl apply, with comments that say whom they are for.
+func printProposedGrants(w io.Writer, grants []assess.AuditGrant) error {
+	var b strings.Builder
+	for _, grant := range grants {
+		document, err := formatYAML.encode(grant.Object)
+		if err != nil {
+			return err
+		}
+		b.WriteString("---\n# Check that each address is the workload's own, and outside of the DHCP pool.\n")
+		if grant.LacksGateway {
+			printLine(&b, `# If the subnet has a gateway, add it to each IPv4 range as "gateway", so that the nodes probe it.`)
+		}
+		for _, user := range grant.For {
+			printLine(&b, "# %s", user)
+		}
+		b.Write(document)
+	}
+	_, err := io.WriteString(w, b.String())
+	return err
 }

@@ -18,7 +18,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/internal/captureview"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/capture"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podend"
@@ -107,11 +109,11 @@ func (c *captureCommand) run(ctx context.Context, args []string) error {
 	if err := c.completeRequest(ctx, newNADCache(from), workload, pod); err != nil {
 		return err
 	}
-	out := &captureOutput{workload: workload.String(), path: c.file, stdout: os.Stdout, stderr: os.Stderr, placeWidth: c.placeWidth}
+	out := &captureview.Output{Workload: workload.String(), Path: c.file, Stdout: os.Stdout, Stderr: os.Stderr, PlaceWidth: c.placeWidth}
 	if workload.kind != "vm" {
-		out.podsNode = pod.Spec.NodeName
+		out.PodsNode = pod.Spec.NodeName
 	}
-	return runCapture(ctx, c.request, c.chooseNodes(from, workload, pod), out)
+	return captureview.Run(ctx, c.request, c.chooseNodes(from, workload, pod), out)
 }
 
 // locateDaemons finds the daemons' namespace. It comes first, because no other hint helps a user who may not reach them.
@@ -185,23 +187,42 @@ func (c *captureCommand) completeRequest(ctx context.Context, from cluster, work
 }
 
 // chooseNodes decides how to reach the node daemons.
-func (c *captureCommand) chooseNodes(from cluster, workload resourceArg, pod *corev1.Pod) captureNodes {
+func (c *captureCommand) chooseNodes(from cluster, workload resourceArg, pod *corev1.Pod) captureview.Nodes {
 	d := c.daemons
 	if d.nodeSocket == "" && d.api == nil {
 		d.nodeSocket = wire.SocketPath(d.pluginType)
 	}
 	if d.nodeSocket != "" {
-		return captureNodes{
-			first: strings.Split(d.nodeSocket, ","),
-			open:  func(socket string) captureStream { return captureAtSocket(socket, c.request) },
+		return captureview.Nodes{
+			First: strings.Split(d.nodeSocket, ","),
+			Open:  func(socket string) captureview.Stream { return captureview.AtSocket(socket, c.request) },
 		}
 	}
-	nodes := captureNodes{
-		open:   func(node string) captureStream { return d.captureInPod(node, c.request) },
-		follow: func(ctx context.Context, found func(string)) error { return followNodes(ctx, from, workload, found) },
+	nodes := captureview.Nodes{
+		Open: func(node string) captureview.Stream {
+			return captureview.InPod(d.api, d.namespace, d.pluginType, node, c.request)
+		},
+		Follow: func(ctx context.Context, found func(string)) error { return followNodes(ctx, from, workload, found) },
 	}
 	if pod.Spec.NodeName != "" {
-		nodes.first = []string{pod.Spec.NodeName}
+		nodes.First = []string{pod.Spec.NodeName}
 	}
 	return nodes
+}
+
+// followNodes reports the nodes of a workload's pods until ctx ends.
+func followNodes(ctx context.Context, from cluster, workload resourceArg, found func(node string)) error {
+	for {
+		err := from.FollowPods(ctx, workload.namespace, "", func() {}, func(pod *corev1.Pod) {
+			if resourceName(workload.kind, pod) == workload.name && pod.Spec.NodeName != "" && !podend.Completed(pod) {
+				found(pod.Spec.NodeName)
+			}
+		})
+		if err != nil {
+			return err
+		}
+		if err := backoff.Sleep(ctx, time.Second); err != nil {
+			return err
+		}
+	}
 }

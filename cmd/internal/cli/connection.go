@@ -16,8 +16,6 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/internal/conncheck"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/policyquery"
 )
 
 // The exit statuses of "trace --to" for a connection that is not allowed. An error has the status 1, as in all commands.
@@ -115,7 +113,7 @@ func (h hostArg) target(ctx context.Context, from cluster, namespace string) (co
 // reportConnection prints a result, and returns its exit status.
 func reportConnection(result assess.Connection, output outputFormat) error {
 	if !output.isDocument() {
-		fmt.Print(connectionText(result, outputWidth()))
+		fmt.Print(conncheck.Text(result, outputWidth()))
 	} else if err := output.print(result); err != nil {
 		return err
 	}
@@ -126,32 +124,4 @@ func reportConnection(result assess.Connection, output outputFormat) error {
 		return exitUnknown
 	}
 	return exitDenied
-}
-
-func connectionText(result assess.Connection, width int) (text string) {
-	service := fmt.Sprintf("%s port %d", result.Protocol, result.Port)
-	if result.Protocol == policyquery.ICMP {
-		service = "ping"
-	}
-	for _, path := range result.Paths {
-		text += plaintext.Line(fmt.Sprintf("%s from %s to %s", service, endpointText(path.Source.Endpoint), endpointText(path.Destination.Endpoint))) + "\n"
-		text += plaintext.Wrap(fmt.Sprintf("  egress   %-7s  ", path.Source.Verdict), path.Source.Message, width)
-		text += plaintext.Wrap(fmt.Sprintf("  ingress  %-7s  ", path.Destination.Verdict), path.Destination.Message, width)
-		for _, note := range path.Notes {
-			text += plaintext.Wrap("  note: ", note, width)
-		}
-	}
-	return text + result.Summary() + "\n"
-}
-
-func endpointText(e assess.Endpoint) string {
-	switch {
-	case e.VM != "":
-		return fmt.Sprintf("vm %s/%s (%s on %s)", e.Namespace, e.VM, e.Address, e.Network)
-	case e.Pod != "":
-		return fmt.Sprintf("pod %s/%s (%s on %s)", e.Namespace, e.Pod, e.Address, e.Network)
-	case e.Address.IsValid():
-		return e.Address.String()
-	}
-	return "a workload in namespace " + e.Namespace
 }

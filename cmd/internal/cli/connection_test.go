@@ -221,7 +221,7 @@ func TestTraceToWithFewRights(t *testing.T) {
 		}
 		result := assess.JudgeConnection(to.service, paths)
 		got := fmt.Sprintf("%s %s %s", result.Paths[0].Source.Verdict, result.Paths[0].Destination.Verdict, result.Verdict)
-		text := connectionText(result, 1000)
+		text := conncheck.Text(result, 1000)
 		if got != test.want || strings.Contains(got, "unknown") != strings.Contains(text, "you may not read") {
 			t.Errorf("%+v: got\n%s", test, text)
 		}

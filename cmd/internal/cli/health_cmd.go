@@ -12,9 +12,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/internal/healthview"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 )
 
 // healthPause is the least time between two checks of health --wait.
@@ -96,7 +96,7 @@ func (c *healthCommand) run(cmd *cobra.Command, args []string) error {
 func awaitHealth(ctx context.Context, last assess.Health, p *progress, check func() assess.Health) assess.Health {
 	pause := healthPause
 	for last.State != assess.Healthy {
-		p.set("waiting, because %s", healthConclusion(last))
+		p.set("waiting, because %s", healthview.Conclusion(last))
 		if backoff.Sleep(ctx, pause) != nil {
 			break
 		}
@@ -113,23 +113,11 @@ func awaitHealth(ctx context.Context, last assess.Health, p *progress, check fun
 
 func (c *healthCommand) report(h assess.Health) (err error) {
 	if h.State != assess.Healthy {
-		err = errors.New(healthConclusion(h))
+		err = errors.New(healthview.Conclusion(h))
 	}
 	if c.output.isDocument() {
 		return errors.Join(c.output.print(h), err)
 	}
-	fmt.Print(healthScreen{Health: h, now: time.Now(), width: outputWidth(), full: c.full}.text())
+	fmt.Print(healthview.Screen{Health: h, Version: sourceVersion, Now: time.Now(), Width: outputWidth(), Full: c.full}.Text())
 	return err
-}
-
-// healthConclusion says in one line why a cluster is not healthy.
-func healthConclusion(h assess.Health) string {
-	why := "not everything could be read"
-	switch h.State {
-	case assess.Unhealthy:
-		why = plaintext.FirstFew(reasonsOfGroups(groupFindings(h.Findings)), 1)
-	case assess.NotReady:
-		why = plaintext.FirstFew(h.Pending, 1)
-	}
-	return fmt.Sprintf("the state is %s: %s", h.State, why)
 }

@@ -22,6 +22,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1alpha1"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/internal/netcheck"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
@@ -135,10 +136,10 @@ func (c *healthCollector) readObjects(ctx context.Context) {
 		c.facts.Objects = append(c.facts.Objects, reportedObject(object, conditions))
 	}
 	err := c.from.EachNAD(ctx, c.namespace, func(nad *unstructured.Unstructured) {
-		d := definitionOf(nad)
-		c.facts.NADs[d.key()] = d.read("")
-		c.facts.NADResources[d.key()] = nadconfig.NamedResource(nad.GetAnnotations())
-		c.facts.NADsCreated[d.key()] = nad.GetCreationTimestamp().Time
+		d := netcheck.DefinitionOf(nad)
+		c.facts.NADs[d.Key()] = d.Read("")
+		c.facts.NADResources[d.Key()] = nadconfig.NamedResource(nad.GetAnnotations())
+		c.facts.NADsCreated[d.Key()] = nad.GetCreationTimestamp().Time
 	})
 	c.miss("NetworkAttachmentDefinitions", err)
 	c.hasListedNADs = err == nil

@@ -4,13 +4,17 @@
 package cli
 
 import (
+	"context"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/source/kube"
@@ -69,6 +73,43 @@ func TestDaemonHealth(t *testing.T) {
 		}
 		if got != test.want {
 			t.Errorf("%s: problems of node a = %q, want %q", test.pods, got, test.want)
+		}
+	}
+}
+
+func TestAwaitHealth(t *testing.T) {
+	for healthyAfter, want := range map[time.Duration]assess.HealthState{20 * time.Second: assess.Healthy, time.Hour: assess.NotReady} {
+		synctest.Test(t, func(t *testing.T) {
+			const timeout = 59500 * time.Millisecond // It ends during a check.
+			ctx, cancel := context.WithTimeout(t.Context(), timeout)
+			defer cancel()
+			var said strings.Builder
+			p := startProgress(&said)
+			began := time.Now()
+			waiting := assess.Health{State: assess.NotReady, Pending: []string{"a rollout"}}
+			got := awaitHealth(ctx, waiting, p, func() assess.Health {
+				if backoff.Sleep(ctx, time.Second) != nil {
+					return assess.Health{State: assess.HealthUnknown}
+				}
+				if time.Since(began) >= healthyAfter {
+					return assess.Health{State: assess.Healthy}
+				}
+				return waiting
+			})
+			p.stop()
+			if got.State != want || time.Since(began) != min(healthyAfter, timeout) || strings.Count(said.String(), "a rollout\n") != 1 {
+				t.Errorf("got %s after %v, want %s; the progress was %q", got.State, time.Since(began), want, said.String())
+			}
+		})
+	}
+}
+
+func TestImageVersion(t *testing.T) {
+	for image, want := range map[string]string{
+		"host:5000/a/b:v1": "v1", "host:5000/b": "latest", "b:v1@sha256:00": "v1", "b@sha256:0123456789abcdef": "sha256:0123456789ab",
+	} {
+		if got := imageVersion(image); got != want {
+			t.Errorf("imageVersion(%q) = %q, want %q", image, got, want)
 		}
 	}
 }

@@ -10,6 +10,9 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/internal/traceview"
 )
 
 const podOnLAN = `{"apiVersion": "v1", "kind": "Pod", "spec": {"nodeName": "n1"},
@@ -66,7 +69,7 @@ func TestHintsForMissingRights(t *testing.T) {
 }
 
 func TestUnreadPoliciesAreNamed(t *testing.T) {
-	if got := (tracedAttachment{NotAsked: true, PoliciesUnread: true}).unaskedLines(200); !strings.Contains(got, "including the policies") {
+	if got := (traceview.Attachment{NotAsked: true, PoliciesUnread: true}).Text(time.Now(), 200); !strings.Contains(got, "including the policies") {
 		t.Errorf("got %q", got)
 	}
 }

@@ -109,10 +109,7 @@ func (s *addressSearch) explain(ctx context.Context) ([]addressHolder, error) {
 }
 
 func (s *addressSearch) notFound(ctx context.Context) error {
-	where := "any namespace"
-	if s.namespace != "" {
-		where = "namespace " + s.namespace
-	}
+	where := namespaceScope(s.namespace)
 	err := fmt.Errorf("%w in %s is known to use %s%s", errNoLivePod, where, s.address, cmp.Or(networkClause(s.network), " on a DHCP network"))
 	if s.siteRole != "" {
 		err = fmt.Errorf("%w; it is %s", err, s.siteRole)

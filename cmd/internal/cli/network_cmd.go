@@ -16,8 +16,10 @@ import (
 
 	"github.com/spf13/cobra"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/labels"
 
+	v1 "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/internal/netcheck"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 )
@@ -129,14 +131,14 @@ func (c *traceCommand) runNetwork(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	search := networkSearch{from: from, name: name, pluginType: c.daemons.pluginType}
-	search.within = cmp.Or(namespace, c.source.overrides.Context.Namespace)
-	search.current = cmp.Or(namespace, c.source.namespace(api), "default")
-	found, err := search.find(ctx)
+	search := netcheck.Search{From: from, Name: name, PluginType: c.daemons.pluginType}
+	search.Within = cmp.Or(namespace, c.source.overrides.Context.Namespace)
+	search.Current = cmp.Or(namespace, c.source.namespace(api), "default")
+	found, err := search.Find(ctx)
 	if err != nil {
 		return err
 	}
-	network, err := found.parse(c.daemons.pluginType)
+	network, err := found.Parse(c.daemons.pluginType)
 	if err != nil {
 		return err
 	}
@@ -225,4 +227,23 @@ func (s *sourceFlags) completeTraced(cmd *cobra.Command, args []string, typed st
 		names[i] = strings.TrimSuffix(typed, begun) + names[i]
 	}
 	return names, directive
+}
+
+// networkNames returns the names of our NADs in a namespace and of the ClusterUserDefinedNetworks, for completion.
+func networkNames(ctx context.Context, from cluster, namespace string) (names []string) {
+	ctx, cancel := context.WithTimeout(ctx, completionTimeout)
+	defer cancel()
+	// Like kubectl, completion offers nothing of a list that fails.
+	_ = from.EachNAD(ctx, namespace, func(nad *unstructured.Unstructured) {
+		if netcheck.DefinitionOf(nad).Read("").Ours {
+			names = append(names, nad.GetName())
+		}
+	})
+	_ = from.EachClusterNetwork(ctx, func(network *unstructured.Unstructured) {
+		mode, _, _ := unstructured.NestedString(network.Object, "spec", "network", "localnet", "ipam", "mode")
+		if mode == string(v1.IPAMDHCP) {
+			names = append(names, network.GetName())
+		}
+	})
+	return names
 }

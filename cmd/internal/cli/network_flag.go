@@ -12,6 +12,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/internal/netcheck"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/source/kube"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -32,10 +33,10 @@ func nadsDeclaring(ctx context.Context, from cluster, network string) (nads []st
 	}
 	namesNAD := false
 	see := func(nad *unstructured.Unstructured) {
-		d := definitionOf(nad)
-		namesNAD = namesNAD || d.name == network
-		if d.read("").Declared.Network == network {
-			nads = append(nads, d.key())
+		d := netcheck.DefinitionOf(nad)
+		namesNAD = namesNAD || d.Name == network
+		if d.Read("").Declared.Network == network {
+			nads = append(nads, d.Key())
 		}
 	}
 	err := from.EachNAD(ctx, "", see)

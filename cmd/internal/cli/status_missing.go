@@ -14,6 +14,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/internal/netcheck"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/parse/spelling"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/source/kube"
 )
@@ -85,8 +86,8 @@ func (o statusOptions) missingInDirectory(ctx context.Context, from cluster) (wa
 
 // missingNetwork says that no NAD of ours fits --network, or without that flag, that there is none. Otherwise it returns "".
 func (o statusOptions) missingNetwork(ctx context.Context, from cluster) string {
-	var nads []definition
-	add := func(nad *unstructured.Unstructured) { nads = append(nads, definitionOf(nad)) }
+	var nads []netcheck.Definition
+	add := func(nad *unstructured.Unstructured) { nads = append(nads, netcheck.DefinitionOf(nad)) }
 	where := ""
 	err := from.EachNAD(ctx, "", add)
 	if apierrors.IsForbidden(err) && o.network != "" {
@@ -106,9 +107,9 @@ func (o statusOptions) missingNetwork(ctx context.Context, from cluster) string 
 	return missingAmong(nads, o.network, where)
 }
 
-func missingAmong(nads []definition, network, where string) string {
-	isNamed := func(d definition) bool { return network == "" || isOnNetwork(d.key(), network) }
-	ours := slices.DeleteFunc(slices.Clone(nads), func(d definition) bool { return !d.read("").Ours })
+func missingAmong(nads []netcheck.Definition, network, where string) string {
+	isNamed := func(d netcheck.Definition) bool { return network == "" || isOnNetwork(d.Key(), network) }
+	ours := slices.DeleteFunc(slices.Clone(nads), func(d netcheck.Definition) bool { return !d.Read("").Ours })
 	switch {
 	case slices.ContainsFunc(ours, isNamed):
 		return ""
@@ -120,10 +121,10 @@ func missingAmong(nads []definition, network, where string) string {
 	missing := fmt.Sprintf("there is no NetworkAttachmentDefinition %q%s", network, where)
 	var names []string
 	for _, d := range ours {
-		if d.read("").Declared.Network == network {
+		if d.Read("").Declared.Network == network {
 			return ""
 		}
-		names = append(names, d.name, d.key())
+		names = append(names, d.Name, d.Key())
 	}
 	return missing + didYouMean(network, names)
 }

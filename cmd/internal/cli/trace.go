@@ -18,17 +18,15 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/internal/traceview"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/podnic"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/tracerow"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podend"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/status"
 )
 
 // askTimeout is how long a daemon's answer may take, including the way there and back.
@@ -46,7 +44,7 @@ type traceOptions struct {
 
 // traceAttachments checks the attachments of a pod or virtual machine, and prints the findings.
 func traceAttachments(ctx context.Context, from cluster, d daemons, o traceOptions) error {
-	check := func() ([]tracedAttachment, error) { return checkAttachments(ctx, from, d, o) }
+	check := func() ([]traceview.Attachment, error) { return checkAttachments(ctx, from, d, o) }
 	traces, err := check()
 	if o.watch && errors.Is(err, errNoLivePod) {
 		return watchTraces(ctx, nil, check, o.output)
@@ -61,7 +59,7 @@ func traceAttachments(ctx context.Context, from cluster, d daemons, o traceOptio
 	return watchTraces(ctx, traces, check, o.output)
 }
 
-func checkAttachments(ctx context.Context, from cluster, d daemons, o traceOptions) ([]tracedAttachment, error) {
+func checkAttachments(ctx context.Context, from cluster, d daemons, o traceOptions) ([]traceview.Attachment, error) {
 	from = newNADCache(from)
 	pod, err := find(ctx, from, o.kind, o.namespace, o.name)
 	if err != nil {
@@ -75,7 +73,7 @@ func checkAttachments(ctx context.Context, from cluster, d daemons, o traceOptio
 		return nil, err
 	}
 	placement := readPlacement(ctx, d.api, pod)
-	var traces []tracedAttachment
+	var traces []traceview.Attachment
 	for _, key := range keys {
 		e := collect(ctx, from, d, pod, key, o.packet)
 		e.NADResource = namedResource(ctx, from, key)
@@ -89,56 +87,26 @@ func checkAttachments(ctx context.Context, from cluster, d daemons, o traceOptio
 		if o.packet {
 			packets = assess.Complete(now, e, append(o.tools.follow(ctx, assess.Packets(e)), assess.CheckInbound(e)...))
 		}
-		traces = append(traces, tracedAttachment{
+		traces = append(traces, traceview.Attachment{
 			Pod: pod.Namespace + "/" + pod.Name, Network: key, Findings: checks.Rows(), Packets: packets.Rows(), Needs: assess.Needs(e),
 			Assessment: slices.Concat(checks, packets).Findings(),
 		})
-		traces[len(traces)-1].addWhatTheAPIKnows(ctx, d, e)
+		addWhatTheAPIKnows(ctx, d, e, &traces[len(traces)-1])
 	}
 	return traces, nil
 }
 
-// tracedAttachment is what is printed for one attachment.
-type tracedAttachment struct {
-	Pod      string             `json:"pod"`
-	Network  string             `json:"network"`
-	Findings []tracerow.Finding `json:"findings"`
-	Packets  []tracerow.Finding `json:"packets,omitempty"`
-	// Needs is what the site must provide.
-	Needs []string `json:"needs,omitempty"`
-	// Assessment is the conclusion from all checks.
-	Assessment []finding.Finding `json:"assessment"`
-	// NotAsked says that the user may not ask the daemons. Status then has the attachment as status lists it.
-	NotAsked bool               `json:"notAsked,omitempty"`
-	Status   *status.Attachment `json:"status,omitempty"`
-	// PoliciesUnread says that such a user could not read the policies either, so that an invalid one may block the pod.
-	PoliciesUnread bool `json:"policiesUnread,omitempty"`
-}
-
-// failure returns an error if a check has failed, or if some of the attachment's traffic is lost.
-func (t tracedAttachment) failure() error {
-	if stop := cmp.Or(tracerow.Stop(t.Findings), tracerow.Stop(t.Packets)); stop != nil {
-		return fmt.Errorf("pod %s, network %s: failed at: %s", t.Pod, t.Network, stop.Place)
-	}
-	for _, f := range t.Assessment {
-		if f.Impact == finding.Outage {
-			return fmt.Errorf("pod %s, network %s: outage: %s", t.Pod, t.Network, f.Reason)
-		}
-	}
-	return nil
-}
-
 // report prints traces. Its error says where the first one stops that does.
-func report(traces []tracedAttachment, output outputFormat) (err error) {
+func report(traces []traceview.Attachment, output outputFormat) (err error) {
 	for _, t := range slices.Backward(traces) {
-		err = cmp.Or(t.failure(), err)
+		err = cmp.Or(t.Failure(), err)
 	}
 	if output.isDocument() {
 		return errors.Join(output.print(traces), err)
 	}
 	for _, t := range traces {
 		printLine(os.Stdout, "pod %s, network %s", t.Pod, t.Network)
-		fmt.Print(t.text(time.Now(), outputWidth()))
+		fmt.Print(t.Text(time.Now(), outputWidth()))
 	}
 	return err
 }

@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/internal/netcheck"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -62,8 +63,8 @@ func siblingNADs(ctx context.Context, from cluster, e assess.Evidence) map[strin
 	}
 	siblings := map[string]string{}
 	_ = from.EachNAD(ctx, "", func(nad *unstructured.Unstructured) {
-		if other := definitionOf(nad); other.key() != own && other.read(e.PluginType).Declared == network {
-			siblings[other.key()] = other.config
+		if other := netcheck.DefinitionOf(nad); other.Key() != own && other.Read(e.PluginType).Declared == network {
+			siblings[other.Key()] = other.Config
 		}
 	})
 	return siblings

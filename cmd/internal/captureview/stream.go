@@ -1,7 +1,7 @@
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package cli
+package captureview
 
 import (
 	"context"
@@ -15,6 +15,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/capture"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/tracesocket"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/source/kube"
 )
 
 // When the client of an exec goes away, containerd leaves the process running, and only closes its standard input. If the
@@ -27,31 +28,32 @@ const (
 	captureEndTimeout = 10 * time.Second
 )
 
-// captureStream copies the records of one node's capture to out, as tracesocket.Capture does.
-type captureStream func(ctx context.Context, stop <-chan struct{}, out io.Writer) error
+// Stream copies the records of one node's capture to out, as tracesocket.Capture does.
+type Stream func(ctx context.Context, stop <-chan struct{}, out io.Writer) error
 
-func captureAtSocket(socket string, r capture.Request) captureStream {
+// AtSocket captures at the socket of a node daemon on this machine.
+func AtSocket(socket string, r capture.Request) Stream {
 	return func(ctx context.Context, stop <-chan struct{}, out io.Writer) error {
 		return tracesocket.Capture(ctx, socket, r, stop, out)
 	}
 }
 
-// captureInPod runs "ask capture" in the pod of a node's daemon.
-func (d daemons) captureInPod(node string, r capture.Request) captureStream {
+// InPod runs "ask capture" in the pod of a node's daemon.
+func InPod(api *kube.User, namespace, pluginType, node string, r capture.Request) Stream {
 	return func(ctx context.Context, stop <-chan struct{}, out io.Writer) error {
 		request, err := json.Marshal(r)
 		if err != nil {
 			return err
 		}
-		pods, err := d.api.PodsNamed(ctx, d.namespace, Program+"-node", node)
+		pods, err := api.PodsNamed(ctx, namespace, kube.NodeApp, node)
 		if err != nil {
 			return err
 		}
 		if len(pods) == 0 {
-			return fmt.Errorf("namespace %s has no running pod of %s-node on this node", d.namespace, Program)
+			return fmt.Errorf("namespace %s has no running pod of %s on this node", namespace, kube.NodeApp)
 		}
 		answer := &usedWriter{Writer: out}
-		err = d.api.Stream(ctx, d.namespace, pods[0], "", heartbeats{stop}, answer, Program, "ask", "--plugin-type", d.pluginType, "capture", string(request))
+		err = api.Stream(ctx, namespace, pods[0], "", heartbeats{stop}, answer, "ovn-dhcp-ipam", "ask", "--plugin-type", pluginType, "capture", string(request))
 		// A program that knows the command reports even its errors as records.
 		if exit, ok := errors.AsType[utilexec.CodeExitError](err); ok && exit.Code == 1 && !answer.isUsed {
 			return fmt.Errorf("%w (%w)", tracesocket.ErrNoCapture, err)
@@ -83,9 +85,9 @@ func (h heartbeats) Read(data []byte) (int, error) {
 	}
 }
 
-// relayCapture copies a capture to out for as long as heartbeats arrive on in. It returns even if nobody reads out any
+// Relay copies a capture to out for as long as heartbeats arrive on in. It returns even if nobody reads out any
 // more. That can leave goroutines blocked, so the process has to exit then.
-func relayCapture(ctx context.Context, stream captureStream, in io.Reader, out io.Writer) error {
+func Relay(ctx context.Context, stream Stream, in io.Reader, out io.Writer) error {
 	present, leave := context.WithCancel(ctx)
 	defer leave()
 	go func() {

@@ -1,7 +1,8 @@
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package cli
+// Package healthview prints the result of "health" on one screen.
+package healthview
 
 import (
 	"cmp"
@@ -22,16 +23,19 @@ import (
 // healthLines is the most lines that health prints. On a terminal of 24, that leaves room for its error and the prompt.
 const healthLines = 22
 
-// healthScreen is the text of health.
-type healthScreen struct {
+// Screen is the text of health.
+type Screen struct {
 	assess.Health
-	now   time.Time
-	width int
-	// full lifts the limits on the number and the length of lines.
-	full bool
+	// Version is that of the command.
+	Version string
+	Now     time.Time
+	Width   int
+	// Full lifts the limits on the number and the length of lines.
+	Full bool
 }
 
-func (s healthScreen) text() string {
+// Text returns the lines of the screen.
+func (s Screen) Text() string {
 	head := append(s.summary(), s.resources()...)
 	lists := slices.Concat(s.listed("pending", s.Pending), s.listed("not read", s.Unread), s.unmeasured())
 	const frame = 4 // These are two empty lines, the table's header, and the line with further reasons.
@@ -41,40 +45,40 @@ func (s healthScreen) text() string {
 	}
 	var b strings.Builder
 	for _, line := range slices.Concat(head, s.networks(healthLines-len(head)-len(tail)), tail) {
-		b.WriteString(s.fit(line, s.width) + "\n")
+		b.WriteString(s.fit(line, s.Width) + "\n")
 	}
-	if s.full {
-		b.WriteString(finding.Text(s.Findings, s.now, s.width))
+	if s.Full {
+		b.WriteString(finding.Text(s.Findings, s.Now, s.Width))
 	}
 	return b.String()
 }
 
 // fit makes a text printable, and no longer than width.
-func (s healthScreen) fit(text string, width int) string {
+func (s Screen) fit(text string, width int) string {
 	text = plaintext.Line(text)
-	if s.full || len([]rune(text)) <= width {
+	if s.Full || len([]rune(text)) <= width {
 		return text
 	}
 	return plaintext.Shorten(text, width)
 }
 
 // cutEnds makes lines printable, and cuts off what exceeds the width. That keeps columns, and leaves no hole in a message.
-func (s healthScreen) cutEnds(lines []string) (cut []string) {
+func (s Screen) cutEnds(lines []string) (cut []string) {
 	for _, line := range lines {
 		runes := []rune(plaintext.Line(line))
-		if !s.full && len(runes) > s.width {
-			runes = append(runes[:s.width-1], '…')
+		if !s.Full && len(runes) > s.Width {
+			runes = append(runes[:s.Width-1], '…')
 		}
 		cut = append(cut, string(runes))
 	}
 	return cut
 }
 
-func (s healthScreen) summary() []string {
+func (s Screen) summary() []string {
 	var daemons, versions, objects []string
 	pods := map[string]int{} // by version
 	for _, d := range s.Daemons {
-		daemons = append(daemons, fmt.Sprintf("%s %d/%d", strings.TrimPrefix(d.Name, Program+"-"), d.Ready, d.Desired))
+		daemons = append(daemons, fmt.Sprintf("%s %d/%d", strings.TrimPrefix(d.Name, "ovn-dhcp-ipam-"), d.Ready, d.Desired))
 		for version, n := range d.Versions {
 			pods[version] += n
 		}
@@ -82,7 +86,7 @@ func (s healthScreen) summary() []string {
 	for _, version := range slices.Sorted(maps.Keys(pods)) {
 		versions = append(versions, fmt.Sprintf("%s (%s)", version, plaintext.Count(pods[version], "pod")))
 	}
-	for _, kind := range []struct{ name, label string }{{"NetworkAttachmentDefinition", "NADs"}, {policyKind, "policies"}, {"NetworkQoS", "QoS"}, {"NetworkGrant", "grants"}} {
+	for _, kind := range []struct{ name, label string }{{"NetworkAttachmentDefinition", "NADs"}, {"MultiNetworkPolicy", "policies"}, {"NetworkQoS", "QoS"}, {"NetworkGrant", "grants"}} {
 		if n := s.Objects[kind.name]; n.Total > 0 {
 			objects = append(objects, kind.label+" "+totalWith(n.Total, slices.Concat(ifAny(n.Broken, "broken"), ifAny(n.Unconfirmed, "unconfirmed"))))
 		}
@@ -100,14 +104,14 @@ func (s healthScreen) summary() []string {
 	return []string{
 		"State:      " + string(s.State),
 		"Daemons:    " + cmp.Or(strings.Join(daemons, ", "), none),
-		"Versions:   " + strings.Join(append(versions, sourceVersion+" (this command)"), ", "),
+		"Versions:   " + strings.Join(append(versions, s.Version+" (this command)"), ", "),
 		"Workloads:  " + workloads,
 		"Objects:    " + cmp.Or(strings.Join(objects, ", "), noObjects),
 	}
 }
 
 // unmeasured returns the line that keeps "healthy" from claiming more than was observed, if there is need for it.
-func (s healthScreen) unmeasured() []string {
+func (s Screen) unmeasured() []string {
 	if s.Workloads.Unmeasured == 0 {
 		return nil
 	}
@@ -134,12 +138,12 @@ func workloadTroubles(n assess.WorkloadCounts) []string {
 }
 
 // networks returns an empty line and the table, in at most so many lines.
-func (s healthScreen) networks(room int) []string {
+func (s Screen) networks(room int) []string {
 	if len(s.Networks) == 0 {
 		return nil
 	}
 	shown := s.Networks
-	if rows := room - 2; !s.full && len(shown) > rows {
+	if rows := room - 2; !s.Full && len(shown) > rows {
 		shown = shown[:rows-1]
 	}
 	var b strings.Builder
@@ -158,7 +162,7 @@ func (s healthScreen) networks(room int) []string {
 	return append(lines, fmt.Sprintf("and %d more networks, %d with problems; --full lists all", len(rest), faulty))
 }
 
-func (s healthScreen) networkRow(n assess.NetworkHealth) []string {
+func (s Screen) networkRow(n assess.NetworkHealth) []string {
 	segment := n.PhysicalNetwork
 	if n.VLAN != 0 {
 		segment += fmt.Sprint("/", n.VLAN)
@@ -167,80 +171,23 @@ func (s healthScreen) networkRow(n assess.NetworkHealth) []string {
 		segment = n.Topology
 	}
 	servers := strings.Join(n.Servers, ",")
-	if !s.full && len(servers) > s.width/4 {
+	if !s.Full && len(servers) > s.Width/4 {
 		servers = fmt.Sprintf("%s +%d", n.Servers[0], len(n.Servers)-1)
 	}
 	problems := strings.Join(append(workloadTroubles(n.Workloads), n.Problems...), ", ")
 	if problems == "" && len(s.Unread) > 0 {
 		problems = "unknown"
 	}
-	row := []string{s.fit(n.Name, s.width/4), s.fit(segment, s.width/5), strconv.Itoa(n.Nodes), strconv.Itoa(n.Workloads.Total), servers, problems}
+	row := []string{s.fit(n.Name, s.Width/4), s.fit(segment, s.Width/5), strconv.Itoa(n.Nodes), strconv.Itoa(n.Workloads.Total), servers, problems}
 	for i, cell := range row {
 		row[i] = cmp.Or(plaintext.Line(cell), "-")
 	}
 	return row
 }
 
-// problems returns a few lines for each of the worst reasons: whom it concerns, and what was observed of the first of them.
-// spare is the number of lines that the rest of the screen leaves.
-func (s healthScreen) problems(spare int) (lines []string) {
-	const most, leastRoom = 3, 6 // reasons, and their lines together
-	room := max(spare, leastRoom)
-	if s.full {
-		return nil
-	}
-	groups := groupFindings(s.Findings)
-	for _, group := range groups[:min(len(groups), most)] {
-		var subjects []string
-		for _, f := range group {
-			subjects = append(subjects, f.Subject.String())
-		}
-		first := group[0]
-		whom := subjects[0]
-		if n := len(slices.Compact(subjects)); n > 1 {
-			whom = fmt.Sprintf("%d cases, such as %s", n, whom)
-		}
-		lines = append(lines, fmt.Sprintf("%s: %s (%s)", first.Impact.Heading(), first.Reason, whom))
-		lines = append(lines, s.wrapped(first.Message(), room/min(len(groups), most)-1)...)
-	}
-	if len(groups) > most {
-		lines = append(lines, "also: "+plaintext.FirstFew(reasonsOfGroups(groups[most:]), 2)+"; --full lists all")
-	}
-	return lines
-}
-
-// wrapped returns an indented text in at most so many lines. The last one has all the rest, which cutEnds shortens.
-func (s healthScreen) wrapped(text string, most int) []string {
-	const indent = "  "
-	lines := strings.SplitN(strings.TrimSuffix(plaintext.Wrap(indent, text, s.width), "\n"), "\n", most)
-	last := len(lines) - 1
-	lines[last] = strings.ReplaceAll(lines[last], "\n"+indent, " ")
-	return lines
-}
-
-// groupFindings groups findings by reason and impact, in the order of their first appearance.
-func groupFindings(findings []finding.Finding) (groups [][]finding.Finding) {
-	for _, f := range findings {
-		i := slices.IndexFunc(groups, func(g []finding.Finding) bool { return g[0].Reason == f.Reason && g[0].Impact == f.Impact })
-		if i < 0 {
-			i = len(groups)
-			groups = append(groups, nil)
-		}
-		groups[i] = append(groups[i], f)
-	}
-	return groups
-}
-
-func reasonsOfGroups(groups [][]finding.Finding) (reasons []string) {
-	for _, group := range groups {
-		reasons = append(reasons, group[0].Reason)
-	}
-	return reasons
-}
-
 // listed returns one line with the first of some items, or with --full a line for each.
-func (s healthScreen) listed(label string, items []string) (lines []string) {
-	if len(items) > 1 && !s.full {
+func (s Screen) listed(label string, items []string) (lines []string) {
+	if len(items) > 1 && !s.Full {
 		return []string{fmt.Sprintf("%s (%d in all, see --full): %s", label, len(items), items[0])}
 	}
 	for _, item := range items {

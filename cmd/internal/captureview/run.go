@@ -1,7 +1,7 @@
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package cli
+package captureview
 
 import (
 	"bufio"
@@ -13,46 +13,29 @@ import (
 	"io"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
-
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/capture"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podend"
 )
 
 // maxRecord limits the bytes of one record of a capture.
 const maxRecord = 1 << 20
 
-// captureNodes says where a capture runs. A node is known by its name, or by its daemon's socket.
-type captureNodes struct {
-	first []string
-	// follow, unless it is nil, reports further nodes until ctx ends. It may repeat them.
-	follow func(ctx context.Context, found func(node string)) error
-	open   func(node string) captureStream
+// beginTimeout is how long it may take until a node begins to capture.
+const beginTimeout = 15 * time.Second
+
+// Nodes says where a capture runs. A node is known by its name, or by its daemon's socket.
+type Nodes struct {
+	First []string
+	// Follow, unless it is nil, reports further nodes until ctx ends. It may repeat them.
+	Follow func(ctx context.Context, found func(node string)) error
+	Open   func(node string) Stream
 }
 
-// followNodes reports the nodes of a workload's pods until ctx ends.
-func followNodes(ctx context.Context, from cluster, workload resourceArg, found func(node string)) error {
-	for {
-		err := from.FollowPods(ctx, workload.namespace, "", func() {}, func(pod *corev1.Pod) {
-			if resourceName(workload.kind, pod) == workload.name && pod.Spec.NodeName != "" && !podend.Completed(pod) {
-				found(pod.Spec.NodeName)
-			}
-		})
-		if err != nil {
-			return err
-		}
-		if err := backoff.Sleep(ctx, time.Second); err != nil {
-			return err
-		}
-	}
-}
-
-// captureRun merges the captures of a workload's nodes. Only the goroutine of runCapture changes it.
+// captureRun merges the captures of a workload's nodes. Only the goroutine of Run changes it.
 type captureRun struct {
 	request capture.Request
-	nodes   captureNodes
-	out     *captureOutput
+	nodes   Nodes
+	out     *Output
 	// wanted ends when the nodes shall stop, which stop brings about.
 	wanted context.Context
 	stop   context.CancelFunc
@@ -63,11 +46,11 @@ type captureRun struct {
 	failures []error
 }
 
-// runCapture captures until a limit is reached, ctx ends, or no node is left.
-func runCapture(ctx context.Context, request capture.Request, nodes captureNodes, out *captureOutput) error {
+// Run captures until a limit is reached, ctx ends, or no node is left.
+func Run(ctx context.Context, request capture.Request, nodes Nodes, out *Output) error {
 	r := &captureRun{request: request, nodes: nodes, out: out, records: make(chan capture.Record), asked: map[string]bool{}}
 	// The nodes measure the duration themselves. This limit is for a capture that never begins.
-	r.wanted, r.stop = context.WithTimeout(ctx, request.Duration+askTimeout)
+	r.wanted, r.stop = context.WithTimeout(ctx, request.Duration+beginTimeout)
 	defer r.stop()
 	// The connections outlast an interrupt, because the last records say how many frames were dropped.
 	connected, hangUp := context.WithCancel(context.WithoutCancel(ctx))
@@ -76,15 +59,15 @@ func runCapture(ctx context.Context, request capture.Request, nodes captureNodes
 		_ = backoff.Sleep(connected, captureEndTimeout)
 		hangUp()
 	})
-	for _, node := range nodes.first {
+	for _, node := range nodes.First {
 		r.ask(connected, node)
 	}
 	if r.running == 0 {
-		out.say("%s has no node yet; waiting for it to be scheduled", out.workload)
+		out.say("%s has no node yet; waiting for it to be scheduled", out.Workload)
 	}
 	r.merge(connected)
 	if len(r.asked) == 0 && ctx.Err() == nil {
-		return fmt.Errorf("%s is not scheduled on a node", out.workload)
+		return fmt.Errorf("%s is not scheduled on a node", out.Workload)
 	}
 	isComplete := len(r.failures) == 0
 	return errors.Join(append(r.failures, out.finish(isComplete))...)
@@ -99,7 +82,7 @@ func (r *captureRun) merge(ctx context.Context) {
 		case node := <-found:
 			r.ask(ctx, node)
 		case err := <-unfollowed:
-			r.out.say("the capture won't follow %s to another node: %v", r.out.workload, err)
+			r.out.say("the capture won't follow %s to another node: %v", r.out.Workload, err)
 			if r.running == 0 {
 				r.stop()
 			}
@@ -112,13 +95,13 @@ func (r *captureRun) merge(ctx context.Context) {
 }
 
 func (r *captureRun) startFollowing() (<-chan string, <-chan error) {
-	if r.nodes.follow == nil {
+	if r.nodes.Follow == nil {
 		return nil, nil
 	}
 	found := make(chan string)
 	failed := make(chan error, 1)
 	go func() {
-		err := r.nodes.follow(r.wanted, func(node string) {
+		err := r.nodes.Follow(r.wanted, func(node string) {
 			select {
 			case found <- node:
 			case <-r.wanted.Done():
@@ -139,7 +122,7 @@ func (r *captureRun) ask(ctx context.Context, node string) {
 	r.asked[node] = true
 	r.running++
 	reader, writer := io.Pipe()
-	stream := r.nodes.open(node)
+	stream := r.nodes.Open(node)
 	go func() { writer.CloseWithError(stream(ctx, r.wanted.Done(), writer)) }()
 	go func() {
 		defer reader.Close()

@@ -1,19 +1,15 @@
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package cli
+package healthview
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/source/kube"
 )
@@ -22,7 +18,7 @@ func TestHealthFitsOneScreen(t *testing.T) {
 	const width = 80
 	hostile := strings.Repeat("\x1b[2J\nforged\t", 50)
 	c := assess.Cluster{
-		Daemons: &newHealth().Daemons, Unread: []string{hostile, hostile},
+		Daemons: &assess.Daemons{Nodes: map[string][]assess.DaemonPod{}}, Unread: []string{hostile, hostile},
 		Components: []assess.Component{{Name: kube.NodeApp, Desired: 100, Versions: map[string]int{hostile: 100}}},
 	}
 	for i := range 5000 {
@@ -33,8 +29,8 @@ func TestHealthFitsOneScreen(t *testing.T) {
 		c.Daemons.Nodes[a.Node] = []assess.DaemonPod{{Name: a.Node}}
 		c.Attachments = append(c.Attachments, a)
 	}
-	screen := healthScreen{Health: assess.OfCluster(c), width: width}
-	text := screen.text()
+	screen := Screen{Health: assess.OfCluster(c), Width: width}
+	text := screen.Text()
 	lines := strings.Split(strings.TrimSuffix(text, "\n"), "\n")
 	isUnfit := func(line string) bool { return len([]rune(line)) > width || strings.Contains(line, "\x1b") }
 	if len(lines) > healthLines || slices.ContainsFunc(lines, isUnfit) {
@@ -45,53 +41,16 @@ func TestHealthFitsOneScreen(t *testing.T) {
 			t.Errorf("%q is missing:\n%s", want, text)
 		}
 	}
-	screen.full = true
-	if full := screen.text(); strings.Count(full, "\nshop/vlan") != 200 || strings.Count(full, "NodeDaemonNotReady") != 100 {
+	screen.Full = true
+	if full := screen.Text(); strings.Count(full, "\nshop/vlan") != 200 || strings.Count(full, "NodeDaemonNotReady") != 100 {
 		t.Errorf("--full leaves something out:\n%s", full)
-	}
-}
-
-func TestAwaitHealth(t *testing.T) {
-	for healthyAfter, want := range map[time.Duration]assess.HealthState{20 * time.Second: assess.Healthy, time.Hour: assess.NotReady} {
-		synctest.Test(t, func(t *testing.T) {
-			const timeout = 59500 * time.Millisecond // It ends during a check.
-			ctx, cancel := context.WithTimeout(t.Context(), timeout)
-			defer cancel()
-			var said strings.Builder
-			p := startProgress(&said)
-			began := time.Now()
-			waiting := assess.Health{State: assess.NotReady, Pending: []string{"a rollout"}}
-			got := awaitHealth(ctx, waiting, p, func() assess.Health {
-				if backoff.Sleep(ctx, time.Second) != nil {
-					return assess.Health{State: assess.HealthUnknown}
-				}
-				if time.Since(began) >= healthyAfter {
-					return assess.Health{State: assess.Healthy}
-				}
-				return waiting
-			})
-			p.stop()
-			if got.State != want || time.Since(began) != min(healthyAfter, timeout) || strings.Count(said.String(), "a rollout\n") != 1 {
-				t.Errorf("got %s after %v, want %s; the progress was %q", got.State, time.Since(began), want, said.String())
-			}
-		})
-	}
-}
-
-func TestImageVersion(t *testing.T) {
-	for image, want := range map[string]string{
-		"host:5000/a/b:v1": "v1", "host:5000/b": "latest", "b:v1@sha256:00": "v1", "b@sha256:0123456789abcdef": "sha256:0123456789ab",
-	} {
-		if got := imageVersion(image); got != want {
-			t.Errorf("imageVersion(%q) = %q, want %q", image, got, want)
-		}
 	}
 }
 
 func TestHealthLeavesNoHoleInMessage(t *testing.T) {
 	message := strings.Repeat("context ", 70) + "vlanID " + strings.Repeat("cause ", 200)
 	h := assess.Health{Findings: []finding.Finding{{Impact: finding.Outage, Observations: []finding.Observation{{Text: message}}}}}
-	text := healthScreen{Health: h, width: 80}.text()
+	text := Screen{Health: h, Width: 80}.Text()
 	for _, want := range []string{"vlanID", "…\n", "no policies or grants\n"} {
 		if !strings.Contains(text, want) || strings.Count(text, "\n") > healthLines {
 			t.Errorf("want %q on one screen:\n%s", want, text)
@@ -104,7 +63,7 @@ func TestHealthCountsCasesAndNotNodes(t *testing.T) {
 	for _, network := range []string{"lan", "dmz"} {
 		h.Findings = append(h.Findings, finding.Finding{Subject: finding.Subject{Kind: finding.Segment, Network: network, Node: "n1"}})
 	}
-	if text := (healthScreen{Health: h, width: 80}).text(); !strings.Contains(text, "(2 cases, such as network lan, on node n1)") {
+	if text := (Screen{Health: h, Width: 80}).Text(); !strings.Contains(text, "(2 cases, such as network lan, on node n1)") {
 		t.Errorf("got:\n%s", text)
 	}
 }
@@ -116,7 +75,7 @@ func TestHealthNamesUnmeasuredWorkloads(t *testing.T) {
 		{Workload: "starting", IsUnmeasured: true},
 	}}
 	h := assess.OfCluster(c)
-	text := healthScreen{Health: h, width: 80}.text()
+	text := Screen{Health: h, Width: 80}.Text()
 	if h.State == assess.Unhealthy || !strings.HasSuffix(text, "\nnot known to reach the site: 1 workload; see REACHABILITY in status -o wide\n") {
 		t.Errorf("got:\n%s", text)
 	}

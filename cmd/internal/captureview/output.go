@@ -1,7 +1,7 @@
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package cli
+package captureview
 
 import (
 	"cmp"
@@ -10,40 +10,40 @@ import (
 	"os"
 	"slices"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/internal/captureview"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/capture"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 )
 
-// captureOutput prints the records of a capture, and writes its file. Only frames go to the standard output.
-type captureOutput struct {
-	workload string
-	// podsNode is the node that the pod is scheduled to. It is empty for a VM, which can be on several.
-	podsNode string
-	// path is the value of --write.
-	path           string
-	stdout, stderr io.Writer
+// Output prints the records of a capture, and writes its file. Only frames go to the standard output.
+type Output struct {
+	Workload string
+	// PodsNode is the node that the pod is scheduled to. It is empty for a VM, which can be on several.
+	PodsNode string
+	// Path is the value of --write.
+	Path           string
+	Stdout, Stderr io.Writer
+	// PlaceWidth is the width of the longest place so far.
+	PlaceWidth int
 
 	// nodes are those on which the capture has begun.
 	nodes           []string
 	file            *os.File
-	pcapng          *captureview.File
+	pcapng          *File
 	frames, dropped int
-	// placeWidth is the width of the longest place so far.
-	placeWidth int
 	// err is the first error of the output. No record is shown after it.
 	err error
 }
 
 // say prints a remark, and keeps it as a comment in the file.
-func (o *captureOutput) say(format string, args ...any) {
-	printLine(o.stderr, format, args...)
+func (o *Output) say(format string, args ...any) {
+	remark := fmt.Sprintf(format, args...)
+	fmt.Fprintln(o.Stderr, plaintext.Line(remark))
 	if o.pcapng != nil {
-		o.pcapng.Comment(fmt.Sprintf(format, args...))
+		o.pcapng.Comment(remark)
 	}
 }
 
-func (o *captureOutput) show(r capture.Record) {
+func (o *Output) show(r capture.Record) {
 	if o.err == nil && !slices.Contains(o.nodes, r.Node) {
 		o.err = o.beginOn(r.Node)
 	}
@@ -63,56 +63,56 @@ func (o *captureOutput) show(r capture.Record) {
 }
 
 // beginOn creates the file when the first node has answered, so that a command that fails doesn't destroy an earlier capture.
-func (o *captureOutput) beginOn(node string) error {
-	if len(o.nodes) == 0 && o.path != "" {
+func (o *Output) beginOn(node string) error {
+	if len(o.nodes) == 0 && o.Path != "" {
 		if err := o.createFile(); err != nil {
 			return fmt.Errorf("flag --write: %w", err)
 		}
 	}
 	o.nodes = append(o.nodes, node)
-	if o.podsNode != "" && node != o.podsNode {
-		o.say("%s was on node %s when the capture began, so node %s may see none of its frames", o.workload, o.podsNode, node)
+	if o.PodsNode != "" && node != o.PodsNode {
+		o.say("%s was on node %s when the capture began, so node %s may see none of its frames", o.Workload, o.PodsNode, node)
 		return nil
 	}
-	o.say("capturing %s on node %s; frames that the node's filters drop may not appear, so also run trace", o.workload, node)
+	o.say("capturing %s on node %s; frames that the node's filters drop may not appear, so also run trace", o.Workload, node)
 	return nil
 }
 
-func (o *captureOutput) createFile() (err error) {
-	to := o.stdout
-	if o.path != "-" {
-		o.file, err = os.OpenFile(o.path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+func (o *Output) createFile() (err error) {
+	to := o.Stdout
+	if o.Path != "-" {
+		o.file, err = os.OpenFile(o.Path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 		if err != nil {
 			return err
 		}
 		to = o.file
 	}
-	o.pcapng, err = captureview.NewFile(to, o.workload)
+	o.pcapng, err = NewFile(to, o.Workload)
 	return err
 }
 
-func (o *captureOutput) showFrame(prefix string, r capture.Record) error {
+func (o *Output) showFrame(prefix string, r capture.Record) error {
 	if o.pcapng != nil {
 		if err := o.pcapng.WriteFrame(r.Node, r.Time, *r.Frame); err != nil {
 			return err
 		}
 	}
 	o.frames++
-	if o.path == "-" {
+	if o.Path == "-" {
 		return nil
 	}
 	direction := "from"
 	if r.Frame.IsOutgoing {
 		direction = "to"
 	}
-	o.placeWidth = max(o.placeWidth, len(r.Frame.At.String()))
-	line := fmt.Sprintf("%s  %4s %-*s  %s", prefix, direction, o.placeWidth, r.Frame.At, captureview.Describe(*r.Frame))
-	_, err := fmt.Fprintln(o.stdout, plaintext.Line(line))
+	o.PlaceWidth = max(o.PlaceWidth, len(r.Frame.At.String()))
+	line := fmt.Sprintf("%s  %4s %-*s  %s", prefix, direction, o.PlaceWidth, r.Frame.At, Describe(*r.Frame))
+	_, err := fmt.Fprintln(o.Stdout, plaintext.Line(line))
 	return err
 }
 
 // finish prints the totals, and closes the file. isComplete says that every node has reported all that it dropped.
-func (o *captureOutput) finish(isComplete bool) error {
+func (o *Output) finish(isComplete bool) error {
 	isComplete = isComplete && o.err == nil
 	if o.pcapng != nil && isComplete {
 		o.err = o.pcapng.WriteDropped(o.dropped)

@@ -1,12 +1,12 @@
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package cli
+// Package auditview prints the report of "audit".
+package auditview
 
 import (
 	"cmp"
 	"fmt"
-	"io"
 	"maps"
 	"slices"
 	"strings"
@@ -20,18 +20,19 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 )
 
-// auditTextWidth is about that of the tables.
-const auditTextWidth = 110
+// maxWidth is about that of the tables.
+const maxWidth = 110
 
-// auditText formats the report of the audit command.
-type auditText struct {
+// Text formats the report of the audit command.
+type Text struct {
 	assess.AuditReport
-	now             time.Time
-	width           int
-	showsNamespaces bool
+	Now             time.Time
+	Width           int
+	ShowsNamespaces bool
 }
 
-func (t auditText) whole() string {
+// Whole returns the tables, the advice and the summary.
+func (t Text) Whole() string {
 	parts := []string{
 		t.workloads(),
 		t.findings(),
@@ -46,15 +47,8 @@ func (t auditText) whole() string {
 	return strings.Join(slices.DeleteFunc(parts, func(part string) bool { return part == "" }), "\n")
 }
 
-func (auditText) scope(namespace string) string {
-	if namespace == "" {
-		return "any namespace"
-	}
-	return "namespace " + namespace
-}
-
 // table returns the rows of all workloads, each after the workload's name. It returns "" if there are none.
-func (t auditText) table(header []string, rowsOf func(assess.AuditedWorkload) [][]string) string {
+func (t Text) table(header []string, rowsOf func(assess.AuditedWorkload) [][]string) string {
 	rows := [][]string{append([]string{"NAMESPACE", "WORKLOAD", "NETWORK"}, header...)}
 	for _, w := range t.Workloads {
 		for _, row := range rowsOf(w) {
@@ -67,7 +61,7 @@ func (t auditText) table(header []string, rowsOf func(assess.AuditedWorkload) []
 	var b strings.Builder
 	table := tabwriter.NewWriter(&b, 0, 0, 3, ' ', 0)
 	for _, row := range rows {
-		if !t.showsNamespaces {
+		if !t.ShowsNamespaces {
 			row = row[1:]
 		}
 		for i := range row {
@@ -79,7 +73,7 @@ func (t auditText) table(header []string, rowsOf func(assess.AuditedWorkload) []
 	return b.String()
 }
 
-func (t auditText) workloads() string {
+func (t Text) workloads() string {
 	return t.table([]string{"STATE", "WATCHED", "GAPS", "NEEDS"}, func(w assess.AuditedWorkload) [][]string {
 		var watched, gaps string
 		if w.Watched != nil {
@@ -92,7 +86,7 @@ func (t auditText) workloads() string {
 	})
 }
 
-func (t auditText) findings() string {
+func (t Text) findings() string {
 	table := t.table([]string{"REASON", "WHAT", "FIRST", "LAST", "NEEDS"}, func(w assess.AuditedWorkload) (rows [][]string) {
 		for _, f := range w.WouldDrop {
 			if f.Incomplete && f.What != "" {
@@ -112,29 +106,29 @@ func humanSeconds(seconds int64) string {
 	return duration.HumanDuration(time.Duration(seconds) * time.Second)
 }
 
-func (t auditText) ago(at time.Time) string {
+func (t Text) ago(at time.Time) string {
 	if at.IsZero() {
 		return ""
 	}
-	return duration.HumanDuration(max(0, t.now.Sub(at))) + " ago"
+	return duration.HumanDuration(max(0, t.Now.Sub(at))) + " ago"
 }
 
 // lastSeen is like ago, but claims no more precision than the entries have for traffic that may go on.
-func (t auditText) lastSeen(at time.Time) string {
-	if t.now.Sub(at) <= audit.TimeResolution {
-		return "within " + duration.HumanDuration(max(0, t.now.Sub(at)))
+func (t Text) lastSeen(at time.Time) string {
+	if t.Now.Sub(at) <= audit.TimeResolution {
+		return "within " + duration.HumanDuration(max(0, t.Now.Sub(at)))
 	}
 	return t.ago(at)
 }
 
 // section returns a heading, and below each workload's name its distinct lines. It returns "" if there are none.
-func (t auditText) section(heading string, linesOf func(assess.AuditedWorkload) []string) string {
+func (t Text) section(heading string, linesOf func(assess.AuditedWorkload) []string) string {
 	var b strings.Builder
 	var previous string
 	var shown []string
 	for _, w := range t.Workloads {
 		name := w.Name
-		if t.showsNamespaces {
+		if t.ShowsNamespaces {
 			name += " in namespace " + w.Namespace
 		}
 		for _, line := range linesOf(w) {
@@ -158,14 +152,14 @@ func (t auditText) section(heading string, linesOf func(assess.AuditedWorkload) 
 const itemIndent = "    "
 
 // wrapped returns texts as the lines of a section.
-func (t auditText) wrapped(texts []string) (lines []string) {
+func (t Text) wrapped(texts []string) (lines []string) {
 	for _, text := range texts {
-		lines = append(lines, plaintext.Wrap(itemIndent+"- ", text, t.width))
+		lines = append(lines, plaintext.Wrap(itemIndent+"- ", text, min(t.Width, maxWidth)))
 	}
 	return lines
 }
 
-func (t auditText) reasonsFor(need assess.AuditNeed) func(assess.AuditedWorkload) []string {
+func (t Text) reasonsFor(need assess.AuditNeed) func(assess.AuditedWorkload) []string {
 	return func(w assess.AuditedWorkload) (lines []string) {
 		for _, f := range w.WouldDrop {
 			if f.Needs == need && f.Why != "" {
@@ -177,7 +171,7 @@ func (t auditText) reasonsFor(need assess.AuditNeed) func(assess.AuditedWorkload
 }
 
 // annotationLines neither wraps nor shortens an annotation, so that it can be copied.
-func (t auditText) annotationLines(w assess.AuditedWorkload) (lines []string) {
+func (t Text) annotationLines(w assess.AuditedWorkload) (lines []string) {
 	for _, key := range slices.Sorted(maps.Keys(w.Annotations)) {
 		lines = append(lines, fmt.Sprintf("%s%s: '%s'\n", itemIndent, key, plaintext.Escape(strings.ReplaceAll(w.Annotations[key], "'", "''"))))
 	}
@@ -188,7 +182,7 @@ func (t auditText) annotationLines(w assess.AuditedWorkload) (lines []string) {
 }
 
 // gapLines leaves the short gaps of upgrades and migrations to the table, since every workload has some.
-func (t auditText) gapLines(w assess.AuditedWorkload) (lines []string) {
+func (t Text) gapLines(w assess.AuditedWorkload) (lines []string) {
 	if w.Watched == nil {
 		return nil
 	}
@@ -201,7 +195,7 @@ func (t auditText) gapLines(w assess.AuditedWorkload) (lines []string) {
 		cause := cmp.Or(causes[gap.Cause], string(gap.Cause))
 		switch {
 		case gap.To.IsZero():
-			lines = append(lines, fmt.Sprintf("for up to %s, until now: %s", duration.HumanDuration(max(0, t.now.Sub(gap.From))), cause))
+			lines = append(lines, fmt.Sprintf("for up to %s, until Now: %s", duration.HumanDuration(max(0, t.Now.Sub(gap.From))), cause))
 		case gap.Length() >= time.Minute:
 			lines = append(lines, fmt.Sprintf("for up to %s, until %s: %s", duration.HumanDuration(gap.Length()), t.ago(gap.To), cause))
 		}
@@ -211,7 +205,7 @@ func (t auditText) gapLines(w assess.AuditedWorkload) (lines []string) {
 
 const omittedPrivileges = "Privileges are left out of the grants unless you add --privileges.\n"
 
-func (t auditText) summary() string {
+func (t Text) summary() string {
 	ready := 0
 	var watched []int64
 	for _, w := range t.Workloads {
@@ -237,8 +231,8 @@ func (t auditText) summary() string {
 	return text
 }
 
-// besideGrants returns what a user must know who sees only the grants.
-func (t auditText) besideGrants() (text string) {
+// BesideGrants returns what a user must know who sees only the grants.
+func (t Text) BesideGrants() (text string) {
 	if len(t.Grants) == 0 {
 		text = "There is no grant to propose.\n"
 	}
@@ -255,25 +249,4 @@ func (t auditText) besideGrants() (text string) {
 		text += omittedPrivileges
 	}
 	return text
-}
-
-// printProposedGrants prints grants for kubectl apply, with comments that say whom they are for.
-func printProposedGrants(w io.Writer, grants []assess.AuditGrant) error {
-	var b strings.Builder
-	for _, grant := range grants {
-		document, err := formatYAML.encode(grant.Object)
-		if err != nil {
-			return err
-		}
-		b.WriteString("---\n# Check that each address is the workload's own, and outside of the DHCP pool.\n")
-		if grant.LacksGateway {
-			printLine(&b, `# If the subnet has a gateway, add it to each IPv4 range as "gateway", so that the nodes probe it.`)
-		}
-		for _, user := range grant.For {
-			printLine(&b, "# %s", user)
-		}
-		b.Write(document)
-	}
-	_, err := io.WriteString(w, b.String())
-	return err
 }

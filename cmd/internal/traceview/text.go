@@ -1,7 +1,7 @@
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package cli
+package traceview
 
 import (
 	"fmt"
@@ -14,8 +14,8 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 )
 
-// text returns the trace for a terminal. The conclusion comes last, where the reader is when the command ends.
-func (t tracedAttachment) text(now time.Time, width int) string {
+// Text returns the trace for a terminal. The conclusion comes last, where the reader is when the command ends.
+func (t Attachment) Text(now time.Time, width int) string {
 	text := checkLines(t.shown(tracerow.Relevant(t.Findings)), width)
 	if packets := t.shown(t.Packets); len(packets) > 0 {
 		text += "packets from the pod's interface\n" + checkLines(packets, width)
@@ -30,12 +30,12 @@ func (t tracedAttachment) text(now time.Time, width int) string {
 }
 
 // summary returns the line that ends the checks, unless something has failed.
-func (t tracedAttachment) summary() string {
+func (t Attachment) summary() string {
 	isNotAsked := func(row tracerow.Finding) bool {
 		return row.Place == finding.PlaceDaemon && row.Verdict == assess.Unknown
 	}
 	switch {
-	case t.failure() != nil, t.NotAsked:
+	case t.Failure() != nil, t.NotAsked:
 		return ""
 	case slices.ContainsFunc(t.Findings, isNotAsked):
 		return "nothing has failed, but most checks need the daemons, which were not asked\n"
@@ -52,4 +52,29 @@ func checkLines(rows []tracerow.Finding, width int) (text string) {
 		}
 	}
 	return text
+}
+
+// shown returns the checks that get a line. Without the daemons, one line stands for all that have no result.
+func (t Attachment) shown(rows []tracerow.Finding) []tracerow.Finding {
+	return slices.DeleteFunc(slices.Clone(rows), func(row tracerow.Finding) bool { return t.NotAsked && row.Verdict == assess.Unknown })
+}
+
+// unaskedLines returns the lines that take the place of the checks which need the daemons.
+func (t Attachment) unaskedLines(width int) (text string) {
+	if !t.NotAsked {
+		return ""
+	}
+	if a := t.Status; a != nil && a.MAC != "" {
+		recorded := fmt.Sprintf("MAC address %s, reachability: %s", a.MAC, a.Reachability)
+		if a.Audit != nil {
+			recorded += ", audit mode: " + a.Audit.State
+		}
+		text = plaintext.Wrap("last recorded: ", recorded, width)
+	}
+	all := slices.Concat(t.Findings, t.Packets)
+	unchecked := plaintext.Count(len(all)-len(t.shown(all)), "step")
+	if t.PoliciesUnread {
+		unchecked += ", including the policies"
+	}
+	return text + fmt.Sprintf("not checked: %s, for lack of rights such as pods/exec on the daemons\n", unchecked)
 }

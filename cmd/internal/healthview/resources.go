@@ -1,7 +1,7 @@
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package cli
+package healthview
 
 import (
 	"fmt"
@@ -12,14 +12,14 @@ import (
 )
 
 // resources returns a line for each resource, with the nodes that offer it and those that don't.
-func (s healthScreen) resources() (lines []string) {
+func (s Screen) resources() (lines []string) {
 	const most = 2
 	for i, r := range s.Resources {
 		label := "            "
 		if i == 0 {
 			label = "Offered:    "
 		}
-		if i == most && !s.full {
+		if i == most && !s.Full {
 			return append(lines, fmt.Sprintf("%sand %d more; --full lists all", label, len(s.Resources)-most))
 		}
 		line := fmt.Sprintf("%s%s by %s", label, r.Name, s.nodeNames(r.OfferedBy))
@@ -32,8 +32,8 @@ func (s healthScreen) resources() (lines []string) {
 }
 
 // nodeNames names a few nodes, and only counts many.
-func (s healthScreen) nodeNames(nodes []string) string {
-	if len(nodes) == 0 || len(nodes) > 2 && !s.full {
+func (s Screen) nodeNames(nodes []string) string {
+	if len(nodes) == 0 || len(nodes) > 2 && !s.Full {
 		return plaintext.Count(len(nodes), "node")
 	}
 	return plaintext.FirstFew(nodes, len(nodes))
