@@ -48,7 +48,7 @@ type conflictError struct {
 
 func (e *conflictError) Error() string {
 	if e.reserved {
-		// Remedy: Keep [the nodes' addresses](addresses.md#addresses-of-nodes) out of the DHCP server's pool, and out of `ips`.
+		// Remedy: Keep [the nodes' addresses](grants.md#addresses-of-nodes) out of the DHCP server's pool, and out of `ips`.
 		return fmt.Sprintf("the pod was given the address of a node: %q", e.problem)
 	}
 	if !e.server.IsValid() {

@@ -176,7 +176,7 @@ func portRejectionError(rejection *podapi.Rejection) error {
 		return cnierr.WithCode(code, fmt.Errorf("the pod needs a DHCP client identifier of its own; %w: %q", diag.ErrReportedOnPod, rejection.Text))
 	}
 	// Remedy: Change or remove `mac` in the network selection, or `macAddress` in the VM's interface. It belongs to
-	// another pod, [a node](addresses.md#addresses-of-nodes), a router, or the members of a virtual IP, who
+	// another pod, [a node](grants.md#addresses-of-nodes), a router, or the members of a virtual IP, who
 	// [ask for a virtual MAC address](../guides/appliances.md#share-a-virtual-mac-address) with an annotation.
 	return cnierr.WithCode(code, fmt.Errorf("the pod needs a MAC address of its own; %w: %q", diag.ErrReportedOnPod, rejection.Text))
 }

@@ -21,7 +21,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// This time is from docs/concepts/address-ownership.md: "An adopted address or a station moves to another guest of the namespace
+// This time is from docs/reference/grants.md: "An adopted address or a station moves to another guest of the namespace
 // that uses it, one to three seconds after its holder has stopped answering."
 const promisedFailover = 3 * time.Second
 

@@ -19,7 +19,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// These tests check "A running VM keeps its address" in docs/concepts/virtual-machines.md.
+// These tests check "A running VM keeps its address" in docs/concepts/leases.md.
 
 const simLeaseTime = 8 * time.Minute
 

@@ -15,7 +15,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// TestPromisedRenewal checks docs/concepts/virtual-machines.md: "If a guest has used its address and hasn't renewed by the rebinding
+// TestPromisedRenewal checks docs/concepts/leases.md: "If a guest has used its address and hasn't renewed by the rebinding
 // time (T2), the node renews". TestKeeperRenews and TestKeeperRebinds in package dhcp check T1 and T2 for pods.
 func TestPromisedRenewal(t *testing.T) {
 	const (

@@ -82,7 +82,7 @@ type Config struct {
 	// or "all". Empty means "auto".
 	Learn string
 	// StaticRanges are the addresses that namespaces may take without a lease, in the YAML or JSON of the
-	// flag --static-ranges (docs/reference/addresses.md). Only a cluster administrator may have a say in them.
+	// flag --static-ranges (docs/reference/grants.md#ranges-without-a-networkgrant). Only a cluster administrator may have a say in them.
 	// An invalid item is logged, and grants nothing.
 	StaticRanges string
 	// AnnotatePod writes learned addresses, former addresses, grants and the state of migrations into the

@@ -101,9 +101,13 @@ func TestNamedTests(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	pages, err := filepath.Glob("../../docs/*/*.md")
-	if err != nil {
-		t.Fatal(err)
+	var pages []string
+	for _, pattern := range []string{"docs/*/*.md", "test/*.md", "test/*/*.md", "cniserver/*.md"} {
+		matches, err := filepath.Glob("../../" + pattern)
+		if err != nil {
+			t.Fatal(err)
+		}
+		pages = append(pages, matches...)
 	}
 	named := 0
 	for _, page := range pages {

@@ -69,7 +69,7 @@ spec:
           capabilities: {drop: [ALL], add: [NET_ADMIN, NET_BROADCAST, NET_RAW, SYS_ADMIN]}
           seccompProfile: {type: RuntimeDefault}
         volumeMounts:
-        # docs/reference/daemons.md says what each directory is for. None has the container runtime's socket.
+        # docs/installation/kubernetes.md#what-is-installed says what each directory is for. None has the container runtime's socket.
         - {name: run-cni, mountPath: /run/cni, readOnly: true}
         - {name: var-run-netns, mountPath: /var/run/netns, mountPropagation: HostToContainer}
         - {name: var-run-openvswitch, mountPath: /var/run/openvswitch, readOnly: true}

@@ -52,7 +52,7 @@ annotationKey: ""
 
 # Static ranges and privileges, in addition to those of NetworkGrants. Prefer NetworkGrants, because a change here restarts the controllers. An item
 # looks like `{network: lan, range: 192.0.2.10-192.0.2.49, subnet: 192.0.2.0/24, gateway: 192.0.2.1, namespaces: [default]}`.
-# See docs/reference/addresses.md.
+# See docs/reference/grants.md.
 staticRanges: []
 
 # Alongside OVN-Kubernetes, serves the ClusterUserDefinedNetworks with the label `ovn-dhcp-ipam/serve: "true"`. It needs Kubernetes 1.36.
@@ -126,7 +126,7 @@ controller:
   resources: {}
   # The pods' priority class. If it is empty, it is `system-cluster-critical`, or `system-node-critical` with `interconnect`.
   priorityClassName: ""
-  # How many lines per second each ACL of a policy may log on each node. See docs/guides/policy-logging.md.
+  # How many lines per second each ACL of a policy may log on each node. See docs/guides/policies.md.
   # aclLoggingRateLimit: 20
   # The number of controllers. With fewer than two, no PodDisruptionBudget is created.
   # replicas: 2

@@ -1,5 +1,5 @@
 # In the namespace shop, only web servers can reach databases on the network of network.yaml. Each node's
-# ovn-controller logs what the namespace's policies drop and allow: see docs/guides/policy-logging.md.
+# ovn-controller logs what the namespace's policies drop and allow: see docs/guides/policies.md#log-what-policies-drop-and-allow.
 apiVersion: v1
 kind: Namespace
 metadata:

@@ -25,13 +25,13 @@ log.addFilter(warning_filter)
 LINK = re.compile(r"\]\(([^)\s]+)\)")
 TITLED_LINK = re.compile(r"\[([^]]+)" + LINK.pattern)
 
-# The script keeps the anchor, by which an alert names its section.
+# The script keeps the anchor, by which an alert names its section. Without one, it goes to the section that the page has become.
 REDIRECT = """<!DOCTYPE html>
 <meta charset="utf-8">
 <title>This page has moved</title>
 <link rel="canonical" href="{url}">
-<script>location.replace("{url}" + location.hash)</script>
-<a href="{url}">This page has moved.</a>
+<script>location.replace("{url}" + (location.hash || "{section}"))</script>
+<a href="{url}{section}">This page has moved.</a>
 """
 
 
@@ -87,7 +87,8 @@ def on_post_build(config):
 def write_redirects(site):
     for line in Path(__file__).with_name("redirects.txt").read_text().splitlines()[1:]:
         old, new = line.replace(".md", ".html").split()
-        (site / old).write_text(REDIRECT.format(url=get_relative_url(new, old)))
+        page, mark, anchor = new.partition("#")
+        (site / old).write_text(REDIRECT.format(url=get_relative_url(page, old), section=mark + anchor))
 
 
 def check_links(site):

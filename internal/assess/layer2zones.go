@@ -28,7 +28,7 @@ func withZoneFaults(f Result, zones *Zones) Result {
 	if zones == nil || len(zones.Faults) == 0 {
 		return f
 	}
-	const remedy = "give each node its own ID, and each zone a chassis for every other node (docs/concepts/layer2.md#zones); beside OVN-Kubernetes, see the log of ovnkube-controller"
+	const remedy = "give each node its own ID, and each zone a chassis for every other node (docs/guides/layer2.md#zones); beside OVN-Kubernetes, see the log of ovnkube-controller"
 	faults := strings.Join(zones.Faults, "; ")
 	if f.Verdict == Failed {
 		return failed(podevent.ZoneUnreachable, "%s", faults).advise(remedy)

@@ -99,7 +99,7 @@ var checkFindings = []Row{{
 	Meaning: "Policies close a direction completely. That is advice, even where `trace` shows `FAILED`.",
 }, {
 	Reason: podevent.UndeclaredPort, Subject: Workload, Impact: Advice,
-	Meaning: "No destination pod declares a policy's [named port](policies.md#named-ports).",
+	Meaning: "No destination pod declares a policy's [named port](../guides/policies.md#named-ports).",
 }, {
 	Reason: podevent.DropsUnknown, Subject: Workload, Impact: Advice,
 	Meaning: "The node can't see what port security drops.",

@@ -72,7 +72,7 @@ var portEvents = []Row{{
 }, {
 	Reason: podevent.TooManyAddresses, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod",
 	Meaning: "The guest uses more than 16 addresses. Its ARP traffic is ignored for five minutes. `status` also gives this reason for a [full port in " +
-		"audit mode](../reference/audit-mode.md#further-mac-addresses).",
+		"audit mode](../guides/audit-mode.md#further-mac-addresses).",
 	Remedy: "Fix the guest's configuration.",
 }, {
 	Reason: podevent.PortNotBound, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
@@ -124,7 +124,7 @@ var networkEvents = []Row{{
 }, {
 	Reason: podevent.UnknownGatewayNode, Subject: Network, Impact: AtRisk, Event: "Warning", On: "NetworkAttachmentDefinition",
 	Meaning: "A node in `ipam.relay.nodes` does not exist. The network works if another gateway node does.",
-	Remedy:  "Correct the [list](../concepts/layer2.md#gateway-nodes-and-failover).",
+	Remedy:  "Correct the [list](../guides/layer2.md#gateway-nodes-and-failover).",
 }, {
 	Reason: podevent.UnmappedGatewayNode, Subject: Network, Impact: AtRisk, Event: "Warning", On: "NetworkAttachmentDefinition",
 	Meaning: "A node in `ipam.relay.nodes` has no bridge mapping for the uplink. The network works if another gateway node does.",
@@ -152,7 +152,7 @@ var networkEvents = []Row{{
 }, {
 	Reason: podevent.InvalidACLLogging, Subject: Policy, Impact: Advice, Event: "Warning", On: "Namespace",
 	Meaning: "The annotation `k8s.ovn.org/acl-logging` has a mistake. The message says what is not logged. Policies are still enforced.",
-	Remedy:  "Correct the [annotation](../guides/policy-logging.md#what-can-go-wrong).",
+	Remedy:  "Correct the [annotation](../guides/policies.md#if-lines-are-missing).",
 }}
 
 var serviceEvents = []Row{{

@@ -19,7 +19,7 @@ var guestEvents = []Row{{
 	Remedy:  "Fix the guest's configuration. With `learn: all`, a guest can choose one free address in the subnet.",
 }, {
 	Reason: podevent.AddressAdopted, Subject: Workload, Impact: Advice, Event: "Normal", On: "Pod",
-	Meaning: "The guest has adopted an address from a [static range](addresses.md#static-ranges). The message also names any address that it has given up for it.",
+	Meaning: "The guest has adopted an address from a [static range](grants.md#ranges-without-a-networkgrant). The message also names any address that it has given up for it.",
 	Remedy:  "Nothing, if the guest should have this address.",
 }, {
 	Reason: podevent.AddressNotAdopted, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
@@ -66,7 +66,7 @@ var guestEvents = []Row{{
 }, {
 	Reason: podevent.GuestNotConnected, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod", Traits: Incident,
 	Meaning: "After 30 seconds, no bridge connects the pod's interface to the guest.",
-	Remedy:  "Use a supported [binding](../reference/kubevirt.md#bindings).",
+	Remedy:  "Use a supported [binding](configuration.md#bindings).",
 }, {
 	Reason: podevent.GuestMACAssumed, Subject: Workload, Impact: Advice, Event: "Normal", On: "Pod",
 	Meaning: "The NIC is on the default network, where KubeVirt does not pass on `macAddress`.",
@@ -113,7 +113,7 @@ var guestEvents = []Row{{
 	Reason: podevent.DHCPMessageDropped, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
 	Place: PlaceDrops, Rechecked: ByNode, Traits: NeedsTrace | Incident,
 	Meaning: "The pod or guest serves or relays DHCP, or asks for the lease of another MAC address. These messages are " +
-		"[dropped](../concepts/node-filters.md#messages-to-dhcp-servers).",
+		"[dropped](../operations/security.md#messages-to-dhcp-servers).",
 	Remedy: "If you trust the workload, give it the [role](../guides/appliances.md#serve-or-relay-dhcp).",
 }, {
 	Reason: podevent.NetworkNamespaceNotMounted, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod", Traits: Incident,

@@ -49,7 +49,7 @@ var nodeEvents = []Row{{
 	Remedy: "Raise `mtu` in the NAD, or lower option 26 on the server.",
 }, {
 	Reason: podevent.DHCPOptionIgnored, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod",
-	Meaning: "The DHCP or DHCPv6 server sent a [value that the node can't use](replies.md). The lease and its other options apply. The message shows the " +
+	Meaning: "The DHCP or DHCPv6 server sent a [value that the node can't use](dhcp-servers.md#unusual-and-faulty-replies). The lease and its other options apply. The message shows the " +
 		"option's number and first bytes.",
 	Remedy: "Correct the option on the server.",
 }, {
@@ -73,7 +73,7 @@ var nodeEvents = []Row{{
 	Reason: podevent.DHCPLeaseLost, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
 	Place: PlaceLease, Traits: LacksAddress, breaks: theAddress, followsFrom: onTheNode | theWay | theServer,
 	Meaning: "The lease expired without a renewal, or the server rejected it. For a guest, the message says [why the node no longer keeps the " +
-		"address](../concepts/virtual-machines.md#a-running-vm-keeps-its-address).",
+		"address](../concepts/leases.md#a-running-vm-keeps-its-address).",
 	Remedy: "Check the DHCP server and the path to it. When a server replies, the pod gets an address again, the same one if possible.",
 }, {
 	Reason: podevent.DHCPLeaseNotRecorded, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod",
@@ -111,7 +111,7 @@ var nodeEvents = []Row{{
 }, {
 	Reason: podevent.FiltersNotInstalled, Subject: Workload, Impact: AtRisk, Event: "Warning", On: "Pod",
 	Place: PlaceFilters, Rechecked: ByNode,
-	Meaning: "The kernel rejects some of [the node's filters](../concepts/node-filters.md#where-the-rules-apply) for the pod. The pod runs without them.",
+	Meaning: "The kernel rejects some of [the node's filters](../operations/security.md#where-the-rules-apply) for the pod. The pod runs without them.",
 	Remedy:  "Remove `hostUsers: false` from the pod, or give the node Linux 5.16 or later with nftables.",
 }, {
 	Reason: podevent.PodNetworksRestored, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod", Traits: Incident,

@@ -8,7 +8,7 @@
 //	bench [FLAG...] BIN HELLO [PART...]
 //
 // BIN is the folder with the product's commands. HELLO is the program of test/bench/hello, built
-// like them, and that of test/bench/leases is beside it. docs/development/benchmarks.md describes the parts,
+// like them, and that of test/bench/leases is beside it. test/bench/README.md describes the parts,
 // and "bench -h" the flags. Run it as root, in the module's root folder.
 package main
 

@@ -161,7 +161,7 @@ func firstDay(t *testing.T, checkout string) {
 func quickstart(t *testing.T, checkout string) string {
 	t.Helper()
 	var install string
-	for _, section := range []string{"Push the image", "Install", "Create a network", "Start a pod"} {
+	for _, section := range []string{"Push the image", "Install", "Create a network", "Start a pod", "Check the cluster"} {
 		install += commands(t, "docs/getting-started/quickstart.md", section)
 	}
 	for line := range strings.Lines(commands(t, "README.md", "Install")) {

@@ -2,7 +2,7 @@
 # Copyright The ovn-dhcp-ipam Authors
 # SPDX-License-Identifier: Apache-2.0
 #
-# Installs your own KubeVirt, with software emulation. docs/development/development.md says what DIR has to hold.
+# Installs your own KubeVirt, with software emulation. test/cluster/README.md says what DIR has to hold.
 #
 #   kubevirt.sh check DIR     say what DIR lacks; this needs no cluster
 #   kubevirt.sh install DIR   install it in the cluster whose env the shell has read

@@ -2,7 +2,7 @@
 # Copyright The ovn-dhcp-ipam Authors
 # SPDX-License-Identifier: Apache-2.0
 #
-# Installs your own OVN-Kubernetes from its chart. docs/development/interop.md says what DIR has to hold.
+# Installs your own OVN-Kubernetes from its chart. test/cluster/README.md says what DIR has to hold.
 #
 #   ovn-kubernetes.sh check DIR               say what DIR lacks; this needs no cluster
 #   ovn-kubernetes.sh install DIR [FLAG...]   install or upgrade it, with more flags for Helm, in the cluster whose env

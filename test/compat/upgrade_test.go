@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-const upgradeHeading = "### Go programs written for v0.1.0"
+const upgradeHeading = "## Go programs written for v0.1.0"
 
 // TestUpgradeNotes checks that the notes list each name of v0.1.0 that is gone or has changed, and no other.
 // former-api.txtar is what TestGoAPI records of that revision.
@@ -26,14 +26,14 @@ func TestUpgradeNotes(t *testing.T) {
 			return matches
 		})
 		if i < 0 {
-			t.Errorf("docs/development/compatibility.md doesn't list %s", change)
+			t.Errorf("test/compat/README.md doesn't list %s", change)
 			continue
 		}
 		used[listed[i]] = true
 	}
 	for _, name := range listed {
 		if !used[name] {
-			t.Errorf("docs/development/compatibility.md lists %s, which hasn't changed", name)
+			t.Errorf("test/compat/README.md lists %s, which hasn't changed", name)
 		}
 	}
 }
@@ -52,9 +52,9 @@ var (
 // listedNames returns the names in the notes' table, each after its package. They may have a wildcard.
 func listedNames(t *testing.T) []string {
 	t.Helper()
-	_, section, found := strings.Cut(string(readFile(t, checkout+"/docs/development/compatibility.md")), upgradeHeading)
+	_, section, found := strings.Cut(string(readFile(t, checkout+"/test/compat/README.md")), upgradeHeading)
 	if !found {
-		t.Fatalf("docs/development/compatibility.md lacks %q", upgradeHeading)
+		t.Fatalf("test/compat/README.md lacks %q", upgradeHeading)
 	}
 	section, _, _ = strings.Cut(section, "\n#")
 	var names []string

@@ -28,7 +28,7 @@ var (
 )
 
 func TestLinks(t *testing.T) {
-	for _, page := range glob(t, "*.md", "docs/*.md", "docs/*/*.md") {
+	for _, page := range glob(t, "*.md", "docs/*.md", "docs/*/*.md", "test/*.md", "test/*/*.md", "cniserver/*.md", "cniserver/internal/*/*.md") {
 		for _, link := range linksOf(t, page) {
 			if err := check(checkout, link); err != nil {
 				t.Errorf("%s: %v", page, err)
@@ -58,29 +58,28 @@ func TestPagesAreInFolders(t *testing.T) {
 
 // TestReleasedLinks checks that the site redirects the paths in the alerts and messages of earlier versions to the manual.
 func TestReleasedLinks(t *testing.T) {
-	redirects := map[string]string{}
-	for _, line := range readList(t, "docs/.site/redirects.txt") {
-		from, to, _ := strings.Cut(line, " ")
-		redirects["docs/"+from] = "docs/" + to
-	}
 	for _, link := range readList(t, "test/docs/testdata/released-links.txt") {
-		page, _, _ := strings.Cut(link, "#")
-		target, isRedirected := redirects[page]
-		if !isRedirected {
-			t.Errorf("docs/.site/redirects.txt lacks %s", page)
-			continue
-		}
-		if err := check(checkout, strings.Replace(link, page, target, 1)); err != nil {
+		if err := check(checkout, followRedirect(t, link)); err != nil {
 			t.Errorf("the redirect of %s: %v", link, err)
 		}
 	}
 }
 
-// TestReleasedPages checks that the pages and headings that a release names stay, even if today's code no longer names them.
+// TestReleasedPages checks that the pages and headings that a release names stay or are redirected, even if today's code
+// no longer names them.
 func TestReleasedPages(t *testing.T) {
 	for _, link := range readList(t, "test/docs/testdata/released-pages.txt") {
-		if err := check(checkout, link); err != nil {
-			t.Error(err)
+		if err := check(checkout, followRedirect(t, link)); err != nil {
+			t.Errorf("a release names %s: %v", link, err)
+		}
+	}
+}
+
+// TestRedirectsHideNoPage checks that no redirect has the path of a page, which it would overwrite in the site.
+func TestRedirectsHideNoPage(t *testing.T) {
+	for _, page := range glob(t, "docs/*.md", "docs/*/*.md") {
+		if target := followRedirect(t, page); target != page {
+			t.Errorf("%s exists, but the site redirects it to %s", page, target)
 		}
 	}
 }
@@ -114,6 +113,24 @@ func TestBrokenLinksAreFound(t *testing.T) {
 			t.Errorf("%s: error %v, want the link to work: %v", link, err, works)
 		}
 	}
+}
+
+// followRedirect returns where a link ends on the site. A link's own anchor replaces that of the redirect.
+func followRedirect(t *testing.T, link string) string {
+	t.Helper()
+	page, anchor, hasAnchor := strings.Cut(link, "#")
+	for _, line := range readList(t, "docs/.site/redirects.txt") {
+		from, to, _ := strings.Cut(line, " ")
+		if "docs/"+from != page {
+			continue
+		}
+		if !hasAnchor {
+			return "docs/" + to
+		}
+		target, _, _ := strings.Cut(to, "#")
+		return "docs/" + target + "#" + anchor
+	}
+	return link
 }
 
 // linksOf returns a page's links into the checkout, as paths from its root.

@@ -43,7 +43,7 @@ func TestFirewallAsGateway(t *testing.T) {
 	w := newKubeWorld(t, site.Options{Form: string(installation.InPlace), Lab: lab.Options{Nodes: 2, DNSMasqArgs: []string{"--dhcp-option=option:router,10.1.192.254"}}})
 	s := firewallSite{kubeWorld: w, gateway: w.hostPrefix(254), clients: []string{physicalNetwork}}
 	var guide corev1.Pod
-	w.must(yaml.UnmarshalStrict([]byte(w.followGuide("gateway.md")[0]), &guide))
+	w.must(yaml.UnmarshalStrict([]byte(w.followGuide(gatewayGuide)[0]), &guide))
 	route := []string{"route", "add", behindFirewall, "via", s.gateway.Addr().String()}
 	w.must(runCommand(w.Lab.InPhys(t.Context(), "ip", route...)))
 	for node, name := range []string{"client0", "client1"} {

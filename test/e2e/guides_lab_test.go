@@ -171,16 +171,30 @@ func (w *world) followOutageGuide(machine *kubevirt.Machine) {
 	w.waitForGuideStatus("dhcp-outages.md", "vm/db", "StartedOnStoredLease")
 }
 
+// readGuide returns a guide's text. For a name such as "appliances.md#Forward packets", the text begins at that heading.
+func (w *world) readGuide(guide string) string {
+	w.t.Helper()
+	file, heading, hasHeading := strings.Cut(guide, "#")
+	page, err := os.ReadFile("../../docs/guides/" + file)
+	w.must(err)
+	if !hasHeading {
+		return string(page)
+	}
+	_, text, found := strings.Cut(string(page), "# "+heading+"\n")
+	if !found {
+		w.t.Fatalf("%s has no heading %q", file, heading)
+	}
+	return text
+}
+
 // guideText returns the first group of a regular expression's first match in a guide.
 func (w *world) guideText(guide, pattern string) string {
 	w.t.Helper()
-	page, err := os.ReadFile("../../docs/guides/" + guide)
-	w.must(err)
-	match := regexp.MustCompile(pattern).FindSubmatch(page)
+	match := regexp.MustCompile(pattern).FindStringSubmatch(w.readGuide(guide))
 	if match == nil {
 		w.t.Fatalf("nothing in %s matches %q", guide, pattern)
 	}
-	return string(match[1])
+	return match[1]
 }
 
 // guideObject returns a guide's first manifest of a kind.

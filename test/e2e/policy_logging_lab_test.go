@@ -55,7 +55,7 @@ func (w kubeWorld) annotateShop(value string) {
 	w.must(err)
 }
 
-// TestPolicyLogging applies the example of docs/guides/policy-logging.md, and reads ovn-controller's log.
+// TestPolicyLogging applies the example of docs/guides/policies.md, and reads ovn-controller's log.
 func TestPolicyLogging(t *testing.T) {
 	t.Parallel()
 	const rate = 5
@@ -73,7 +73,7 @@ func TestPolicyLogging(t *testing.T) {
 	w.waitForACLLine(web, db, "tcp/22", false, denied, addresses, "tp_dst=22,")
 	w.waitForACLLine(web, db, "tcp/5432", true, allowed, addresses, "tp_dst=5432,")
 	logLine := manual.Output{
-		Page:    "docs/guides/policy-logging.md",
+		Page:    "docs/guides/policies.md",
 		Command: "grep -m1 'verdict=drop.*tp_dst=22,' /var/log/ovn/ovn-controller.log",
 		Varies:  []string{`\|\d+\|`, `pinctrl\d+`, `tp_src=\d+`},
 	}

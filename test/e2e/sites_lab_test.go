@@ -33,11 +33,11 @@ var siteCases = []siteCase{
 }
 
 // TestSites runs each client on a plain port of the physical network, and then as a guest, each time with a new
-// server. Both must end alike. What the ADD has found must be as the table in the docs says.
+// server. Both must end alike. What the ADD has found must be as the table in README.md says.
 func TestSites(t *testing.T) {
 	testenv.Declare(t, testenv.MoreCases)
 	t.Parallel()
-	docs, err := os.ReadFile("../../docs/reference/dhcp-servers.md")
+	docs, err := os.ReadFile("README.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -61,7 +61,7 @@ func TestSites(t *testing.T) {
 				}
 				t.Log(row)
 				if !strings.Contains(string(docs), row+"\n") {
-					t.Errorf("docs/reference/dhcp-servers.md lacks the row %s", row)
+					t.Errorf("test/e2e/README.md lacks the row %s", row)
 				}
 			})
 		}

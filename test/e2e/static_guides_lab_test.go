@@ -7,7 +7,6 @@ package e2e
 
 import (
 	"net/netip"
-	"os"
 	"regexp"
 	"strings"
 	"testing"
@@ -16,16 +15,18 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
+const gatewayGuide = "appliances.md#Make a firewall the gateway"
+
 // followGuide applies the NetworkGrant in the first YAML block of a guide, and returns the other blocks.
-func (w kubeWorld) followGuide(file string) (others []string) {
+func (w kubeWorld) followGuide(guide string) (others []string) {
 	w.t.Helper()
-	page, err := os.ReadFile("../../docs/guides/" + file)
-	w.must(err)
-	if strings.Contains(string(page), "grant.yaml") && !strings.Contains(string(page), grantCommands) {
+	file, _, _ := strings.Cut(guide, "#")
+	page := w.readGuide(file)
+	if strings.Contains(page, "grant.yaml") && !strings.Contains(page, grantCommands) {
 		w.t.Fatalf("%s has other commands than %q", file, grantCommands)
 	}
 	var blocks []string
-	for _, match := range regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(string(page), -1) {
+	for _, match := range regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(w.readGuide(guide), -1) {
 		blocks = append(blocks, match[1])
 	}
 	w.applyGrant(blocks[0])
@@ -41,11 +42,11 @@ func TestGuidesWithGrants(t *testing.T) {
 	w.applyFile("../../deploy/examples/network.yaml")
 	w.joinClusterNetwork("lan")
 	host := w.Lab.Phys.Gateway.String()
+	// The comment in the first guide's grant says how to name such a network.
+	network := w.guideText("static-addresses.md", `write (\{.*\})\.\n  network: `)
 	follow := func(guide string) (netns string, addr netip.Prefix) {
 		grant := w.guideObject(guide, "NetworkGrant")
-		// The grant's comment says how to name such a network.
-		named := regexp.MustCompile(`write (\{.*\})\.\n  network: .*`)
-		w.applyGrant(named.ReplaceAllString(grant, "\n  network: $1"))
+		w.applyGrant(strings.Replace(grant, "{networkAttachmentDefinition: default/lan}", network, 1))
 		return w.startGuidePod(w.guidePod(guide), w.lan)
 	}
 
@@ -70,7 +71,7 @@ func TestGuidesWithGrants(t *testing.T) {
 	for _, grant := range []string{"static", "proxy", "appliances"} {
 		w.deleteObject("NetworkGrant", "", grant)
 	}
-	follow("gateway.md")
+	follow(gatewayGuide)
 	w.waitForReachable("10.1.192.254")
-	w.waitForGuideStatus("gateway.md", "firewall", "10.1.192.254/24,>0.0.0.0/0")
+	w.waitForGuideStatus("appliances.md", "firewall", "10.1.192.254/24,>0.0.0.0/0")
 }

@@ -31,7 +31,7 @@ const (
 	kindMetadata    = "metadata"
 	kindPodNetworks = "pod-networks annotation"
 	kindValues      = "chart values"
-	kindForeign     = "input of KubeVirt, Velero or Kea"
+	kindForeign     = "input of KubeVirt, NMState, Velero or Kea"
 )
 
 // checker passes each example to the programs and functions that would read it.
@@ -91,7 +91,7 @@ func kindOf(document any) string {
 	switch {
 	case !isObject:
 		return kindSelection
-	case fields["apiVersion"] == "kubevirt.io/v1", fields["resourceModifierRules"] != nil, fields["Dhcp4"] != nil:
+	case fields["apiVersion"] == "kubevirt.io/v1", fields["apiVersion"] == "nmstate.io/v1", fields["resourceModifierRules"] != nil, fields["Dhcp4"] != nil:
 		return kindForeign
 	case fields["kind"] != nil:
 		return fmt.Sprint(fields["kind"])

@@ -43,7 +43,7 @@ func testMistakes(t *testing.T, c *checker) {
 		{"docs/guides/networks.md", "role: Secondary", "role: Secondary\n      role: Secondary", "already set"},
 		{"docs/guides/ipv6.md", "ipv6: auto", "ipv6: always", "always"},
 		{"docs/guides/ipv6.md", "ipam/ipv6", "ipam/ip6", "ip6"},
-		{"docs/installation/image.md", "repository:", "repo:", "repo"},
+		{"docs/installation/kubernetes.md", "repository:", "repo:", "repo"},
 		{"docs/guides/fixed-address.md", "hostname:", "hostName:", "hostName"},
 		{"docs/guides/trunks.md", `["dmz"]`, `["d_mz"]`, "d_mz"},
 		{"docs/guides/virtual-ips.md", "10.1.192.30", "10.1.192.300", "10.1.192.300"},

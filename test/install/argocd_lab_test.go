@@ -62,11 +62,11 @@ func newArgoApplication(t *testing.T, form string) *argoApplication {
 	must(app.t, err)
 	must(app.t, app.api.Apply(t.Context(), app.parse(nadCRD)[0]))
 	chart := tool(t, "helm", "template", "ipam", "chart", "--include-crds", "--namespace=default", "--set", "form="+form)
-	page, err := os.ReadFile("../../docs/installation/helm.md")
+	page, err := os.ReadFile("../../docs/installation/kubernetes.md")
 	must(app.t, err)
 	example := regexp.MustCompile("(?s)## Argo CD\n.*?```yaml\n(.*?)```").FindSubmatch(page)
 	if example == nil {
-		t.Fatal("docs/installation/helm.md has no example for Argo CD")
+		t.Fatal("docs/installation/kubernetes.md has no example for Argo CD")
 	}
 	app.objects = slices.Concat(app.parse(chart), app.parse(example[1]))
 	return app

@@ -16,7 +16,7 @@ import (
 // TestHelmPage renders the manual's "helm install" with each of the page's values files.
 func TestHelmPage(t *testing.T) {
 	t.Parallel()
-	data, err := os.ReadFile("../../docs/installation/helm.md")
+	data, err := os.ReadFile("../../docs/installation/kubernetes.md")
 	must(t, err)
 	page := string(data)
 	command := regexp.MustCompile(`(?m)^helm install (.*)`).FindStringSubmatch(page)

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package ovnkube runs a user's build of OVN-Kubernetes on a lab's first node: its cluster manager and
-// the controller of the node's zone, without ovnkube-node. docs/development/interop.md describes the build's folder.
+// the controller of the node's zone, without ovnkube-node. test/interop/README.md describes the build's folder.
 package ovnkube
 
 import (
@@ -38,7 +38,7 @@ type Build string
 func (b Build) Check(programs ...string) error {
 	for _, name := range append([]string{"ovnkube", "crds"}, programs...) {
 		if _, err := os.Stat(b.Path(name)); err != nil {
-			return fmt.Errorf("OVNKUBE=%q: %w; docs/development/interop.md says what the directory must have", b, err)
+			return fmt.Errorf("OVNKUBE=%q: %w; test/interop/README.md says what the directory must have", b, err)
 		}
 	}
 	return nil

@@ -151,7 +151,7 @@ func (a *analysis) image() {
 	}
 	switch err := a.cluster.PullSecretErr; {
 	case apierrors.IsNotFound(err):
-		a.todo("Create the pull secret %s/%s (docs/installation/image.md).", a.options.Namespace, a.options.PullSecret)
+		a.todo("Create the pull secret %s/%s (docs/installation/kubernetes.md#install-with-helm).", a.options.Namespace, a.options.PullSecret)
 	case err != nil:
 		a.unknown("pull secret", "%v", err)
 	}
@@ -197,7 +197,7 @@ func (a *analysis) multus() {
 func (a *analysis) multusMemory(limit *resource.Quantity) {
 	const needed = "300Mi"
 	if !limit.IsZero() && limit.Cmp(resource.MustParse(needed)) < 0 {
-		a.todo("Raise Multus' memory limit from %s to %s: pods that wait for DHCP can exhaust it (docs/installation/helm.md).", limit, needed)
+		a.todo("Raise Multus' memory limit from %s to %s: pods that wait for DHCP can exhaust it (docs/installation/kubernetes.md#thin-and-thick-multus).", limit, needed)
 	}
 }
 

@@ -66,7 +66,7 @@ func (a *analysis) kubeOVN() (safe bool) {
 		return false
 	}
 	a.found(subject, "with %s, so it keeps our ports, switches and routers (%s)", setting, deployment)
-	a.todo("Read about Kube-OVN in docs/installation/preflight.md: whenever its controller starts, Kube-OVN changes our ACLs, and before 1.15 it deletes them. Our controller restores them.")
+	a.todo("Read about Kube-OVN in docs/installation/kubernetes.md: whenever its controller starts, Kube-OVN changes our ACLs, and before 1.15 it deletes them. Our controller restores them.")
 	return true
 }
 

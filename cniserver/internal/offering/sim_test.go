@@ -30,7 +30,7 @@ import (
 const (
 	lan     corev1.ResourceName = "ovn-dhcp-ipam.io/physnet.untagged"
 	offered noderesource.Reason = ""
-	// These deadlines are from docs/concepts/scheduling.md.
+	// These deadlines are from docs/guides/scheduling.md.
 	toWithhold, toOfferAgain = 150 * time.Second, 2 * time.Minute
 )
 
