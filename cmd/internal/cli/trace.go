@@ -6,13 +6,11 @@ package cli
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -25,7 +23,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podend"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -75,7 +72,11 @@ func checkAttachments(ctx context.Context, from cluster, d daemons, o traceOptio
 	placement := readPlacement(ctx, d.api, pod)
 	var traces []traceview.Attachment
 	for _, key := range keys {
-		e := collect(ctx, from, d, pod, key, o.packet)
+		e, err := collectCurrent(ctx, from, d, pod, key, o.packet)
+		if err != nil {
+			return nil, err
+		}
+		pod = e.Subject
 		e.NADResource = namedResource(ctx, from, key)
 		e.Placement = placement
 		e.WorkingNode = findWorkingNode(ctx, d, e)
@@ -222,59 +223,4 @@ func withoutThoseOfOVNKubernetes(ctx context.Context, from cluster, pod *corev1.
 	}
 	printLine(os.Stderr, "not traced: %s", why)
 	return ours, nil
-}
-
-// collect asks everybody who knows something about an attachment, at the same time.
-func collect(ctx context.Context, from cluster, d daemons, pod *corev1.Pod, key string, packet bool) assess.Evidence {
-	e := assess.Evidence{Question: assess.Question{Namespace: pod.Namespace, Pod: pod.Name, NADKey: key, Packet: packet}, Subject: pod}
-	e.Interface = podnic.Of(pod, podnet.AnnotationKeyOf(pod)).SelectedInterface(key)
-	e.Request = assess.UngrantedRequest(e)
-	namespace, name, _ := strings.Cut(podnet.NADName(key), "/")
-	var err error
-	if e.NADConfig, err = from.NADConfig(ctx, namespace, name); err != nil {
-		e.NADError = fmt.Errorf("NetworkAttachmentDefinition %s/%s: %w", namespace, name, err)
-	}
-	if owner := from.NADOwner(ctx, namespace, name); owner != nil && owner.Kind == "ClusterUserDefinedNetwork" {
-		e.NADOwner = owner.Name
-	}
-	config := nadconfig.Read(podnet.NADName(key), e.NADConfig, d.pluginType)
-	d.pluginType = config.PluginType
-	e.PluginType = config.PluginType
-	if config.Conf != nil {
-		e.Locate(config.Conf)
-	}
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
-	var all sync.WaitGroup
-	all.Go(func() {
-		e.Node, e.NodeError = answered[assess.Node](d.node(ctx, pod.Spec.NodeName, e.Question))
-	})
-	all.Go(func() {
-		e.Controller, e.ControllerError = answered[assess.Controller](d.controller(ctx, pod.Spec.NodeName, e.Question))
-	})
-	all.Go(func() {
-		// A user who may not read Events does without.
-		_ = from.EachWarning(ctx, pod.Namespace, pod.Name, func(event *corev1.Event) {
-			if event.InvolvedObject.UID == "" || event.InvolvedObject.UID == podnet.UID(pod) || event.InvolvedObject.UID == pod.UID {
-				p := podevent.NewProblem(event.Reason, event.Message, event.Annotations)
-				e.Events = append(e.Events, p.String())
-				e.EventFacts = append(e.EventFacts, p.Facts)
-			}
-		})
-	})
-	all.Wait()
-	d.completeUplink(ctx, pod.Spec.NodeName, e)
-	return e
-}
-
-// answered decodes the answer of a daemon, if there is one.
-func answered[A any](answer []byte, err error) (*A, error) {
-	if err != nil {
-		return nil, err
-	}
-	a := new(A)
-	if err := json.Unmarshal(answer, a); err != nil {
-		return nil, fmt.Errorf("read the daemon's answer: %w", err)
-	}
-	return a, nil
 }

@@ -4,10 +4,14 @@
 package cli
 
 import (
+	"context"
 	"fmt"
+	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -45,6 +49,48 @@ func TestTraceVM(t *testing.T) {
 				}
 			} else if want := "pod shop/" + test.want + ", network shop/lan\n"; !strings.HasPrefix(out, want) {
 				t.Errorf("want %q, got %v:\n%s", want, err, out)
+			}
+		})
+	}
+}
+
+// TestTraceReadsChangedPodAgain edits a pod while the controller answers that its port has no address.
+func TestTraceReadsChangedPodAgain(t *testing.T) {
+	const address = `"ip_addresses":["192.0.2.10/24"],`
+	for name, test := range map[string]struct {
+		old, new    string
+		questions   int32
+		isOutOfDate bool
+	}{
+		"the port is behind":    {"", "", 1, true},
+		"another field changes": {address, address + `"gateway_ips":["192.0.2.1"],`, 1, true},
+		"the lease ends":        {address, "", 2, false},
+		"the pod is deleted":    {"name: web", "name: other", 1, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			objects := workingCluster()
+			before := objectHandler(t, objects...)
+			for i := range objects {
+				objects[i] = strings.Replace(objects[i], test.old, test.new, 1)
+			}
+			after := objectHandler(t, objects...)
+			var questions atomic.Int32
+			flags := serveHandler(t, func(w http.ResponseWriter, r *http.Request) {
+				if questions.Load() == 0 {
+					before(w, r)
+					return
+				}
+				after(w, r)
+			})
+			node := serveAnswers(t, func(context.Context, assess.Question) assess.Node { return assess.Node{Name: "node1"} })
+			controller := serveAnswers(t, func(context.Context, assess.Question) assess.Controller {
+				questions.Add(1)
+				return assess.Controller{Port: &assess.Port{Bound: true}}
+			})
+			args := append(strings.Fields("web -o json"+flags), "--node-socket", node, "--controller-socket", controller)
+			out, err := printed(t, func() error { return runTrace(t.Context(), args) })
+			if strings.Contains(out, "but the port still has") != test.isOutOfDate || questions.Load() != test.questions {
+				t.Errorf("got %v after %d questions:\n%s", err, questions.Load(), out)
 			}
 		})
 	}
