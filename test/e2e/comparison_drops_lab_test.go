@@ -7,6 +7,7 @@ package e2e
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
@@ -20,6 +21,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/behavior"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
 )
 
 const (
@@ -93,11 +95,20 @@ func (p *player) passForgery(probe behavior.Probe, timeout time.Duration) error 
 	}
 }
 
-func (l *playedWorkload) trace() string {
+// trace returns a line for each check. The command's text would have their evidence among the findings.
+func (l *playedWorkload) trace() (lines string) {
 	pod := l.sandbox.pod
 	args := l.traceArgs(pod, 0)
 	args[slices.Index(args, "default/"+pod.Name)] = pod.Namespace + "/" + pod.Name
-	return l.runReport(l.nodeOf(pod), args...)
+	out, runErr := l.Lab.Nodes[l.nodeOf(pod)].Command(l.t.Context(), l.plainProduct(), append(args, "-o", "json")...).Output()
+	var traces []struct{ Findings []trace.Finding }
+	if err := json.Unmarshal(out, &traces); err != nil {
+		return fmt.Sprintf("trace has ended with %v, and printed: %s", runErr, out)
+	}
+	for _, t := range traces {
+		lines += trace.Text(t.Findings)
+	}
+	return lines
 }
 
 // checkDropsAreNamed has a workload keep sending what was blocked in a round. It returns an error unless trace soon names all of it

@@ -26,7 +26,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
-// auditFinding matches the lines of trace about what Enforce would drop.
+// auditFinding matches the checks of trace about what Enforce would drop.
 var auditFinding = regexp.MustCompile(`warning +audit mode .*with Enforce.*`)
 
 // setPortSecurity applies the grant with the mode of a namespace on a network. more are further fields of its spec.

@@ -184,7 +184,7 @@ func TestJumboFramesAreLost(t *testing.T) {
 	w.waitForReport(0, w.problemsArgs(), "up to 1500 bytes fit through phys0")
 	// Only the comparison with another node tells a small switch port from a small gateway.
 	w.waitForReport(0, []string{"status", "-o", "wide", w.sourceFlag}, "answers only packets of up to 1500 bytes")
-	w.waitForReport(1, w.traceArgsOn(1, atSwitch.pod.Name, 0, w.nodeSockets(1)), "FAILED   MTU", "larger ones on node node3", "cause: "+assess.SwitchMTU.Text)
+	w.waitForReport(1, w.traceArgsOn(1, atSwitch.pod.Name, 0, w.nodeSockets(1)), "FAILED   MTU", "larger ones on node node3", "why:        "+assess.SwitchMTU.Text)
 	w.waitForReport(2, w.traceArgs(healthy.pod, 0), "answers packets of 9000 bytes", "all in order")
 }
 

@@ -49,6 +49,9 @@ func TestConclusion(t *testing.T) {
 			c(network, nodes)
 		}
 		report := Diagnose(network, nodes)
+		if _, below, _ := strings.Cut(report.Text(false, 200), "\nNODE "); strings.Contains(below, "observed:") {
+			t.Errorf("%s: a finding comes after the table:\n%s", name, below)
+		}
 		if text := report.Text(false, 400); strings.Contains(text, "doesn't even answer a pod") && strings.Contains(text, "pool is full") {
 			t.Errorf("%s: a server that ignores its own client has no mere lack of addresses:\n%s", name, text)
 		}

@@ -22,10 +22,10 @@ const (
 	maxNamed = 5
 )
 
-// Text returns the report for a terminal: a row for each node, each problem once, and last the conclusion. With onlyProblems, the
+// Text returns the report for a terminal: each finding once, a row for each node, and which checks have not passed. With onlyProblems, the
 // table leaves out the nodes that have passed or were skipped.
 func (r Report) Text(onlyProblems bool, width int) string {
-	var notes, findings, conclusion string
+	var notes, findings, verdicts string
 	for _, p := range r.problems() {
 		isFinding := p.Verdict == assess.Failed || p.Verdict == assess.Warning
 		if isFinding {
@@ -34,11 +34,11 @@ func (r Report) Text(onlyProblems bool, width int) string {
 			notes += p.note(width)
 		}
 		if isFinding || len(p.nodes) == 0 { // The summary counts only what is unknown about nodes.
-			conclusion += plaintext.Wrap("", p.heading(), width)
+			verdicts += plaintext.Wrap("", p.heading(), width)
 		}
 	}
 	header := line("network %s (%s)", r.Network, r.Source) + line("%s, MTU %d", r.checked.Location, r.MTU)
-	parts := []string{header, r.table(onlyProblems), notes, r.needs(width), strings.TrimPrefix(findings, "\n"), conclusion + r.summary()}
+	parts := []string{header, strings.TrimPrefix(findings, "\n"), r.table(onlyProblems), notes, r.needs(width), verdicts + r.summary()}
 	return strings.Join(slices.DeleteFunc(parts, func(part string) bool { return part == "" }), "\n")
 }
 

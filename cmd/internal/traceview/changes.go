@@ -18,7 +18,8 @@ func (t Attachment) Changes(before []Attachment, now time.Time, width int) strin
 	if len(changed) == 0 {
 		return ""
 	}
-	return checkLines(changed, width) + finding.Text(newAdvice(before, t), now, width)
+	news := newAdvice(before, t)
+	return findingsText(news, now, width) + checkLines(changed, news, width)
 }
 
 // changedFindings returns an attachment's findings that have a new verdict or remedy, or count further dropped frames.

@@ -14,11 +14,11 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 )
 
-// Text returns the trace for a terminal. The conclusion comes last, where the reader is when the command ends.
+// Text returns the trace for a terminal: the findings, and then the checks.
 func (t Attachment) Text(now time.Time, width int) string {
-	text := checkLines(t.shown(tracerow.Relevant(t.Findings)), width)
+	text := findingsText(t.Assessment, now, width) + checkLines(t.folded(t.shown(tracerow.Relevant(t.Findings))), t.Assessment, width)
 	if packets := t.shown(t.Packets); len(packets) > 0 {
-		text += "packets from the pod's interface\n" + checkLines(packets, width)
+		text += "packets from the pod's interface\n" + checkLines(packets, t.Assessment, width)
 	}
 	if len(t.Needs) > 0 {
 		text += "the site must provide\n"
@@ -26,7 +26,53 @@ func (t Attachment) Text(now time.Time, width int) string {
 	for _, need := range t.Needs {
 		text += plaintext.Wrap("  * ", need, width)
 	}
-	return text + t.unaskedLines(width) + t.summary() + finding.Text(t.Assessment, now, width)
+	return text + t.unaskedLines(width) + t.summary()
+}
+
+// findingsText returns findings between empty lines, or "" if there are none.
+func findingsText(findings []finding.Finding, now time.Time, width int) string {
+	if len(findings) == 0 {
+		return ""
+	}
+	return finding.Text(findings, now, width) + "\n"
+}
+
+// folded returns the checks of a trace. If it fails, one row counts those that have passed, and the skipped ones are left out.
+// The pod and the network keep their rows, which name the node and the VLAN.
+func (t Attachment) folded(rows []tracerow.Finding) []tracerow.Finding {
+	if t.Failure() == nil {
+		return rows
+	}
+	var kept, passed []tracerow.Finding
+	for _, row := range rows {
+		switch {
+		case row.Verdict == assess.OK && row.Place != finding.PlacePod && row.Place != finding.PlaceNetwork:
+			passed = append(passed, row)
+		case row.Verdict != assess.Skipped:
+			kept = append(kept, row)
+		}
+	}
+	if len(passed) == 0 {
+		return kept
+	}
+	count := passed[0]
+	count.Place = plaintext.Count(len(passed), "other check")
+	count.Evidence = "-o yaml lists all checks"
+	return append(kept, count)
+}
+
+// checkLines returns the results of checks. One that a finding above it has told only names that finding.
+func checkLines(rows []tracerow.Finding, above []finding.Finding, width int) (text string) {
+	for _, row := range rows {
+		if i := slices.IndexFunc(above, func(f finding.Finding) bool { return f.Message() == row.Evidence }); i >= 0 {
+			row.Evidence = "see " + above[i].Reason + " above"
+		}
+		text += plaintext.Wrap(tracerow.Columns(row), row.Evidence, width)
+		if row.Verdict == assess.Unknown && row.Remedy != "" {
+			text += fmt.Sprintln("    what to do:", plaintext.Line(row.Remedy)) // It may end in a command, which must stay on one line.
+		}
+	}
+	return text
 }
 
 // summary returns the line that ends the checks, unless something has failed.
@@ -41,17 +87,6 @@ func (t Attachment) summary() string {
 		return "nothing has failed, but most checks need the daemons, which were not asked\n"
 	}
 	return tracerow.Summary(slices.Concat(t.Findings, t.Packets))
-}
-
-// checkLines returns the results of checks. The remedies of failures and warnings are left to the conclusion.
-func checkLines(rows []tracerow.Finding, width int) (text string) {
-	for _, row := range rows {
-		text += plaintext.Wrap(tracerow.Columns(row), row.Evidence, width)
-		if row.Verdict == assess.Unknown && row.Remedy != "" {
-			text += fmt.Sprintln("    what to do:", plaintext.Line(row.Remedy)) // It may end in a command, which must stay on one line.
-		}
-	}
-	return text
 }
 
 // shown returns the checks that get a line. Without the daemons, one line stands for all that have no result.

@@ -86,7 +86,7 @@ func (n *node) mustTrace(pod *corev1.Pod, want string) {
 	n.t.Helper()
 	// The exit status doesn't matter: no guest runs, so a later check may fail.
 	out, err := n.Lab.Nodes[0].Command(n.t.Context(), "/product/ovn-dhcp-ipam",
-		"trace", "pod", "default/"+pod.Name, "--objects", n.Objects, "--controller-socket", n.ControllerSocket(0)).CombinedOutput()
+		"trace", "pod", "default/"+pod.Name, "-o", "json", "--objects", n.Objects, "--controller-socket", n.ControllerSocket(0)).CombinedOutput()
 	unwrapped := strings.Join(strings.Fields(string(out)), " ")
 	if !strings.Contains(unwrapped, want) {
 		n.t.Errorf("trace (%v) doesn't say %q:\n%s", err, want, out)
