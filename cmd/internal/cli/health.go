@@ -42,6 +42,8 @@ type healthReader struct {
 	namespace string
 	last      *health // nil if it is not known
 	readAt    time.Time
+	// foundNone says that the last list that was read had no daemon.
+	foundNone bool
 }
 
 func (r *healthReader) refresh(ctx context.Context) error {
@@ -62,7 +64,8 @@ func (r *healthReader) refresh(ctx context.Context) error {
 	if len(h.Controllers) == 0 {
 		h.IsDeployed, err = r.api.HasController(ctx, namespace)
 	}
-	if len(h.Nodes) == 0 && len(h.Controllers) == 0 && !h.IsDeployed {
+	r.foundNone = len(h.Nodes) == 0 && len(h.Controllers) == 0 && !h.IsDeployed
+	if r.foundNone {
 		return fmt.Errorf("namespace %s has none", namespace) // they may run outside of pods
 	}
 	r.last = h

@@ -83,7 +83,7 @@ func (c *healthCommand) run(cmd *cobra.Command, args []string) error {
 	first.progress = startProgress(os.Stderr)
 	h := collectHealth(ctx, from, first)
 	if c.wait {
-		h = awaitHealth(ctx, h, first.progress, func() assess.Health { return collectHealth(ctx, from, c.healthOptions) })
+		h = awaitHealth(ctx, h, first.progress, func() healthview.Result { return collectHealth(ctx, from, c.healthOptions) })
 	}
 	first.progress.stop()
 	if cmd.Context().Err() != nil {
@@ -93,10 +93,10 @@ func (c *healthCommand) run(cmd *cobra.Command, args []string) error {
 }
 
 // awaitHealth repeats a check until it finds the cluster healthy, or ctx ends. It returns the last complete result.
-func awaitHealth(ctx context.Context, last assess.Health, p *progress, check func() assess.Health) assess.Health {
+func awaitHealth(ctx context.Context, last healthview.Result, p *progress, check func() healthview.Result) healthview.Result {
 	pause := healthPause
 	for last.State != assess.Healthy {
-		p.set("waiting, because %s", healthview.Conclusion(last))
+		p.set("waiting, because %s", last.Conclusion())
 		if backoff.Sleep(ctx, pause) != nil {
 			break
 		}
@@ -111,13 +111,13 @@ func awaitHealth(ctx context.Context, last assess.Health, p *progress, check fun
 	return last
 }
 
-func (c *healthCommand) report(h assess.Health) (err error) {
+func (c *healthCommand) report(h healthview.Result) (err error) {
 	if h.State != assess.Healthy {
-		err = errors.New(healthview.Conclusion(h))
+		err = errors.New(h.Conclusion())
 	}
 	if c.output.isDocument() {
 		return errors.Join(c.output.print(h), err)
 	}
-	fmt.Print(healthview.Screen{Health: h, Version: sourceVersion, Now: time.Now(), Width: outputWidth(), Full: c.full}.Text())
+	fmt.Print(healthview.Screen{Health: h.Health, Version: sourceVersion, Now: time.Now(), Width: outputWidth(), Full: c.full}.Text())
 	return err
 }

@@ -22,6 +22,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1alpha1"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/internal/healthview"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/internal/netcheck"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
@@ -41,7 +42,7 @@ type healthOptions struct {
 }
 
 // collectHealth sums up an installation from the API alone. What it can't read is part of the result.
-func collectHealth(ctx context.Context, from cluster, o healthOptions) assess.Health {
+func collectHealth(ctx context.Context, from cluster, o healthOptions) healthview.Result {
 	c := &healthCollector{healthOptions: o, from: from}
 	c.facts.NADs = map[string]nadconfig.Config{}
 	c.facts.NADResources = map[string]corev1.ResourceName{}
@@ -73,7 +74,7 @@ func collectHealth(ctx context.Context, from cluster, o healthOptions) assess.He
 		}
 	}
 	c.facts.Unread = slices.Sorted(slices.Values(append(c.facts.Unread, l.unread...)))
-	return assess.OfCluster(c.facts)
+	return healthview.Result{Health: assess.OfCluster(c.facts), LacksDaemons: l.health != nil && l.health.foundNone}
 }
 
 // healthCollector reads the facts about a cluster. Its readers run side by side, and share only facts.Unread.

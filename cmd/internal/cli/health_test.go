@@ -5,6 +5,7 @@ package cli
 
 import (
 	"context"
+	"net/http"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -13,6 +14,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/internal/healthview"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
@@ -86,13 +88,13 @@ func TestAwaitHealth(t *testing.T) {
 			var said strings.Builder
 			p := startProgress(&said)
 			began := time.Now()
-			waiting := assess.Health{State: assess.NotReady, Pending: []string{"a rollout"}}
-			got := awaitHealth(ctx, waiting, p, func() assess.Health {
+			waiting := healthview.Result{Health: assess.Health{State: assess.NotReady, Pending: []string{"a rollout"}}}
+			got := awaitHealth(ctx, waiting, p, func() healthview.Result {
 				if backoff.Sleep(ctx, time.Second) != nil {
-					return assess.Health{State: assess.HealthUnknown}
+					return healthview.Result{Health: assess.Health{State: assess.HealthUnknown}}
 				}
 				if time.Since(began) >= healthyAfter {
-					return assess.Health{State: assess.Healthy}
+					return healthview.Result{Health: assess.Health{State: assess.Healthy}}
 				}
 				return waiting
 			})
@@ -112,4 +114,10 @@ func TestImageVersion(t *testing.T) {
 			t.Errorf("imageVersion(%q) = %q, want %q", image, got, want)
 		}
 	}
+}
+
+func TestHealthSaysThatNothingIsInstalled(t *testing.T) {
+	wantSaid(t, "health"+serveObjects(t), "the state is unknown: "+healthview.NotInstalled)
+	forbidden := serveHandler(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusForbidden) })
+	wantSaid(t, "health"+forbidden, "the state is unknown: not everything could be read")
 }

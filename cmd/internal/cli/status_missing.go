@@ -14,6 +14,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/internal/healthview"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/internal/netcheck"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/parse/spelling"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/source/kube"
@@ -32,7 +33,7 @@ func printWarnings(warnings []string) {
 func (o statusOptions) whyEmpty(ctx context.Context, from cluster) []string {
 	warnings := o.missingObjects(ctx, from)
 	if api, ok := from.(*kube.User); ok && o.lacksDaemons(ctx, api) {
-		warnings = append(warnings, "found no pods of the daemons; unless they run outside of pods, or in another namespace, ovn-dhcp-ipam is not installed")
+		warnings = append(warnings, healthview.NotInstalled)
 	}
 	switch {
 	case len(warnings) > 0 || !o.troubled:

@@ -20,7 +20,8 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// healthLines is the most lines that health prints. On a terminal of 24, that leaves room for its error and the prompt.
+// healthLines is the most lines that health prints, unless the causes need more. On a terminal of 24,
+// that leaves room for its error and the prompt.
 const healthLines = 22
 
 // Screen is the text of health.
@@ -34,21 +35,22 @@ type Screen struct {
 	Full bool
 }
 
-// Text returns the lines of the screen.
+// Text returns the findings, the summary and the table of networks.
 func (s Screen) Text() string {
 	head := append(s.summary(), s.resources()...)
 	lists := slices.Concat(s.listed("pending", s.Pending), s.listed("not read", s.Unread), s.unmeasured())
 	const frame = 4 // These are two empty lines, the table's header, and the line with further reasons.
-	tail := s.cutEnds(append(s.problems(healthLines-frame-len(head)-len(s.Networks)-len(lists)), lists...))
-	if len(tail) > 0 {
-		tail = slices.Insert(tail, 0, "")
+	problems := s.cutEnds(s.problems(healthLines - frame - len(head) - len(s.Networks) - len(lists)))
+	if len(problems) > 0 {
+		head = slices.Concat(problems, []string{""}, head)
 	}
+	head = append(head, s.cutEnds(lists)...)
 	var b strings.Builder
-	for _, line := range slices.Concat(head, s.networks(healthLines-len(head)-len(tail)), tail) {
-		b.WriteString(s.fit(line, s.Width) + "\n")
+	if s.Full && len(s.Findings) > 0 {
+		b.WriteString(strings.TrimPrefix(finding.Text(s.Findings, s.Now, s.Width), "\n") + "\n")
 	}
-	if s.Full {
-		b.WriteString(finding.Text(s.Findings, s.Now, s.Width))
+	for _, line := range append(head, s.networks(healthLines-len(head))...) {
+		b.WriteString(s.fit(line, s.Width) + "\n")
 	}
 	return b.String()
 }
@@ -143,7 +145,7 @@ func (s Screen) networks(room int) []string {
 		return nil
 	}
 	shown := s.Networks
-	if rows := room - 2; !s.Full && len(shown) > rows {
+	if rows := max(1, room-2); !s.Full && len(shown) > rows {
 		shown = shown[:rows-1]
 	}
 	var b strings.Builder

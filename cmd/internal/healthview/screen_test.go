@@ -76,7 +76,39 @@ func TestHealthNamesUnmeasuredWorkloads(t *testing.T) {
 	}}
 	h := assess.OfCluster(c)
 	text := Screen{Health: h, Width: 80}.Text()
-	if h.State == assess.Unhealthy || !strings.HasSuffix(text, "\nnot known to reach the site: 1 workload; see REACHABILITY in status -o wide\n") {
+	if h.State == assess.Unhealthy || !strings.Contains(text, "grants\nnot known to reach the site: 1 workload; see REACHABILITY in status -o wide\n") {
 		t.Errorf("got:\n%s", text)
+	}
+}
+
+func TestHealthGroupsByNetworkAndCause(t *testing.T) {
+	h := assess.Health{Networks: []assess.NetworkHealth{{Name: "lan", NADs: []string{"a/lan", "b/lan"}}}}
+	fail := func(nad string, causes ...string) {
+		pod := fmt.Sprint("p", len(h.Findings))
+		f := finding.Finding{
+			Subject: finding.Subject{Kind: finding.Workload, Name: pod, Network: nad}, Reason: "Stuck", Impact: finding.Outage,
+			Observations: []finding.Observation{{Text: strings.Repeat(pod+" waits ", 100)}},
+		}
+		for _, name := range causes {
+			f.Causes = append(f.Causes, finding.Cause{Name: name, Text: strings.Repeat("long ", 30) + name})
+		}
+		h.Findings = append(h.Findings, f)
+	}
+	for i := range 7 {
+		nad := fmt.Sprint("a/typo", i)
+		h.Networks = append(h.Networks, assess.NetworkHealth{Name: nad, NADs: []string{nad}})
+		fail(nad, "wrong-vlan")
+	}
+	fail("a/lan", "server-down", "relay", "full-pool")
+	fail("b/lan/1", "relay", "server-down", "full-pool")
+	fail("a/lan", "switch-port")
+	text := Screen{Health: h, Width: 80}.Text()
+	if !strings.HasPrefix(text, "OUTAGE: Stuck (pod p0) on network a/typo0\n") {
+		t.Errorf("the findings don't come first:\n%s", text)
+	}
+	for _, want := range []string{"(2 cases, such as pod p7) on network lan", "(pod p9) on network lan", "also: 6 more", "wrong-vlan", "server-down", "full-pool", "switch-port"} {
+		if strings.Count(text, want) != 1 {
+			t.Errorf("want %q once:\n%s", want, text)
+		}
 	}
 }

@@ -1,0 +1,95 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package healthview
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// fault is what the findings of a group have in common besides their network.
+type fault struct {
+	impact         finding.Impact
+	reason, causes string
+}
+
+func faultOf(f finding.Finding) fault {
+	var causes []string
+	for _, c := range f.Causes {
+		causes = append(causes, c.Name)
+	}
+	slices.Sort(causes)
+	return fault{f.Impact, f.Reason, strings.Join(causes, ",")}
+}
+
+// group has the findings of one fault on one network.
+type group struct {
+	fault
+	// network is nil for findings that belong to none, such as those of a node.
+	network  *assess.NetworkHealth
+	findings []finding.Finding
+	// repeats counts the earlier groups with the same fault.
+	repeats int
+}
+
+// groupFindings returns the groups, outages first. Within an impact, every fault comes once before any comes again, so that one
+// on many networks hides no other.
+func groupFindings(h assess.Health) (groups []group) {
+	networks := map[string]*assess.NetworkHealth{} // by NAD
+	for i, n := range h.Networks {
+		for _, nad := range n.NADs {
+			networks[nad] = &h.Networks[i]
+		}
+	}
+	counts := map[fault]int{}
+	for _, f := range h.Findings {
+		own := faultOf(f)
+		network := networks[podnet.NADName(f.Subject.Network)]
+		i := slices.IndexFunc(groups, func(g group) bool { return g.network == network && g.fault == own })
+		if i < 0 {
+			i = len(groups)
+			groups = append(groups, group{fault: own, network: network, repeats: counts[own]})
+			counts[own]++
+		}
+		groups[i].findings = append(groups[i].findings, f)
+	}
+	rank := map[finding.Impact]int{finding.Outage: 0, finding.AtRisk: 1}
+	slices.SortStableFunc(groups, func(a, b group) int { return cmp.Or(rank[a.impact]-rank[b.impact], a.repeats-b.repeats) })
+	return groups
+}
+
+func (g group) heading() string {
+	subjects := sets.New[string]()
+	for _, f := range g.findings {
+		subjects.Insert(f.Subject.String())
+	}
+	first := g.findings[0].Subject
+	whom := first.String()
+	if len(subjects) > 1 {
+		whom = fmt.Sprintf("%d cases, such as %s", len(subjects), whom)
+	}
+	heading := fmt.Sprintf("%s: %s (%s)", g.impact.Heading(), g.reason, whom)
+	if g.network == nil || first.Kind == finding.Network {
+		return heading
+	}
+	return heading + " on network " + g.network.Name
+}
+
+// reasonsOf returns the distinct reasons of some groups.
+func reasonsOf(groups []group) (reasons []string) {
+	for _, g := range groups {
+		if !slices.Contains(reasons, g.reason) {
+			reasons = append(reasons, g.reason)
+		}
+	}
+	return reasons
+}
