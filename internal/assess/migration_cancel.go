@@ -5,12 +5,14 @@ package assess
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podend"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -31,15 +33,23 @@ func isAwaitedTarget(pod *corev1.Pod) bool {
 // if the pod is unschedulable. Cancelling deletes a pending target at once, and leaves the guest alone
 // (handlePreHandoffMigrationCancel in virt-controller).
 func (a *attachment) cancelRemedies() []finding.Remedy {
-	if !isAwaitedTarget(a.Subject) {
+	vm := podnet.VMName(a.Subject) // The pod's owner has written the name, and it goes into a command.
+	if !isAwaitedTarget(a.Subject) || len(validation.IsDNS1123Subdomain(vm)) > 0 {
 		return nil
 	}
-	vm := podnet.VMName(a.Subject)
-	if len(validation.IsDNS1123Subdomain(vm)) > 0 { // The pod's owner has written the name, and it goes into a command.
+	cancel := fmt.Sprintf(`run "virtctl migrate-cancel -n %s %s", so that other migrations don't wait for this one; the VM keeps running`, a.Namespace, vm)
+	switch {
+	case !repeatedMigration.MatchString(a.Subject.Annotations["kubevirt.io/migrationJobName"]):
+		return []finding.Remedy{manualStep(cancel)}
+	case a.Subject.Spec.NodeName == "": // The next target would find no node either.
 		return nil
 	}
-	return []finding.Remedy{manualStep(fmt.Sprintf("run \"virtctl migrate-cancel -n %s %s\", so that other migrations don't wait for this one; the VM keeps running", a.Namespace, vm))}
+	const cordon = `if another node can take the VM, run "kubectl cordon %s", because KubeVirt repeats this migration; then %s`
+	return []finding.Remedy{manualStep(fmt.Sprintf(cordon, plaintext.Argument(a.Subject.Spec.NodeName, "NODE"), cancel))}
 }
+
+// repeatedMigration matches the names of the migrations for a drain or an update. KubeVirt replaces one that is cancelled.
+var repeatedMigration = regexp.MustCompile(`^kubevirt-(evacuation|workload-update)-`)
 
 // withCancelRemedy adds cancelRemedies to the first failure of a trace, if the pod was refused for any reason.
 func (a *attachment) withCancelRemedy(results Results) Results {

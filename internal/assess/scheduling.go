@@ -10,7 +10,9 @@ import (
 
 	"github.com/go-logr/logr"
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/component-helpers/resource"
+	scheduling "k8s.io/component-helpers/scheduling/corev1"
+	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/noderesource"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
@@ -59,41 +61,28 @@ func (p *Placement) Count(other, pending *corev1.Pod) {
 	}
 }
 
-// networkRequests returns what a pod needs of our resources. Like the scheduler, it counts the containers that run at the same
-// time. An extended resource always has a limit, which equals its request.
+// networkRequests returns what a pod needs of our resources. An extended resource always has a limit, which equals its request.
 func networkRequests(pod *corev1.Pod) map[corev1.ResourceName]int64 {
-	peak := map[corev1.ResourceName]int64{}
-	running := map[corev1.ResourceName]int64{}
-	start := func(c *corev1.Container, keepsRunning bool) {
-		for name, quantity := range c.Resources.Limits {
-			if !noderesource.IsOurs(name) || quantity.IsZero() {
-				continue
-			}
-			peak[name] = max(peak[name], running[name]+quantity.Value())
-			if keepsRunning {
-				running[name] += quantity.Value()
-			}
+	requests := map[corev1.ResourceName]int64{}
+	for name, quantity := range resource.PodLimits(pod, resource.PodResourcesOptions{}) {
+		if noderesource.IsOurs(name) && !quantity.IsZero() {
+			requests[name] = quantity.Value()
 		}
 	}
-	for _, c := range pod.Spec.InitContainers {
-		start(&c, c.RestartPolicy != nil && *c.RestartPolicy == corev1.ContainerRestartPolicyAlways)
-	}
-	for _, c := range pod.Spec.Containers {
-		start(&c, true)
-	}
-	return peak
+	return requests
 }
 
-// exclusion says why a pod can't go to a node whatever its networks, or returns "". Affinities are left to the scheduler.
+// exclusion says why a pod can't go to a node whatever its networks, or returns "". Affinities to pods are left to the scheduler.
 func (p *Placement) exclusion(pod *corev1.Pod, node *corev1.Node) string {
 	cordon := corev1.Taint{Key: corev1.TaintNodeUnschedulable, Effect: corev1.TaintEffectNoSchedule}
+	isSelected, _ := nodeaffinity.GetRequiredNodeAffinity(pod).Match(node) // An invalid term selects no node.
 	switch {
 	case node.Name == p.guestNode:
 		return "the VM is already running"
 	case node.Spec.Unschedulable && keepsAway(cordon, pod):
 		return "scheduling is disabled"
-	case !labels.SelectorFromSet(pod.Spec.NodeSelector).Matches(labels.Set(node.Labels)):
-		return "the labels don't match the pod's nodeSelector"
+	case !isSelected:
+		return "the labels don't match the pod's nodeSelector or node affinity"
 	}
 	for _, taint := range node.Spec.Taints {
 		if keepsAway(taint, pod) {
@@ -106,8 +95,7 @@ func (p *Placement) exclusion(pod *corev1.Pod, node *corev1.Node) string {
 // keepsAway reports whether the scheduler never puts a pod on a node with this taint.
 func keepsAway(taint corev1.Taint, pod *corev1.Pod) bool {
 	const comparesNumbers = true // The API accepts such tolerations only if they are enabled.
-	tolerates := func(t corev1.Toleration) bool { return t.ToleratesTaint(logr.Discard(), &taint, comparesNumbers) }
-	return taint.Effect != corev1.TaintEffectPreferNoSchedule && !slices.ContainsFunc(pod.Spec.Tolerations, tolerates)
+	return taint.Effect != corev1.TaintEffectPreferNoSchedule && !scheduling.TolerationsTolerateTaint(logr.Discard(), pod.Spec.Tolerations, &taint, comparesNumbers)
 }
 
 // shortage returns why a node can't give a pod one of its resources.

@@ -58,6 +58,14 @@ func TestPendingPod(t *testing.T) {
 			}
 		}
 	}
+	affinity := func(operator corev1.NodeSelectorOperator) func(*Evidence) {
+		return func(e *Evidence) {
+			e.Placement.Nodes[1].Labels = map[string]string{"rack": "b"}
+			term := corev1.NodeSelectorTerm{MatchExpressions: []corev1.NodeSelectorRequirement{{Key: "rack", Operator: operator, Values: []string{"b"}}}}
+			required := &corev1.NodeSelector{NodeSelectorTerms: []corev1.NodeSelectorTerm{term}}
+			e.Subject.Spec.Affinity = &corev1.Affinity{NodeAffinity: &corev1.NodeAffinity{RequiredDuringSchedulingIgnoredDuringExecution: required}}
+		}
+	}
 	for name, test := range map[string]struct {
 		change       func(*Evidence)
 		reason, text string
@@ -73,6 +81,8 @@ func TestPendingPod(t *testing.T) {
 		"tolerated taint":  {taint(corev1.TaintEffectNoExecute, corev1.Toleration{Key: "control-plane"}), podevent.PodNotRunning, "have room on good"},
 		"no mapping":       {func(e *Evidence) { e.Placement.Nodes[0] = nodeWithLAN("good", noderesource.NoMapping) }, podevent.NoNodeForNetwork, "an existing bridge"},
 		"no node selected": {func(e *Evidence) { e.Subject.Spec.NodeSelector = map[string]string{"a": "b"} }, podevent.PodNotRunning, "nodeSelector"},
+		"a cut-off rack":   {affinity(corev1.NodeSelectorOpIn), podevent.NoNodeForNetwork, "node affinity"},
+		"any other rack":   {affinity(corev1.NodeSelectorOpNotIn), podevent.PodNotRunning, "have room on good"},
 		"older daemon":     {func(e *Evidence) { e.Placement.Nodes[0] = &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "old"}} }, podevent.NoNodeForNetwork, "has not reported"},
 		"newer daemon":     {func(e *Evidence) { e.Placement.Nodes[0] = nodeWithLAN("good", "Novel") }, podevent.NoNodeForNetwork, `reports "Novel"`},
 		"unread nodes":     {func(e *Evidence) { e.Placement.NodesError = errors.New("forbidden") }, podevent.PodNotRunning, "were not read: forbidden"},
@@ -170,6 +180,29 @@ func TestRefusedMigrationNamesCancel(t *testing.T) {
 			if got := findings[0].Advice(); strings.Count(got, "virtctl migrate-cancel") != test.want {
 				t.Errorf("%s, %s: got %q", name, command, got)
 			}
+		}
+	}
+}
+
+func TestCancelOfMigrationThatKubeVirtRepeats(t *testing.T) {
+	for _, test := range []struct {
+		migration, node  string
+		cordons, cancels bool
+	}{
+		{"kubevirt-migrate-vm-x", "n2", false, true},
+		{"kubevirt-migrate-vm-x", "", false, true},
+		{"kubevirt-evacuation-x", "n2", true, true},
+		{"kubevirt-workload-update-x", "n2", true, true},
+		{"kubevirt-evacuation-x", "", false, false},
+	} {
+		e := healthy()
+		makeMigrationTarget(e.Subject)
+		e.Subject.Annotations = map[string]string{"kubevirt.io/migrationJobName": test.migration}
+		e.Subject.Spec.NodeName = test.node
+		e.Subject.Status.Phase = corev1.PodPending
+		got := fmt.Sprint((&attachment{Evidence: e}).cancelRemedies())
+		if strings.Contains(got, "kubectl cordon "+test.node) != test.cordons || strings.Contains(got, "migrate-cancel") != test.cancels {
+			t.Errorf("%+v: got %s", test, got)
 		}
 	}
 }
