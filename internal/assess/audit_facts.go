@@ -165,12 +165,11 @@ type auditedSender struct {
 	// drop is nil if too little is known for a remedy.
 	drop    *dropCase
 	request *podnet.Static
-	review  GrantReview
 }
 
 // nics sorts the facts by attachment and sender.
 func (f AuditFacts) nics() (nics []auditedNIC) {
-	ofNodes := ownersIn(Evidence{ClusterNodes: f.Nodes})
+	ofNodes := ownersIn(Evidence{ClusterNodes: f.Nodes}).ofNodes
 	reviews := f.Reviews
 	for _, r := range f.Records {
 		nic := auditedNIC{Record: r, port: f.portOf(r), isNodeAsked: f.Ports != nil, senders: sendersIn(r.Audit.Report)}
@@ -182,13 +181,10 @@ func (f AuditFacts) nics() (nics []auditedNIC) {
 			}
 			s.drop = new(newDropCase(nic.port.dropOf(s.reason, s.Sample), Evidence{Subject: r.Pod, Node: &Node{Holders: nic.port.Holders}}))
 			s.drop.owners.isCutOff = slices.ContainsFunc(Recorded(r), cutsOff)
-			if owner := ofNodes.reservedFor(hostPrefix(s.drop.addr)); owner != "" {
-				s.drop.owners.reserve(owner, hostPrefix(s.drop.addr))
-			}
+			s.drop.owners.ofNodes = ofNodes
 			s.request = s.drop.request()
 			if s.request != nil && len(reviews) > 0 {
-				s.review = reviews[0]
-				s.drop.refusal = s.review.Refusal
+				s.drop.review = reviews[0]
 				reviews = reviews[1:]
 			}
 		}

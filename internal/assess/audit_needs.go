@@ -75,7 +75,7 @@ func (nic auditedNIC) judge(s auditedSender, rival string) auditVerdict {
 	case c.AdoptionRejection != "":
 		return toReview("%s", c.AdoptionRejection)
 	case len(c.wantedAddrs()) > 0:
-		return nic.judgeAddress(s, rival)
+		return nic.judgeAddress(c, rival)
 	case c.reason == DropForeignMAC, c.reason == DropUnknownStation:
 		return nic.judgeStation(c)
 	case c.reason == DropVirtualMAC:
@@ -90,23 +90,22 @@ func (nic auditedNIC) judge(s auditedSender, rival string) auditVerdict {
 func (c dropCase) objection(rival string) string {
 	switch owner := c.owners.ownerOf(c.addr); {
 	case c.isRefused() && c.owners.reservedFor(hostPrefix(c.addr)) == "":
-		return *c.refusal
+		return *c.review.Refusal
 	case owner != "":
 		return owner
 	case rival != "":
 		return fmt.Sprintf("%s has used %s too", rival, c.addr)
 	case len(c.owners.free([]netip.Addr{c.addr})) == 0:
 		return uncheckedOnSegment
-	case c.refusal == nil:
+	case c.review.Refusal == nil:
 		return uncheckedWithController
 	}
 	return ""
 }
 
-func (nic auditedNIC) judgeAddress(s auditedSender, rival string) auditVerdict {
-	c := s.drop
+func (nic auditedNIC) judgeAddress(c *dropCase, rival string) auditVerdict {
 	open, isOpen := c.Adoption.RangeOf(c.addr)
-	subnets := slices.Concat(s.review.Subnets, c.Subnets)
+	subnets := slices.Concat(c.review.Subnets, c.Subnets)
 	onLink := slices.IndexFunc(subnets, func(subnet netip.Prefix) bool { return subnet.Contains(c.addr) })
 	objection := c.objection(rival)
 	switch {
@@ -117,8 +116,8 @@ func (nic auditedNIC) judgeAddress(s auditedSender, rival string) auditVerdict {
 	case objection != "":
 		return toReview("%s", objection)
 	case c.OffLink && !c.Claimed && onLink < 0:
-		routed := podnet.Privileges{RoutedPrefixes: []netip.Prefix{hostPrefix(c.addr)}}
-		return auditVerdict{NeedsAnnotation, c.ifBehindWorkload() + "grant that address or its prefix", granttext.Proposal{Privileges: routed, Subnets: subnets}}
+		routed, text := c.routedRequest("")
+		return auditVerdict{NeedsAnnotation, text, granttext.Proposal{Privileges: routed, Subnets: subnets}}
 	case c.OffLink:
 		return toReview("%s is outside of the interface's subnet; trace shows what to do", c.addr)
 	case !c.Claimed:

@@ -162,15 +162,17 @@ func describeWatch(now time.Time, w audit.Watch) *AuditWatch {
 func (nic auditedNIC) addFindingsTo(w *AuditedWorkload, claims addressClaims) (wishes []wish) {
 	var requested granttext.Proposal
 	var verdicts []auditVerdict
+	needsAll := false
 	for _, s := range nic.senders {
 		v := nic.judge(s, claims.rivalOf(s))
 		if v.need == NeedsAnnotation {
 			requested.Addrs = append(requested.Addrs, v.wants.Addrs...)
 			requested.Privileges = granttext.SumOf(requested.Privileges, v.wants.Privileges)
+			needsAll = needsAll || s.drop.hasGrantedPrefix()
 		}
 		verdicts = append(verdicts, v)
 	}
-	invalid := nic.addRequest(w.Annotations, requested)
+	invalid := nic.addRequest(w.Annotations, requested, needsAll)
 	for i, s := range nic.senders {
 		v := verdicts[i]
 		if v.need == NeedsAnnotation && invalid != nil {
@@ -181,7 +183,7 @@ func (nic auditedNIC) addFindingsTo(w *AuditedWorkload, claims addressClaims) (w
 		if slices.Index(AuditNeeds(), v.need) > slices.Index(AuditNeeds(), w.Needs) {
 			w.Needs = v.need
 		}
-		if v.need == NeedsGrant || v.need == NeedsAnnotation && (s.request == nil || s.review.LacksGrant) {
+		if v.need == NeedsGrant || v.need == NeedsAnnotation && (s.request == nil || s.drop.review.LacksGrant) {
 			v.wants.Network = nic.port.Network
 			v.wants.Namespace = w.Namespace
 			wishes = append(wishes, wish{v.wants, w.Name + " uses " + frames.What})
@@ -192,7 +194,7 @@ func (nic auditedNIC) addFindingsTo(w *AuditedWorkload, claims addressClaims) (w
 
 // addRequest adds virtual IPs and privileges to the annotations that a pod needs. They keep all that it asks for already.
 // It changes nothing, and returns an error, if no pod could start with the result.
-func (nic auditedNIC) addRequest(needed map[string]string, requested granttext.Proposal) error {
+func (nic auditedNIC) addRequest(needed map[string]string, requested granttext.Proposal, needsAll bool) error {
 	added := map[string]string{}
 	pod := *nic.Pod
 	pod.Annotations = maps.Clone(pod.Annotations)
@@ -204,7 +206,7 @@ func (nic auditedNIC) addRequest(needed map[string]string, requested granttext.P
 	}
 	if !requested.IsEmpty() {
 		g.privileges = nic.port.Granted
-		added[selection.ApplianceAnnotation] = g.annotationFor(requested.Privileges)
+		added[selection.ApplianceAnnotation] = g.annotationFor(podnet.Appliance{All: needsAll, Privileges: requested.Privileges})
 	}
 	maps.Copy(pod.Annotations, added)
 	if _, err := selection.Parse(pod.Annotations, pod.Namespace).StaticRequest(nic.NADKey); err != nil {

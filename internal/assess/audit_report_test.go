@@ -126,6 +126,33 @@ func TestAuditMergesPrivilegesOfTwoNICs(t *testing.T) {
 	}
 }
 
+func TestAuditCoversFurtherSenders(t *testing.T) {
+	withNode := func(f *AuditFacts) {
+		f.Nodes = []*corev1.Node{{Status: corev1.NodeStatus{Addresses: []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: "198.51.100.9"}}}}}
+	}
+	for name, test := range map[string]struct {
+		change  func(*AuditFacts)
+		request string
+		grants  int
+	}{
+		"the other NIC's subnet": {func(*AuditFacts) {}, `{"routedPrefixes":["198.51.100.0/24"]}`, 1},
+		"a node is in it":        {withNode, `{"routedPrefixes":["198.51.100.7/32"]}`, 1},
+		"an existing grant":      {func(f *AuditFacts) { f.Reviews[0].LacksGrant = false }, "true", 0},
+	} {
+		c := newAuditCase("shop")
+		c.becomeRouter()
+		c.port.OtherSubnets = []netip.Prefix{netip.MustParsePrefix("198.51.100.0/24")}
+		c.review.Subnets = c.port.Subnets
+		f := auditFactsOf(c)
+		f.WithPrivileges = true
+		test.change(&f)
+		got := Audit(f)
+		if got.Workloads[0].Annotations["ovn-dhcp-ipam/appliance"] != `{"default/lan":`+test.request+"}" || len(got.Grants) != test.grants {
+			t.Errorf("%s: got %+v", name, got)
+		}
+	}
+}
+
 func TestUnwatchedWorkloadIsNotReady(t *testing.T) {
 	f := auditFactsOf(newAuditCase("shop"))
 	r := &f.Records[0]

@@ -41,8 +41,9 @@ type Drop struct {
 func (d Drop) Reviewed(c *Controller) Drop {
 	if d.Facts != nil && c != nil {
 		d.Facts = new(*d.Facts)
-		d.Facts.refusal = c.RequestRefusal
-		d.Facts.grantedSubnets = c.GrantedSubnets
+		// The controller also proposes nothing while a grant needs correcting.
+		hasMistake := slices.ContainsFunc(c.ObjectProblems, func(p ObjectProblem) bool { return p.subjectKind() == finding.Grant })
+		d.Facts.review = GrantReview{Refusal: c.RequestRefusal, LacksGrant: c.Proposal != nil || hasMistake, Subnets: c.GrantedSubnets}
 	}
 	switch {
 	case c == nil || c.RequestRefusal == nil:

@@ -8,11 +8,12 @@ import (
 	"net"
 	"net/netip"
 	"slices"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/granttext"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -22,7 +23,7 @@ import (
 // explainOtherInterface explains a frame that has an address of another interface of the workload. No grant is meant for that.
 func (c dropCase) explainOtherInterface() (e dropExplanation, isOwn bool) {
 	const ownAddress = "port security drops the frames from %s, which is the workload's own address on %s"
-	isAboutSource := c.reason == DropForwarded || c.reason == DropForeignAddress
+	isAboutSource := c.reason == DropForwarded || c.reason == DropForeignAddress || c.reason == DropAddressFamily && c.addr.IsGlobalUnicast()
 	for _, other := range c.OtherNICs {
 		switch {
 		case (c.reason == DropForeignMAC || c.reason == DropUnknownStation) && c.sample.SourceMAC == other.MAC:
@@ -68,7 +69,7 @@ func (c dropCase) withGrants(e dropExplanation, propose func(free []netip.Addr) 
 		e.remedies = append(e.remedies, c.remediesForOthersAddress()...)
 	case len(free) == 0:
 		e.remedies = append(e.remedies, manualStep(uncheckedOnSegment))
-	case c.refusal == nil:
+	case c.review.Refusal == nil:
 		e.remedies = append(e.remedies, manualStep(uncheckedWithController))
 	default:
 		e.remedies = append(e.remedies, propose(free)...)
@@ -82,7 +83,7 @@ const (
 	uncheckedWithController = "run this command again for a grant, when the controller can say whether another workload has the address"
 )
 
-func (c dropCase) isRefused() bool { return c.refusal != nil && *c.refusal != "" }
+func (c dropCase) isRefused() bool { return c.review.Refusal != nil && *c.review.Refusal != "" }
 
 func refusedGrant(refusal string) string {
 	return "correct the workload's configuration; no range or privilege would admit these frames, because " + refusal
@@ -95,7 +96,7 @@ func (c dropCase) remediesForOthersAddress() []finding.Remedy {
 	case c.addr == c.Gateway && c.Claimed:
 		step = "give the workload another address; " + granttext.GatewayNeeds
 	case c.isRefused():
-		step = refusedGrant(*c.refusal)
+		step = refusedGrant(*c.review.Refusal)
 	case isReserved:
 		step = "stop using that address on this interface"
 	}
@@ -131,7 +132,11 @@ func explainForeignAddress(c dropCase) dropExplanation {
 			condition = "if the grant's addresses are the workload's own and outside the DHCP pool, "
 		}
 		virtual := c.grantVirtualIPs(condition+"grant a virtual IP", c.VirtualIPs, free)
-		return slices.Concat(c.adoption(condition, free), c.remediesForUnseenLease(), []finding.Remedy{virtual})
+		remedies := slices.Concat(c.adoption(condition, free), c.remediesForUnseenLease(), []finding.Remedy{virtual})
+		if c.HasDHCP && c.addr.Is4() {
+			return append(remedies, c.auditMode("if it leases several addresses, as a VPN server may for its clients, ")...)
+		}
+		return remedies
 	})
 }
 
@@ -184,43 +189,71 @@ func (c dropCase) explainOffLinkClaim(cause string) dropExplanation {
 		return explainedBy(cause, fmt.Sprintf("a routed prefix allows no %s for the address: %s", c.neighborProtocol(), stopClaiming), c.auditMode("")...)
 	}
 	e := explainedBy(cause, "use an address of this network; if the address is another interface's: "+stopClaiming)
-	return c.withGrants(e, func([]netip.Addr) []finding.Remedy {
-		return c.routing(c.ifBehindWorkload() + "do that and ")
-	})
+	return c.withGrants(e, func([]netip.Addr) []finding.Remedy { return c.routing("do that and ") })
 }
 
-// routing grants only the address that was seen and checked. No probe tells a host behind the workload from one behind the
-// site's routers, so a person has to.
-func (c dropCase) routing(condition string) []finding.Remedy {
-	text := condition + "grant that address, or the prefix that the site's administrator names,"
-	routed := c.grantPrivileges(grantRoutedPrefix, text, podnet.Privileges{RoutedPrefixes: []netip.Prefix{hostPrefix(c.addr)}})
+// routing returns the remedies for an address of another subnet. firstStep precedes the grant in the text.
+func (c dropCase) routing(firstStep string) []finding.Remedy {
+	privileges, text := c.routedRequest(firstStep)
+	routed := c.grantPrivileges(grantRoutedPrefix, text, privileges)
+	if c.hasGrantedPrefix() { // Its width isn't known, so only a request for everything covers further hosts.
+		routed = c.withRequest(grantRoutedPrefix, manualStep(text), selection.ApplianceAnnotation, c.annotationFor(podnet.Appliance{All: true}))
+	}
 	return append([]finding.Remedy{routed}, c.auditMode(ifBalancer)...)
 }
 
-func (c dropCase) ifBehindWorkload() string {
-	return fmt.Sprintf("only if the site routes %s through this workload, ", c.addr)
+// hasGrantedPrefix reports whether the namespace may route the address already. Such a grant names a subnet, unlike the answer
+// of a controller that is too old to say.
+func (c dropCase) hasGrantedPrefix() bool {
+	return c.OffLink && len(c.wantedAddrs()) > 0 && !c.review.LacksGrant && len(c.review.Subnets) > 0
+}
+
+// routedRequest returns the prefix to route, with the advice. That is the subnet of the workload's other NIC, unless it has
+// addresses of this link or the infrastructure. No probe shows which way the site routes, so a person has to decide.
+func (c dropCase) routedRequest(firstStep string) (privileges podnet.Privileges, text string) {
+	prefix, hosts := hostPrefix(c.addr), c.addr.String()
+	step := "grant that address (for further hosts, write their prefix in its place everywhere)"
+	onLink := slices.Concat(c.Subnets, c.review.Subnets)
+	isOwn := c.Claimed || slices.ContainsFunc(c.OtherNICs, func(other NIC) bool { return slices.Contains(other.Addrs, c.addr) })
+	for _, subnet := range c.OtherSubnets {
+		if !isOwn && subnet.Contains(c.addr) && !slices.ContainsFunc(onLink, subnet.Overlaps) && c.owners.reservedFor(subnet) == "" {
+			prefix, hosts = subnet, fmt.Sprintf("%s and the rest of %s", c.addr, subnet)
+			step = "grant that subnet of its other NIC"
+		}
+	}
+	if c.hasGrantedPrefix() {
+		step = "use the privileges that its namespace is granted"
+	}
+	text = fmt.Sprintf("only if the site routes %s through this workload, %s%s", hosts, firstStep, step)
+	return podnet.Privileges{RoutedPrefixes: []netip.Prefix{prefix}}, text
 }
 
 const ifBalancer = "if it forwards other hosts' packets, as a direct-return balancer does, "
 
 // grantUnknownPrefix is the remedy for a router whose prefixes aren't known, or weren't checked.
-const grantUnknownPrefix = "if the workload is meant to be a router, grant it routedPrefixes for the hosts behind it (docs/guides/appliances.md)"
+const grantUnknownPrefix = "if the workload is meant to be a router, it needs routedPrefixes for the hosts behind it on each of its networks, " +
+	"which take a grant and the annotation " + selection.ApplianceAnnotation + " when it starts (docs/guides/appliances.md)"
 
 func explainForwarded(c dropCase) dropExplanation {
 	e := explainedBy(fmt.Sprintf("it sent packets from %s, which port security drops", c.addr), "have the workload translate their source to its own address")
-	return c.withGrants(e, func([]netip.Addr) []finding.Remedy { return c.routing(c.ifBehindWorkload()) })
+	return c.withGrants(e, func([]netip.Addr) []finding.Remedy { return c.routing("") })
 }
 
 func explainOtherDestination(c dropCase) dropExplanation {
 	e := explainedBy("port security drops packets that are sent to this interface for other addresses than its own; their sender may have a wrong route",
 		"correct the route of the host that sends them")
 	if !c.addr.IsValid() { // Only audit mode has a sample.
-		e.remedies = append(e.remedies, manualStep(grantUnknownPrefix))
+		step := grantUnknownPrefix
+		if c.evidence.Subject != nil && c.annotation(selection.ApplianceAnnotation) == "" {
+			step = "if the workload is meant to be a router, " + c.restartWith(selection.ApplianceAnnotation, "true") +
+				", without which it gets no privileges; its namespace must have routedPrefixes on each of its networks (docs/guides/appliances.md)"
+		}
+		e.remedies = append(e.remedies, manualStep(step))
 		return e
 	}
 	return c.withGrants(e, func(free []netip.Addr) []finding.Remedy {
 		if c.OffLink {
-			return c.routing(c.ifBehindWorkload())
+			return c.routing("")
 		}
 		return []finding.Remedy{c.grantVirtualIPs(fmt.Sprintf("if the workload should have %s, grant a virtual IP", c.addr), c.VirtualIPs, free)}
 	})
@@ -230,27 +263,30 @@ func explainAddressFamily(c dropCase) dropExplanation {
 	if slices.Contains(c.Stations, c.sample.SourceMAC) {
 		return explainedBy("port security drops the IPv6 packets of stations", "use IPv4", c.auditMode("")...)
 	}
-	const cause = "port security drops the frames from %s, because the interface has no %s"
-	if c.addr.Is4() {
-		text := `if the workload needs IPv4 and the network has a DHCPv4 server, remove "ipv4": "off" from the network's ipam, and ` + c.restart()
-		remedy := enableIPv4.with(text, c.evidence.networkPatches(map[string]any{"ipam.ipv4": nil})...)
-		return dropExplanation{fmt.Sprintf(cause, c.addr, "IPv4"), []finding.Remedy{remedy}}
+	conf := nadconfig.Read(podnet.NADName(c.NADKey), c.evidence.NADConfig, c.evidence.PluginType).Conf // It may be newer than the workload.
+	family, kind := "IPv4", enableIPv4
+	if c.addr.Is6() {
+		family, kind = "IPv6", enableIPv6
 	}
 	settings := map[string]any{}
-	steps := []string{"if the workload needs IPv6"}
-	if c.IsVM && !c.IsWatched { // It gets no IPv6 even on a network that has it.
+	text := "if the workload needs " + family
+	if c.addr.Is4() && (conf == nil || conf.DHCP.IPv4 == podnet.IPv4Off) {
+		settings["ipam.ipv4"] = nil
+		text += ` and the network has a DHCPv4 server, remove "ipv4": "off" from the network's ipam`
+	}
+	if c.addr.Is6() && c.IsVM && !c.IsWatched { // It gets no IPv6 even on a network that has it.
 		settings["learn"] = podnet.LearnAuto
-		steps = append(steps, turnLearningOn)
+		text += ", " + turnLearningOn
 	}
-	if !c.evidence.networkHasIPv6() { // It may have got it since the workload started.
+	if c.addr.Is6() && (conf == nil || !conf.DHCP.HasIPv6()) {
 		settings["ipam.ipv6"] = podnet.IPv6Auto
-		steps = append(steps, `set "ipv6": "auto" in the network's ipam`)
+		text += `, set "ipv6": "auto" in the network's ipam`
 	}
+	cause := fmt.Sprintf("port security drops the frames from %s, because the interface has no %s", c.addr, family)
 	if len(settings) == 0 {
-		return explainedBy(fmt.Sprintf(cause, c.addr, "IPv6"), "the network has IPv6 by now: if the workload needs it, "+c.restart())
+		return explainedBy(cause, fmt.Sprintf("the network has %s by now: if the workload needs it, %s", family, c.restart()))
 	}
-	remedy := enableIPv6.with(strings.Join(steps, ", ")+", and "+c.restart(), c.evidence.networkPatches(settings)...)
-	return dropExplanation{fmt.Sprintf(cause, c.addr, "IPv6"), []finding.Remedy{remedy}}
+	return dropExplanation{cause, []finding.Remedy{kind.with(text+", and "+c.restart(), c.evidence.networkPatches(settings)...)}}
 }
 
 func explainSiblingAddress(c dropCase) dropExplanation {

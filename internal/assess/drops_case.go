@@ -44,7 +44,7 @@ func newDropCase(d Drop, e Evidence) dropCase {
 	e.Namespace = port.Namespace
 	e.NADKey = port.NADKey
 	c := dropCase{DropFacts: *d.Facts, DropPort: port, reason: DropReason(d.Reason), owners: ownersAround(port, e)}
-	c.grantee = grantee{evidence: e, network: port.Network, subnets: slices.Concat(port.Subnets, c.grantedSubnets), isGuest: port.IsVM, privileges: port.Granted}
+	c.grantee = grantee{evidence: e, network: port.Network, subnets: slices.Concat(port.Subnets, c.review.Subnets), isGuest: port.IsVM, privileges: port.Granted}
 	if len(d.Samples) > 0 {
 		c.sample = d.Samples[len(d.Samples)-1]
 	}
@@ -119,7 +119,7 @@ func AddressesToCheck(drops []Drop) (addrs []netip.Addr) {
 // these texts, and withdraw the remedy themselves if the controller refuses the request.
 func DescribeDrop(d Drop, holders map[netip.Addr]string) Drop {
 	c := newDropCase(d, Evidence{Node: &Node{Holders: holders}})
-	c.refusal = new("")
+	c.review.Refusal = new("")
 	e := c.explain()
 	for i, remedy := range e.remedies {
 		for _, change := range remedy.Changes {

@@ -31,10 +31,8 @@ type DropFacts struct {
 	AdoptionRejection string   `json:"adoptionRejection,omitempty"`
 	Port              DropPort `json:"port"`
 
-	// refusal is the controller's RequestRefusal for the Drop's Request.
-	refusal *string
-	// grantedSubnets is from the same answer.
-	grantedSubnets []netip.Prefix
+	// review is the controller's answer about the Drop's Request.
+	review GrantReview
 }
 
 // DropPort describes the port whose frames are dropped, as its node has set it up.
@@ -69,6 +67,8 @@ type DropPort struct {
 	// OtherNICs are the workload's other ports on our networks.
 	OtherNICs []NIC          `json:"otherNICs,omitempty"`
 	Cluster   ClusterNetwork `json:"cluster,omitzero"`
+	// OtherSubnets are those of the OtherNICs that are on other segments.
+	OtherSubnets []netip.Prefix `json:"otherSubnets,omitempty"`
 }
 
 // NIC is a workload's port on one of our networks.

@@ -104,10 +104,10 @@ func (c dropCase) remedyForVirtualMAC() finding.Remedy {
 	case len(c.VirtualIPs) == 0:
 		return manualStep("give the workload a virtual IP, and grant it virtualMACs (docs/guides/virtual-ips.md)")
 	case c.isRefused():
-		return manualStep(refusedGrant(*c.refusal))
+		return manualStep(refusedGrant(*c.review.Refusal))
 	case c.Gateway.IsValid() && !wasAsked:
 		return manualStep(uncheckedOnSegment)
-	case c.refusal == nil:
+	case c.review.Refusal == nil:
 		return manualStep(uncheckedWithController)
 	}
 	const text = "if no other group on the network has this virtual router ID, grant the MAC address"

@@ -16,6 +16,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/granttext"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -27,7 +28,7 @@ func withDropFrom(reason DropReason, source string) *Evidence {
 	addr := netip.MustParseAddr(source)
 	subnet := netip.MustParsePrefix("10.1.192.0/24")
 	port := DropPort{NIC: NIC{Network: "lan"}, Namespace: "default", NADKey: e.NADKey, HasAddress: true, Subnets: []netip.Prefix{subnet}, Gateway: subnet.Addr().Next()}
-	facts := &DropFacts{OffLink: !subnet.Contains(addr), Port: port, refusal: new("")}
+	facts := &DropFacts{OffLink: !subnet.Contains(addr), Port: port, review: GrantReview{Refusal: new("")}}
 	e.Subject.Labels = map[string]string{"app": "web", templateHashLabel: "5d9"}
 	e.Node.Drops = []Drop{{Reason: string(reason), Samples: []Frame{{Source: addr}}, Facts: facts}}
 	e.Node.Holders = map[netip.Addr]string{addr: ""}
@@ -81,10 +82,33 @@ func TestRemediesForAddresses(t *testing.T) {
 	}
 	unasked := func(e *Evidence, _ *DropFacts) { e.Node.Holders = nil }
 	cutOff := func(e *Evidence, _ *DropFacts) { e.Node.Site = &Reply{Error: "silent"} }
-	unreviewed := func(_ *Evidence, f *DropFacts) { f.refusal = nil }
-	refused := func(_ *Evidence, f *DropFacts) { f.refusal = new("a stopped VM keeps it") }
+	unreviewed := func(_ *Evidence, f *DropFacts) { f.review.Refusal = nil }
+	refused := func(_ *Evidence, f *DropFacts) { f.review.Refusal = new("a stopped VM keeps it") }
 	noSubnet := func(_ *Evidence, f *DropFacts) { f.Port.Subnets = nil }
 	gaveUp := func(e *Evidence, f *DropFacts) { e.Node.Drops[0].Ended, f.Port.HasAddress = true, false }
+	otherNIC := func(own string) change {
+		return func(_ *Evidence, f *DropFacts) {
+			addr := netip.MustParsePrefix(own)
+			f.Port.OtherNICs = []NIC{{Network: "branch", Addrs: []netip.Addr{addr.Addr()}}}
+			f.Port.OtherSubnets = []netip.Prefix{addr.Masked()}
+		}
+	}
+	branch := otherNIC("10.244.1.1/24")
+	noGateway := func(_ *Evidence, f *DropFacts) { f.Port.Gateway = netip.Addr{} }
+	withDHCP := func(_ *Evidence, f *DropFacts) { f.Port.HasDHCP = true }
+	ipv6Only := func(e *Evidence, _ *DropFacts) {
+		e.NADConfig, _ = nadconfig.Edit(e.NADConfig, e.PluginType, map[string]any{"ipam.ipv4": "off", "ipam.ipv6": "auto"})
+	}
+	appliance := func(e *Evidence, _ *DropFacts) { e.Subject.Annotations[selection.ApplianceAnnotation] = "true" }
+	answer := func(c Controller) change {
+		c.RequestRefusal = new("")
+		return func(e *Evidence, _ *DropFacts) { e.Node.Drops[0] = e.Node.Drops[0].Reviewed(&c) }
+	}
+	link := []netip.Prefix{netip.MustParsePrefix("10.1.192.0/24")}
+	granted := answer(Controller{GrantedSubnets: link})
+	lacking := answer(Controller{GrantedSubnets: link, Proposal: &granttext.Proposal{}})
+	invalid := answer(Controller{GrantedSubnets: link, ObjectProblems: []ObjectProblem{{Kind: "NetworkGrant"}}})
+	const routing = "grant-routed-prefix grant-audit-mode"
 	for name, c := range map[string]struct {
 		reason      DropReason
 		source      string
@@ -111,6 +135,26 @@ func TestRemediesForAddresses(t *testing.T) {
 		"routed to the cluster": {DropForwarded, remote, []change{clusterRoute}, "", "belongs to the cluster network"},
 		"of a node's pods":      {DropForwarded, remote, []change{node(`{"spec":{"podCIDRs":["10.244.1.0/24"]}}`)}, "", "belongs to the cluster network"},
 		"loopback":              {DropForwarded, "127.0.0.1", nil, "", "no grant can have"},
+
+		"behind the other NIC":        {DropForwarded, remote, []change{branch}, routing, "- 10.244.1.0/24"},
+		"behind it, with IPv6":        {DropForwarded, "2001:db8:2::5", []change{otherNIC("2001:db8:2::1/64")}, routing, "- 2001:db8:2::/64"},
+		"not behind it":               {DropForwarded, "10.8.0.5", []change{branch}, routing, "- 10.8.0.5/32"},
+		"not behind it, with IPv6":    {DropForwarded, "2001:db8:17::2", []change{branch}, routing, "- 2001:db8:17::2/128"},
+		"behind it, beside a node":    {DropForwarded, remote, []change{branch, nodeAt("10.244.1.9")}, routing, "- 10.244.1.5/32"},
+		"its subnet has this link":    {DropForwarded, remote, []change{otherNIC("10.244.1.1/8"), noGateway}, routing, "- 10.244.1.5/32"},
+		"an alias on it":              {DropForeignAddress, remote, []change{branch, claimed}, routing, "- 10.244.1.5/32"},
+		"granted, but not requested":  {DropForwarded, remote, []change{granted}, "grant-audit-mode", `appliance: '{"default/lan":true}'`},
+		"granted since the start":     {DropForwarded, remote, []change{appliance, granted}, "grant-audit-mode", "is granted, and recreate the pod"},
+		"another prefix is granted":   {DropForwarded, remote, []change{lacking}, routing, "- 10.244.1.5/32"},
+		"an invalid grant":            {DropForwarded, remote, []change{invalid}, routing, "- 10.244.1.5/32"},
+		"an older controller":         {DropForwarded, remote, []change{answer(Controller{})}, routing, "- 10.244.1.5/32"},
+		"inbound, without annotation": {DropOtherDestination, remote, nil, "", `with the annotation ovn-dhcp-ipam/appliance: 'true'`},
+		"inbound, with it":            {DropOtherDestination, remote, []change{appliance}, "", "router, it needs routedPrefixes"},
+		"a further lease":             {DropForeignAddress, neighbor, []change{withDHCP, claimed}, "grant-virtual-ip grant-audit-mode", "VPN server"},
+		"a conflict in the pool":      {DropForeignAddress, neighbor, []change{withDHCP, claimed, held}, "", "another host"},
+		"no IPv4":                     {DropAddressFamily, remote, []change{ipv6Only}, "enable-ipv4", ""},
+		"IPv4 since the start":        {DropAddressFamily, remote, nil, "", "has IPv4 by now"},
+		"the other NIC's IPv4":        {DropAddressFamily, "10.244.1.1", []change{ipv6Only, branch}, "grant-audit-mode", "own address on network branch"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			e := withDropFrom(c.reason, c.source)

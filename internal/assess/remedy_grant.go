@@ -53,37 +53,33 @@ func (g grantee) grant(kind remedyKind, text string, p granttext.Proposal) findi
 
 // grantPrivileges returns the remedy that grants privileges, and has the workload ask for just these beside its present ones.
 func (g grantee) grantPrivileges(kind remedyKind, text string, privileges podnet.Privileges) finding.Remedy {
-	text += " to the whole namespace"
-	return g.grantOnRequest(kind, text, granttext.Proposal{Privileges: privileges}, selection.ApplianceAnnotation, g.annotationFor(privileges))
+	grant := g.grant(kind, text+" to the whole namespace", granttext.Proposal{Privileges: privileges})
+	return g.withRequest(kind, grant, selection.ApplianceAnnotation, g.annotationFor(podnet.Appliance{Privileges: privileges}))
 }
 
 // annotationFor returns the annotation that asks for privileges beside the present ones.
-func (g grantee) annotationFor(privileges podnet.Privileges) string {
-	if g.asksForAllPrivileges() {
-		return g.annotation(selection.ApplianceAnnotation)
+func (g grantee) annotationFor(wanted podnet.Appliance) string {
+	if pod := g.evidence.Subject; pod != nil {
+		request, _ := selection.Parse(pod.Annotations, pod.Namespace).StaticRequest(g.evidence.NADKey) // It is nil after an error.
+		if request != nil && request.Appliance != nil && request.Appliance.All {
+			return g.annotation(selection.ApplianceAnnotation)
+		}
 	}
-	all := granttext.Proposal{Privileges: granttext.SumOf(g.privileges, privileges)}
+	if wanted.All {
+		return g.annotationWith(selection.ApplianceAnnotation, true)
+	}
+	all := granttext.Proposal{Privileges: granttext.SumOf(g.privileges, wanted.Privileges)}
 	return g.annotationWith(selection.ApplianceAnnotation, all.WrittenPrivileges())
-}
-
-func (g grantee) asksForAllPrivileges() bool {
-	pod := g.evidence.Subject
-	if pod == nil {
-		return false
-	}
-	request, _ := selection.Parse(pod.Annotations, pod.Namespace).StaticRequest(g.evidence.NADKey) // It is nil after an error.
-	return request != nil && request.Appliance != nil && request.Appliance.All
 }
 
 // grantVirtualIPs is like grantPrivileges, for virtual IPs in addition to the present ones.
 func (g grantee) grantVirtualIPs(text string, present, further []netip.Addr) finding.Remedy {
 	value := g.annotationWith(selection.VirtualAnnotation, podnet.Texts(addrspan.Of(slices.Concat(present, further))))
-	return g.grantOnRequest(grantVirtualIP, text, granttext.Proposal{Addrs: further}, selection.VirtualAnnotation, value)
+	return g.withRequest(grantVirtualIP, g.grant(grantVirtualIP, text, granttext.Proposal{Addrs: further}), selection.VirtualAnnotation, value)
 }
 
-// grantOnRequest adds to a grant the annotation that asks for it, unless the workload has that already.
-func (g grantee) grantOnRequest(kind remedyKind, text string, p granttext.Proposal, key, value string) finding.Remedy {
-	r := g.grant(kind, text, p)
+// withRequest adds to a remedy the annotation that asks for what is granted, unless the workload has that already.
+func (g grantee) withRequest(kind remedyKind, r finding.Remedy, key, value string) finding.Remedy {
 	patch := g.templatePatch(key, value)
 	switch {
 	case g.annotation(key) == value:

@@ -67,9 +67,3 @@ func nestedIn(path string, value any) map[string]any {
 	}
 	return map[string]any{key: value}
 }
-
-// networkHasIPv6 reports whether the NAD is known to give new workloads IPv6.
-func (e Evidence) networkHasIPv6() bool {
-	conf := nadconfig.Read(podnet.NADName(e.NADKey), e.NADConfig, e.PluginType).Conf
-	return conf != nil && conf.DHCP.HasIPv6()
-}

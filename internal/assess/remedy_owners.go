@@ -16,7 +16,8 @@ import (
 
 // addressOwners knows who has an address. A remedy may grant only one that is known to be nobody's.
 type addressOwners struct {
-	reserved []reservedPrefix
+	// ofNodes is apart from the rest, because it is long and the same for all ports.
+	ofNodes, reserved []reservedPrefix
 	// holders is as in Node.
 	holders map[netip.Addr]string
 	// isCutOff says that the node doesn't reach the site, so that silence means nothing.
@@ -48,6 +49,7 @@ func ownersIn(e Evidence) (o addressOwners) {
 		}
 		o.reserve(clusterNetworkOwner, podSubnetsOf(node)...)
 	}
+	o.ofNodes, o.reserved = o.reserved, nil
 	return o
 }
 
@@ -89,9 +91,9 @@ func (o *addressOwners) reserve(owner string, prefixes ...netip.Prefix) {
 
 // reservedFor returns the part of the infrastructure that has an address in a prefix, or "".
 func (o addressOwners) reservedFor(prefix netip.Prefix) string {
-	for _, r := range o.reserved {
-		if r.Overlaps(prefix) {
-			return r.owner
+	for _, list := range [][]reservedPrefix{o.ofNodes, o.reserved} {
+		if i := slices.IndexFunc(list, func(r reservedPrefix) bool { return r.Overlaps(prefix) }); i >= 0 {
+			return list[i].owner
 		}
 	}
 	return ""

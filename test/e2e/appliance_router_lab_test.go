@@ -191,7 +191,7 @@ func (s routerSite) testRouterWithoutGrant(client, web routedHost) {
 	s.routeThrough(r, client, web)
 	stop := s.keepPinging(client.netns, web.addr)
 	s.waitForReport(0, s.traceArgs(r.pod, 0), "packets that are sent to this interface for other addresses",
-		"grant it routedPrefixes")
+		"restart the VM with the annotation "+selection.ApplianceAnnotation)
 	s.must(s.checkNoPingReply(client.netns, web.addr.String()))
 	stop()
 
@@ -212,7 +212,8 @@ func (s routerSite) testRouterWithoutGrant(client, web routedHost) {
 	for _, source := range []string{"172.17.0.2", "2001:db8:17::2"} {
 		s.waitForPodEvent(r.pod, podevent.ForwardedTrafficDropped, "it sent packets from "+source)
 	}
-	s.waitForReport(0, s.traceArgs(r.pod, 0), "- 172.17.0.2/32", "- 2001:db8:17::2/128", selection.ApplianceAnnotation)
+	// The example grants all prefixes on the branch, so only the annotation is missing there.
+	s.waitForReport(0, s.traceArgs(r.pod, 0), "- 172.17.0.2/32", "routes 2001:db8:17::2", selection.ApplianceAnnotation+`: '{"default/branch":true}'`)
 }
 
 // waitForTCP waits until a host can send data to port 8080 of another, in both families, and be seen with its own address.

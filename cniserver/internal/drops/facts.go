@@ -33,6 +33,9 @@ func (m *Monitor) describePort(p port) assess.DropPort {
 	facts := p.facts()
 	for _, other := range m.cfg.Attachments.OtherInterfaces(p.Attachment) {
 		facts.OtherNICs = append(facts.OtherNICs, m.portOf(other).nic())
+		if other.Segment() != p.Segment() {
+			facts.OtherSubnets = append(facts.OtherSubnets, m.portOf(other).subnets()...)
+		}
 	}
 	lease, _ := m.cfg.Lease(p.Attachment)
 	if p.Watched != nil && !lease.Server.IsValid() && p.Watched.State.Lease.Addr.IsValid() {

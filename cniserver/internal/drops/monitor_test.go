@@ -386,3 +386,20 @@ func TestSeriesExistBeforeTheFirstDrop(t *testing.T) {
 		}
 	})
 }
+
+// TestOtherSubnetsAreOnOtherSegments keeps a router from being offered a second subnet of its own VLAN.
+func TestOtherSubnetsAreOnOtherSegments(t *testing.T) {
+	for vlan, want := range map[int]int{0: 0, 20: 1} {
+		runNode(t, func(n *testNode) {
+			other := n.a
+			other.IfName = "net2"
+			other.VLAN = vlan
+			if err := n.cfg.Attachments.Put(other.Key(), other); err != nil {
+				n.t.Fatal(err)
+			}
+			if got := n.DescribeAudited(n.a).OtherSubnets; len(got) != want {
+				n.t.Errorf("VLAN %d: got %v, want %d subnets", vlan, got, want)
+			}
+		})
+	}
+}
