@@ -31,7 +31,9 @@ var errNoTap = errors.New("the bridge has no uplink that is up and that the kern
 // Capture records the ARP on a segment's uplinks during a test, and sends ARP probes (RFC 5227) there. These change no host's
 // ARP cache, and port security would drop them on a workload's port.
 type Capture struct {
-	on state.Segment
+	on         state.Segment
+	began      time.Time
+	broadcasts *broadcastLog
 	// taps are those to send on. They leave out the inactive members of a bond: the switch would flood a broadcast from one of
 	// these to the active member, where Open vSwitch passes it to the node's own workloads (bond_check_admissibility).
 	taps []*tap
@@ -51,7 +53,7 @@ func (p *Prober) WithCapture(ctx context.Context, on state.Segment, about []neti
 	defer listeners.Wait()
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	c := &Capture{on: on}
+	c := &Capture{on: on, began: time.Now(), broadcasts: &p.broadcasts}
 	for _, uplink := range uplinks {
 		t, err := p.openTap(uplink, true)
 		if err != nil {
@@ -142,6 +144,9 @@ func (c *Capture) write(as Identity, sender netip.Addr, target Neighbor, size in
 		source, replyTo := as(t)
 		frame := padded(ether.ARPRequest(replyTo, sender, target.Addr), target.MAC, size)
 		copy(frame[len(source):], source)
+		if target.MAC == nil && sender.IsUnspecified() {
+			c.broadcasts.add(broadcast{at: time.Now(), on: c.on, addr: target.Addr, replyTo: replyTo.String()})
+		}
 		// A virtual link reports that its other end has dropped the frame, which is an ordinary loss.
 		if _, err := t.socket.Write(ether.WithVLANTag(frame, c.on.VLAN)); err != nil && !errors.Is(err, syscall.ENOBUFS) {
 			c.err = err
@@ -149,36 +154,44 @@ func (c *Capture) write(as Identity, sender netip.Addr, target Neighbor, size in
 	}
 }
 
-// repliers returns the MAC addresses that have answered a probe for an address, in the packets after the first skip.
-func (c *Capture) repliers(as Identity, addr netip.Addr, skip int) (macs []string) {
+// repliers returns the MAC address of each reply for an address that counts, in the packets after the first skip.
+func (c *Capture) repliers(as Identity, addr netip.Addr, skip int, counts func(ARP) bool) (macs []string) {
 	for _, packet := range c.Recorded()[skip:] {
 		if !packet.IsReply || packet.IsOutgoing || packet.VLAN != c.on.VLAN || packet.Sender != addr {
 			continue
 		}
-		isForUs := slices.ContainsFunc(c.taps, func(t *tap) bool {
-			_, replyTo := as(t)
-			return packet.To == replyTo.String()
-		})
-		if isForUs {
+		if c.receivesAt(as, packet.To) && counts(packet) {
 			macs = append(macs, packet.SenderMAC)
 		}
 	}
 	return macs
 }
 
-// Probe returns the MAC address of a host if it replies, or else nil.
+// receivesAt reports whether an identity asks for replies to a MAC address.
+func (c *Capture) receivesAt(as Identity, mac string) bool {
+	return slices.ContainsFunc(c.taps, func(t *tap) bool {
+		_, replyTo := as(t)
+		return mac == replyTo.String()
+	})
+}
+
+// Probe returns the MAC address of a host if it replies, or else nil. If the target has no MAC address, a switch may reply for it.
 func (c *Capture) Probe(ctx context.Context, p Patience, as Identity, target Neighbor, size int) net.HardwareAddr {
-	return c.ask(ctx, p, as, target.Addr, func() { c.Send(ctx, as, target, size) })
+	send := func() { c.Send(ctx, as, target, size) }
+	if target.MAC == nil {
+		return c.ask(ctx, p, as, target.Addr, anyReply, send)
+	}
+	return c.poll(ctx, p, as, target.Addr, send)
 }
 
 // ask calls send until there is a reply for an address, and returns its MAC address, or else nil.
-func (c *Capture) ask(ctx context.Context, p Patience, as Identity, addr netip.Addr, send func()) net.HardwareAddr {
+func (c *Capture) ask(ctx context.Context, p Patience, as Identity, addr netip.Addr, counts func(ARP) bool, send func()) net.HardwareAddr {
 	const pollInterval = 10 * time.Millisecond
 	earlier := len(c.Recorded())
 	for try := 0; try < p.Tries && ctx.Err() == nil; try++ {
 		send()
 		for sent := time.Now(); time.Since(sent) < p.Wait && backoff.Sleep(ctx, pollInterval) == nil; {
-			if macs := c.repliers(as, addr, earlier); len(macs) > 0 {
+			if macs := c.repliers(as, addr, earlier, counts); len(macs) > 0 {
 				mac, _ := net.ParseMAC(macs[0]) // parseARP has formatted it
 				return mac
 			}

@@ -75,10 +75,12 @@ func (c *Capture) findRival(ctx context.Context, owner net.HardwareAddr, addr ne
 	if backoff.Sleep(ctx, answerTime) != nil {
 		return nil
 	}
-	others := slices.DeleteFunc(c.repliers(c.AsUplink, addr, 0), func(mac string) bool { return mac == owner.String() })
+	others := c.repliers(c.AsUplink, addr, 0, func(reply ARP) bool { return reply.SenderMAC != owner.String() })
+	slices.Sort(others)
+	others = slices.Compact(others)
 	for _, other := range others[:min(len(others), maxRivals)] {
 		mac, _ := net.ParseMAC(other) // parseARP has formatted it.
-		if bytes.Equal(mac, c.ask(ctx, lookupPatience, c.AsUplink, addr, func() { send(netip.IPv4Unspecified(), mac) })) {
+		if bytes.Equal(mac, c.poll(ctx, lookupPatience, c.AsUplink, addr, func() { send(netip.IPv4Unspecified(), mac) })) {
 			return mac
 		}
 	}

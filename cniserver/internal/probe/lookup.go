@@ -4,6 +4,7 @@
 package probe
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"net/netip"
@@ -33,7 +34,7 @@ func (c *Capture) SendLookup(ctx context.Context, addr netip.Addr) {
 
 // LookUp returns the MAC address that the node's switch gives for an address, or nil. That host may be gone.
 func (c *Capture) LookUp(ctx context.Context, p Patience, addr netip.Addr) net.HardwareAddr {
-	return c.ask(ctx, p, c.AsUplink, addr, func() { c.SendLookup(ctx, addr) })
+	return c.ask(ctx, p, c.AsUplink, addr, anyReply, func() { c.SendLookup(ctx, addr) })
 }
 
 // LookupOn returns the neigh.Lookup of a segment, for a question that a workload waits for. It is nil if no switch can answer there.
@@ -51,7 +52,7 @@ func (p *Prober) lookupOn(on state.Segment, awaitTurn func(context.Context) erro
 	return func(ctx context.Context, addr netip.Addr) (host net.HardwareAddr) {
 		// Without an uplink to send on, the probes alone decide.
 		_ = p.WithCapture(ctx, on, []netip.Addr{addr}, func(c *Capture) {
-			host = c.ask(ctx, lookupPatience, c.AsUplink, addr, func() {
+			host = c.ask(ctx, lookupPatience, c.AsUplink, addr, anyReply, func() {
 				if awaitTurn(ctx) == nil {
 					c.write(c.AsUplink, lookupSender(), Neighbor{Addr: addr}, 0)
 				}
@@ -74,11 +75,14 @@ func (p *Prober) Locate(ctx context.Context, link *rawlink.Link, on state.Segmen
 	return host, err
 }
 
-// Confirm returns neigh.ErrSilent unless a host that Locate has just found answers by itself.
+// Confirm returns neigh.ErrSilent unless a host that Locate has just found answers by itself. A switch may still owe a reply to
+// each of Locate's broadcasts, so the host has to answer more often than that.
 func Confirm(ctx context.Context, link *rawlink.Link, host Neighbor) error {
-	isThere, err := neigh.NewProbeQuery(link, link.HardwareAddr(), host.Addr).Poll(ctx, host.MAC, neigh.Holder)
-	if !isThere && err == nil {
-		return neigh.ErrSilent
+	query := neigh.NewProbeQuery(link, link.HardwareAddr(), host.Addr)
+	for range neigh.Neighbor.Tries + 1 {
+		if isThere, err := query.Poll(ctx, host.MAC, neigh.Holder); !isThere {
+			return cmp.Or(err, neigh.ErrSilent)
+		}
 	}
-	return err
+	return nil
 }

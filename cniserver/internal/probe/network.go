@@ -127,8 +127,8 @@ func (q *inquiry) findHost(ctx context.Context) (net.HardwareAddr, error) {
 		policy.SkipsNoTry = q.MayBeFailover
 		return neigh.DetectConflict(ctx, q.conn, neigh.Probe{Addr: q.Addr, Sender: q.sender, Owner: q.NIC.HardwareAddr(), LookUp: q.lookUp}, policy)
 	}
-	holder, err := q.locate(ctx, q.Addr, neigh.Holder)
-	if holder.MAC == nil || q.AcceptsProxy {
+	if q.AcceptsProxy {
+		holder, err := q.locate(ctx, q.Addr, neigh.Holder)
 		return holder.MAC, err
 	}
 	broadcast, err := q.queryFor(q.Addr, arpSenderOf(q.NIC))
@@ -139,7 +139,7 @@ func (q *inquiry) findHost(ctx context.Context) (net.HardwareAddr, error) {
 	if q.Addr.Is4() {
 		pollSender = q.pollSender
 	}
-	return broadcast.FindLiveHost(ctx, holder.MAC, pollSender, nil)
+	return broadcast.FindLiveHost(ctx, q.lookUp, pollSender)
 }
 
 // findGateway returns the gateway if it answers by itself, since a leaf that is cut off may still answer for it. If it answers a

@@ -38,7 +38,8 @@ const (
 type Prober struct {
 	links links.Opener
 	// standby paces StillAnswers.
-	standby *rate.Limiter
+	standby    *rate.Limiter
+	broadcasts broadcastLog
 }
 
 // New returns a Prober.

@@ -6,6 +6,7 @@ package simnet
 import (
 	"net"
 	"net/netip"
+	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 )
@@ -17,6 +18,8 @@ type Leaf struct {
 	DropsProbes bool
 	// AnswersUnicast says that unicast requests other than probes are both answered and forwarded.
 	AnswersUnicast bool
+	// ProbeDelay is how long a busy control plane takes to answer a probe.
+	ProbeDelay time.Duration
 }
 
 // Leaves returns the known kinds by name. Those of Linux follow br_do_proxy_suppress_arp in net/bridge/br_arp_nd_proxy.c.
@@ -63,7 +66,12 @@ func (f *fabric) suppress(from *netInterface, p ether.ARP, isUnicast bool) bool 
 	case !isKnown, p.Sender == p.Target, isUnicast && !f.AnswersUnicast:
 		return false
 	case holder.port != from:
-		from.send(ether.ARPFrame(ether.ARPOpReply, p.SenderMAC, holder.mac, p.Target, p.SenderMAC, p.Sender), nil)
+		var delay time.Duration
+		if p.Sender.IsUnspecified() {
+			delay = f.ProbeDelay
+		}
+		reply := ether.ARPFrame(ether.ARPOpReply, p.SenderMAC, holder.mac, p.Target, p.SenderMAC, p.Sender)
+		from.segment.after(delay, func() { from.send(reply, nil) })
 	}
 	return !isUnicast
 }

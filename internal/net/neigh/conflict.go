@@ -36,8 +36,9 @@ func DetectConflict(ctx context.Context, c rawlink.Conn, probe Probe, policy Pol
 	if err := c.SelectFamily(probe.Addr); err != nil {
 		return nil, err
 	}
+	counted := newTally(NewProbeQuery(c, probe.Sender, probe.Addr))
 	for n := 1; ; n++ {
-		r := probeRound{conn: c, probe: probe, policy: policy}
+		r := probeRound{conn: counted, probe: probe, policy: policy}
 		if err := r.findHost(ctx); err != nil && !errors.Is(err, rawlink.ErrNoAnswer) {
 			return nil, fmt.Errorf("probe %s: %w", probe.Addr, err)
 		}
@@ -54,7 +55,7 @@ func DetectConflict(ctx context.Context, c rawlink.Conn, probe Probe, policy Pol
 
 // probeRound is one series of probes with which DetectConflict asks whether another host has an address.
 type probeRound struct {
-	conn   rawlink.Conn
+	conn   *tally
 	probe  Probe
 	policy Policy
 	// otherHost is the result: the MAC address of the conflicting host, or nil.
@@ -72,8 +73,7 @@ func (r *probeRound) findHost(ctx context.Context) error {
 	if r.otherHost == nil || r.isTentative || r.policy.AcceptsProxy {
 		return err
 	}
-	q := NewProbeQuery(r.conn, r.probe.Sender, r.probe.Addr)
-	r.otherHost, err = q.FindLiveHost(ctx, r.otherHost, q.SenderIP, r.probe.Owner)
+	r.otherHost, err = pollRepliers(ctx, r.conn, r.otherHost, r.conn.query.SenderIP, r.probe.Owner)
 	return err
 }
 
@@ -129,8 +129,7 @@ func (r *probeRound) runWithNextHop(ctx context.Context) error {
 }
 
 func (r *probeRound) sendProbe() error {
-	q := NewProbeQuery(r.conn, r.probe.Sender, r.probe.Addr)
-	if err := q.sendRequest(); r.policy.FailOnSendError || rawlink.IsLinkGone(err) {
+	if err := r.conn.query.sendRequest(); r.policy.FailOnSendError || rawlink.IsLinkGone(err) {
 		return err
 	}
 	return nil

@@ -13,7 +13,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
 )
 
-// TestBusyBudgetSkipsNoProbe checks many addresses at once. Their holders answer only the last probe.
+// TestBusyBudgetSkipsNoProbe checks many addresses at once. Their holders answer only the last broadcast, and the unicasts.
 func TestBusyBudgetSkipsNoProbe(t *testing.T) {
 	for _, checks := range []int{4, 40} {
 		synctest.Test(t, func(t *testing.T) {
@@ -26,7 +26,11 @@ func TestBusyBudgetSkipsNoProbe(t *testing.T) {
 			var running sync.WaitGroup
 			for range checks {
 				running.Go(func() {
-					c := newConn(replies{NewLease4.Tries: arpReply(otherMAC, addr4), NewLease4.Tries + 1: arpReply(otherMAC, addr4)})
+					script := replies{}
+					for polls := range NewLease4.Tries + 1 {
+						script[NewLease4.Tries+polls] = arpReply(otherMAC, addr4)
+					}
+					c := newConn(script)
 					if got, err := DetectConflict(ctx, c, Probe{Addr: addr4, Sender: senderMAC}, NewLease4); !bytes.Equal(got, otherMAC) {
 						t.Errorf("one of %d checks has missed the conflict after %d probes (%v)", checks, c.sent, err)
 					}

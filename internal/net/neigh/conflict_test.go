@@ -92,7 +92,8 @@ func TestPolicies(t *testing.T) {
 		took    time.Duration
 	}{
 		"lease, free":                {NewLease4, addr4, nil, nil, 3, 450 * ms},
-		"lease, in use":              {NewLease4, addr4, replies{2: other, 3: other}, otherMAC, 3, 172 * ms},
+		"lease, in use":              {NewLease4, addr4, replies{2: other, 3: other, 4: other}, otherMAC, 4, 173 * ms},
+		"lease, a leaf replies late": {NewLease4, addr4, replies{2: other, 3: other}, nil, 8, 872 * ms},
 		"lease, only a leaf replies": {NewLease4, addr4, replies{1: other}, nil, 6, 721 * ms},
 		"lease, reflected":           {NewLease4, addr4, replies{1: arpReply(senderMAC, addr4)}, nil, 3, 450 * ms},
 		"IPv6 lease, free":           {NewLease6, addr6, nil, nil, 1, time.Second},
@@ -108,7 +109,7 @@ func TestPolicies(t *testing.T) {
 		"static, in use":             {StaticAddress, addr4, replies{1: other, 2: other, 3: other, 4: other, 5: other, 6: other}, otherMAC, 6, 2066 * ms},
 		"static, owner":              {StaticAddress, addr4, replies{1: owner}, nil, 1, ms},
 		"stored, free":               {StoredLease, addr4, nil, nil, 12, 1200 * ms},
-		"stored, last round":         {StoredLease, addr4, replies{1: owner, 6: other, 7: other}, otherMAC, 7, 423 * ms},
+		"stored, last round":         {StoredLease, addr4, replies{1: owner, 6: other, 7: other, 8: other, 9: other, 10: other, 11: other, 12: other}, otherMAC, 12, 428 * ms},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			c, start := newConn(test.replies), time.Now()

@@ -23,18 +23,28 @@ const (
 	maxPolled = 4
 )
 
-// replierSearch is the state of Query.FindLiveHost.
+// replierSearch is the state of pollRepliers.
 type replierSearch struct {
-	broadcast Query
+	*tally
 	// pending have replied, and are yet to be polled. dismissed are gone, or are no conflict.
 	pending, dismissed []net.HardwareAddr
 }
 
-// FindLiveHost returns a host that answers for the target by unicast, or nil. first has just replied to the Query's broadcast, but
-// that may have been a switch with an old entry, ahead of the real holder. pollSender is the sender address of the unicasts, and
-// owner is an optional MAC address that doesn't count.
-func (q Query) FindLiveHost(ctx context.Context, first net.HardwareAddr, pollSender netip.Addr, owner net.HardwareAddr) (net.HardwareAddr, error) {
-	s := replierSearch{broadcast: q, pending: []net.HardwareAddr{first}, dismissed: []net.HardwareAddr{q.SenderMAC, owner}}
+// FindLiveHost is Locate for a host that also answers by unicast. pollSender is the sender address of the unicasts.
+func (q Query) FindLiveHost(ctx context.Context, lookUp Lookup, pollSender netip.Addr) (net.HardwareAddr, error) {
+	counted := newTally(q)
+	first, err := counted.query.Locate(ctx, lookUp, Holder)
+	if first == nil {
+		return nil, err
+	}
+	return pollRepliers(ctx, counted, first, pollSender, nil)
+}
+
+// pollRepliers returns a host that answers for the target by unicast, or nil. first has just replied to a broadcast, but that may
+// have been a switch with an old entry, ahead of the real holder. owner is an optional MAC address that doesn't count.
+func pollRepliers(ctx context.Context, counted *tally, first net.HardwareAddr, pollSender netip.Addr, owner net.HardwareAddr) (net.HardwareAddr, error) {
+	q := counted.query
+	s := replierSearch{tally: counted, pending: []net.HardwareAddr{first}, dismissed: []net.HardwareAddr{q.SenderMAC, owner}}
 	for polled, repeated := 0, 0; len(s.pending) > 0 || repeated < furtherTries; {
 		if len(s.pending) == 0 {
 			repeated++
@@ -56,7 +66,7 @@ func (q Query) FindLiveHost(ctx context.Context, first net.HardwareAddr, pollSen
 
 // collect notes the sender of a reply to the broadcast. It never ends a wait.
 func (s *replierSearch) collect(frame []byte) bool {
-	if mac, ok := s.broadcast.parseReply(frame); ok && !containsMAC(s.pending, mac) && !containsMAC(s.dismissed, mac) && len(s.pending) <= maxPolled {
+	if mac, ok := s.query.parseReply(frame); ok && !containsMAC(s.pending, mac) && !containsMAC(s.dismissed, mac) && len(s.pending) <= maxPolled {
 		s.pending = append(s.pending, mac)
 	}
 	return false
@@ -65,23 +75,32 @@ func (s *replierSearch) collect(frame []byte) bool {
 // pollNext asks the first pending host by unicast, and returns who answers. If nobody does, it dismisses that host, and the error
 // is rawlink.ErrNoAnswer.
 func (s *replierSearch) pollNext(ctx context.Context, sender netip.Addr) (host net.HardwareAddr, err error) {
-	poll := s.broadcast
+	poll := s.query
 	poll.SenderIP = sender
 	poll.To = s.pending[0]
 	isAnswer := func(frame []byte) bool {
-		if mac, ok := poll.parseReply(frame); ok && !containsMAC(s.dismissed, mac) {
-			host = mac
-			return true
-		}
-		return s.collect(frame)
+		s.collect(frame)
+		mac, ok := poll.parseReply(frame)
+		host = mac
+		return ok && !containsMAC(s.dismissed, mac)
 	}
 	err = rawlink.Await(ctx, poll.Conn, duplicateWait, s.collect)
-	for try := 0; try < Holder.Tries && errors.Is(err, rawlink.ErrNoAnswer); try++ {
+	for answers, silences := 0, 0; silences < Holder.Tries && (err == nil || errors.Is(err, rawlink.ErrNoAnswer)); {
 		err = sendAndAwait(ctx, poll, Holder.WaitFor(poll.Target), isAnswer)
+		if err != nil {
+			silences++
+			continue
+		}
+		answers++
+		silences = 0
+		mayAnswerBroadcast := sender == s.query.SenderIP && max(answers, s.replies[string(host)]) <= s.broadcasts
+		if !mayAnswerBroadcast {
+			return host, nil
+		}
 	}
 	s.pending = s.pending[1:]
 	s.dismissed = append(s.dismissed, poll.To)
-	return host, err
+	return nil, err
 }
 
 // sendAndAwait sends a request as a first transmission, which the node's limit on sent frames never skips.
