@@ -8,8 +8,13 @@ import (
 	"testing"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/simnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // sendAsDouble has a host elsewhere on the VLAN broadcast with a workload's addresses, and then fall silent.
@@ -107,4 +112,79 @@ func TestOnlyALivePodIsAnnouncedAgain(t *testing.T) {
 			}
 		}
 	})
+}
+
+// keepSending has some hosts broadcast an ARP request once a second.
+func (s *simulation) keepSending(d time.Duration, hosts ...*simnet.Host) {
+	for range d / time.Second {
+		for _, h := range hosts {
+			h.SendRequest(s.Gateway.Addr())
+			time.Sleep(time.Second / time.Duration(len(hosts)))
+		}
+	}
+}
+
+func namesMACInUse(pod *corev1.Pod) bool {
+	problems := entryproblem.Node.Read(pod.Annotations[podnet.Annotation])[simNADKey].Problems
+	return slices.ContainsFunc(problems, func(p entryproblem.Problem) bool { return p.Causes == assess.MACInUse.Name })
+}
+
+// TestLiveDoubleIsReported switches the original of an imported workload on again.
+func TestLiveDoubleIsReported(t *testing.T) {
+	for name, add := range map[string]func(*simulation) *simWorkload{
+		"pod":   (*simulation).addPod,
+		"guest": func(s *simulation) *simWorkload { return s.addGuest() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, 4, usualNoise, func(s *simulation) {
+				w := add(s)
+				s.awaitReachable()
+				s.waitUpTo(time.Minute)
+				original := s.AddHost(w.MAC, w.Addr())
+				s.keepSending(80*time.Second, w.Host, original)
+				for range 40 {
+					if !namesMACInUse(s.podOf(w)) {
+						s.t.Fatalf("the entry doesn't name the cause: %s", s.podOf(w).Annotations[podnet.Annotation])
+					}
+					s.keepSending(10*time.Second, w.Host, original)
+				}
+				original.SetPaused(true)
+				s.within(3*time.Minute, "the end of the report", func() bool { return !namesMACInUse(s.podOf(w)) })
+				s.awaitReachable()
+			})
+		})
+	}
+}
+
+// TestOwnFramesAreNoDouble has a guest's own frames arrive on the uplink.
+func TestOwnFramesAreNoDouble(t *testing.T) {
+	for name, change := range map[string]func(*simulation, *simWorkload){
+		"migration":  func(s *simulation, w *simWorkload) { s.AddNode("node2").AddPort("target").TakeOver(w.Host) },
+		"reflection": func(s *simulation, _ *simWorkload) { s.node.Reflect() },
+		"passing reflections": func(s *simulation, w *simWorkload) {
+			for range 5 {
+				repair := s.node.Reflect()
+				s.keepSending(35*time.Second, w.Host)
+				repair()
+				s.keepSending(25*time.Second, w.Host)
+			}
+		},
+		"bond": func(s *simulation, _ *simWorkload) {
+			s.stopDaemon()
+			s.node.AddStandbyUplink()
+			s.startDaemon()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, 2, usualNoise, func(s *simulation) {
+				w := s.addGuest()
+				s.awaitReachable()
+				change(s, w)
+				s.keepSending(5*time.Minute, w.Host)
+				if slices.ContainsFunc(s.api.Versions(w.record.Pod), namesMACInUse) {
+					s.t.Error("the entry has blamed another host")
+				}
+			})
+		})
+	}
 }

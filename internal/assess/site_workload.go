@@ -72,3 +72,9 @@ func ConflictProblem(otherMAC string, addr netip.Addr) entryproblem.Problem {
 	}
 	return entryproblem.Problem{Reason: podevent.DuplicateAddress, IsOwn: true, Message: fmt.Sprintf("another host, %s, also answers ARP for %s", otherMAC, addr)}
 }
+
+// DoubleProblem returns the problem of a workload whose MAC and IP address another host keeps using.
+func DoubleProblem(mac string, addr netip.Addr) entryproblem.Problem {
+	evidence := fmt.Sprintf("ARP from the workload's addresses, %s and %s, keeps arriving from outside the node", mac, addr)
+	return SiteJudgement{Reason: podevent.DuplicateAddress, Evidence: evidence, Causes: []Cause{MACInUse}, IsOwn: true}.Problem()
+}

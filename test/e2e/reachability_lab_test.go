@@ -207,6 +207,24 @@ func TestPrinterInThePool(t *testing.T) {
 	w.waitForReport(0, w.problemsArgs(), podevent.DuplicateAddress, second)
 }
 
+// TestOriginalIsSwitchedOnAgain has a host at the site with the MAC and IP address of a VM.
+func TestOriginalIsSwitchedOnAgain(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
+	t.Parallel()
+	w := newWorld(t, site.Options{})
+	v := w.newVM("imported", 0)
+	guest := w.bootStaticGuest(v)
+	w.waitForGuestReachable(guest, v.addr)
+	for _, netns := range []string{guest.Netns, w.addSiteHost("original", v.mac.String(), v.addr)} {
+		arping := w.Lab.InNetns(t.Context(), netns, "busybox", "arping", "-b", "-I", "eth0", w.Lab.Phys.Gateway.String())
+		w.must(arping.Start())
+		t.Cleanup(func() { _ = arping.Wait() }) // The test's context has ended it.
+	}
+	w.waitForPodEvent(v.pod, podevent.DuplicateAddress, assess.MACInUse.Text)
+	t.Log(w.waitForReport(0, w.problemsArgs(), podevent.DuplicateAddress, v.mac.String()))
+	t.Log(w.waitForReport(0, w.traceArgs(v.pod, 0), "FAILED   address", v.mac.String()))
+}
+
 // TestServerKnowsOnlySomeMACs starts pods that aren't registered with the DHCP server, beside one that is.
 func TestServerKnowsOnlySomeMACs(t *testing.T) {
 	t.Parallel()

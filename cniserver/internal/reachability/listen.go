@@ -94,13 +94,16 @@ func (m *Monitor) listenOnUplinks(ctx context.Context, physicalNetwork string) e
 // hear passes an ARP packet that has arrived to the subnets.
 func (g *segment) hear(now time.Time, packet probe.ARP, nodeMACs []string, mayBeOwn bool) {
 	g.lastArrival = now
-	isBroadcast := packet.To == "ff:ff:ff:ff:ff:ff"
 	for _, s := range g.subnets {
-		if packet.IsAdmitted && isBroadcast && (slices.Contains(nodeMACs, packet.SenderMAC) || s.hasSender(packet.SenderMAC)) {
+		if isAdmittedBroadcast(packet) && (slices.Contains(nodeMACs, packet.SenderMAC) || s.hasSender(packet.SenderMAC)) {
 			s.suspectReflection(now)
 		}
 		s.hear(now, packet, mayBeOwn)
 	}
+}
+
+func isAdmittedBroadcast(packet probe.ARP) bool {
+	return packet.IsAdmitted && packet.To == "ff:ff:ff:ff:ff:ff"
 }
 
 func (s *subnet) hasSender(mac string) bool {
@@ -120,6 +123,9 @@ func (s *subnet) hear(now time.Time, packet probe.ARP, mayBeOwn bool) {
 		switch {
 		case packet.SenderMAC == m.sourceMAC() && (mayBeOwn || !m.source.IsValid()):
 		case packet.SenderMAC == m.sourceMAC():
+			if isAdmittedBroadcast(packet) && packet.Sender == m.source { // Such a packet also starts the test for a reflection.
+				m.sightings.isPending = true
+			}
 			m.double.raise(now)
 			s.wakeUp()
 		case packet.SenderMAC == m.lastClaimant && mayBeOwn && m.IsAudited(): // It may be a device of the workload, so one test is enough.

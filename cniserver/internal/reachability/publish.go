@@ -44,7 +44,7 @@ func (m *Monitor) ResultOf(a state.Attachment) (r Result, ok bool) {
 func (s *subnet) resultOf(m *member) (r Result) {
 	r.Verdict, r.Problem = assess.JudgeWorkload(assess.WorkloadProbes{
 		Subnet: s.accepted.SiteObservation, MTU: m.mtu, HasOwnPeer: m.hasOwnPeer(), CanSend: m.source.IsValid(), LacksRoute: m.lacksRoute, IsAskedInVain: m.askedInVain.isRecent(time.Now()),
-		Isolation: m.isolation.problem, Conflict: m.conflict.problem,
+		Isolation: m.isolation.problem, Conflict: m.conflictProblem(time.Now()),
 	})
 	r.IgnoresProbes = r.Verdict != sitereport.Unknown && m.IsVM() && (s.answersStrangers == outcome.Failed || s.accepted.Reply != outcome.Passed)
 	r.NeverAnswered = r.Verdict != sitereport.Unknown && m.peer().IsValid() && !s.hasAnsweredItself && !s.accepted.HasAnswered && !s.answersSource

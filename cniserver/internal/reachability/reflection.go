@@ -24,12 +24,16 @@ func (s *subnet) suspectReflection(now time.Time) {
 // testReflection runs the test if it is due, and reports whether the node's frames come back.
 func (m *Monitor) testReflection(ctx context.Context, s *subnet) bool {
 	var before suspicion
-	m.locked(func() { before = s.reflection })
+	var suspectsDouble bool
+	m.locked(func() {
+		before = s.reflection
+		suspectsDouble = s.suspectsDouble(time.Now())
+	})
 	if !before.isDue(time.Now()) {
 		return before.hasFailed
 	}
 	patience := brief
-	if before.hasFailed {
+	if before.hasFailed || suspectsDouble {
 		patience = thorough
 	}
 	isReflected, _ := m.prober.IsReflected(ctx, s.on, patience) // A test that can't run finds nothing.
@@ -41,6 +45,7 @@ func (m *Monitor) testReflection(ctx context.Context, s *subnet) bool {
 	case isReflected:
 		s.last = &examination{SiteObservation: assess.SiteObservation{IsReflected: true}}
 		s.accepted = s.last
+		s.lastReflected = now
 		for _, other := range s.siblings() {
 			other.suspectReflection(now)
 		}

@@ -110,7 +110,16 @@ func (m *Monitor) subnetToExamine(r Request, own workload) *subnet {
 func (m *Monitor) FindOtherHolder(ctx context.Context, a state.Attachment) (string, error) {
 	ctx = a.WithFrameBudget(ctx)
 	search := holderSearch{probes: true, looksUp: true}
-	m.update(a, func(_ *subnet, found *member) { search.rival = found.rival })
+	var double string
+	m.update(a, func(_ *subnet, found *member) {
+		search.rival = found.rival
+		if found.hasLiveDouble(time.Now()) {
+			double = found.sourceMAC()
+		}
+	})
+	if double != "" { // The search would take its replies for the workload's own.
+		return double, nil
+	}
 	other, err := m.findOtherHolder(ctx, workloadOf(m.cfg.Ports.Of(a)), search)
 	if other != "" {
 		m.update(a, func(s *subnet, found *member) {

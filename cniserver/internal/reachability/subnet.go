@@ -58,8 +58,9 @@ type subnet struct {
 	hadUplink, answersSource bool
 	// provenSender is the key of a member whose pings have crossed the router of a layer2 network, or "".
 	provenSender string
-	// reflection is pending while the node's own frames may be coming back.
-	reflection suspicion
+	// reflection is pending while the node's own frames may be coming back. lastReflected is when they last did.
+	reflection    suspicion
+	lastReflected time.Time
 	// isInDoubt says that a test outside the measurements has contradicted the last examination.
 	isInDoubt bool
 	// steadyRounds counts the measurements since the last examination.
@@ -99,6 +100,8 @@ type member struct {
 	double suspicion
 	// defenses counts the recent announcements that double has caused.
 	defenses int
+	// sightings tell a lasting double from a passing one.
+	sightings sightings
 	// losesPings says that only ARP is answered for the member, perhaps because of a policy.
 	losesPings bool
 	// lacksRoute says that the member had no route through its gateway when that was last silent.
@@ -114,7 +117,9 @@ type neighborTest struct {
 	wasAnswered bool
 }
 
-func (m member) canSend() bool { return m.source.IsValid() && !m.mayBeReplaced() }
+func (m member) canSend() bool {
+	return m.source.IsValid() && !m.mayBeReplaced() && !m.hasLiveDouble(time.Now())
+}
 
 func (m member) mayBeReplaced() bool { return !m.double.due.IsZero() }
 

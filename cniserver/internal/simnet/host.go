@@ -140,6 +140,11 @@ func echoFrame(kind ipv4.ICMPType, fromMAC, toMAC net.HardwareAddr, from, to net
 	return ether.Encapsulate(fromMAC, toMAC, from, to, unix.IPPROTO_ICMP, hopLimit, message)
 }
 
+// SendRequest broadcasts an ARP request, whatever the host's cache says.
+func (h *Host) SendRequest(addr netip.Addr) {
+	h.segment.locked(func() { h.send(ether.ARPRequest(h.MAC, h.sourceFor(addr), addr)) })
+}
+
 // SendRARP announces a guest as QEMU does at the end of a migration, even if the guest is paused.
 func (h *Host) SendRARP() {
 	frame := ether.ARPRequest(h.MAC, netip.IPv4Unspecified(), netip.IPv4Unspecified())
