@@ -15,6 +15,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/status"
@@ -24,6 +25,8 @@ import (
 // simBed is a generated site in the simulation. Its workloads have the order of the site's.
 type simBed struct {
 	*simulation
+	// second has the bystander's node, with its own daemon and API. It is nil if there is none.
+	second            *simulation
 	site              oracle.Site
 	gateways, clients map[oracle.Subnet]*simnet.Host
 	// listed saves a tenth of the time, since most versions of a pod are listed several times.
@@ -36,7 +39,7 @@ type podWithWarnings struct {
 }
 
 func (s *simulation) buildSite(site oracle.Site) *simBed {
-	b := &simBed{s, site, map[oracle.Subnet]*simnet.Host{}, map[oracle.Subnet]*simnet.Host{}, map[podWithWarnings]status.Attachment{}}
+	b := &simBed{s, nil, site, map[oracle.Subnet]*simnet.Host{}, map[oracle.Subnet]*simnet.Host{}, map[podWithWarnings]status.Attachment{}}
 	if site.Suppresses {
 		names := slices.Sorted(maps.Keys(simnet.Leaves()))
 		name := names[s.random.IntN(len(names))]
@@ -54,9 +57,12 @@ func (s *simulation) buildSite(site oracle.Site) *simBed {
 	}
 	s.answerAsController(b.grantAll)
 	for _, w := range site.Workloads {
-		if w.Kind == oracle.StaticPod {
+		switch {
+		case w.Node != 0:
+			b.startBystander(w)
+		case w.Kind == oracle.StaticPod:
 			b.startPod(w)
-		} else {
+		default:
 			b.startGuest(w)
 		}
 		s.waitUpTo(3 * time.Second)
@@ -95,6 +101,37 @@ func (b *simBed) startPod(w oracle.Workload) {
 	})
 	pod.SetRouter(w.Subnet.Router())
 	b.daemon.site.Added(&state.Add{Attachment: pod.record, NextHopAnswered: w.Subnet.IsRouted()})
+}
+
+func (b *simBed) startBystander(w oracle.Workload) {
+	b.second = new(*b.simulation)
+	b.second.node = b.AddNode("node2")
+	b.second.api = simnet.NewAPI(b.seed, simnet.Noise{})
+	b.second.stateDir = b.t.TempDir()
+	b.second.datapath = &simDatapath{}
+	b.second.startDaemon()
+	(&simBed{simulation: b.second}).startPod(w)
+}
+
+// pods returns the pods of the site's workloads.
+func (b *simBed) pods() (pods []*corev1.Pod) {
+	for _, w := range b.workloads {
+		pods = append(pods, b.podOf(w))
+	}
+	if b.second == nil {
+		return pods
+	}
+	bystander := b.second.podOf(b.second.workloads[len(pods)]).DeepCopy()
+	bystander.Spec.NodeName = "node2"
+	return append(pods, bystander)
+}
+
+func (b *simBed) siteViews() assess.SiteViews {
+	views := assess.NewSiteViews(time.Now(), func(string) *podnet.NetConf { return nil })
+	for _, pod := range b.pods() {
+		views.Add(pod)
+	}
+	return views
 }
 
 func (b *simBed) startGuest(w oracle.Workload) {
@@ -186,12 +223,13 @@ func (b *simBed) Status() oracle.Findings {
 		reported.Add(e)
 	}
 	found := oracle.Findings{}
-	for i, w := range b.site.Workloads {
-		key := podWithWarnings{b.podOf(b.workloads[i]), len(warnings)}
+	for i, pod := range b.pods() {
+		key := podWithWarnings{pod, len(warnings)}
 		if _, ok := b.listed[key]; !ok {
 			b.listed[key] = status.Of(key.pod, func(string) bool { return true }, reported)[0]
 		}
-		found[w.Name] = oracle.FindingsOf(b.listed[key].At(time.Now()))
+		listed := oracle.FindingsOf(b.listed[key].At(time.Now()))
+		found[b.site.Workloads[i].Name] = assess.Narrowed(pod, simNADKey, listed, b.siteViews)
 	}
 	return found
 }

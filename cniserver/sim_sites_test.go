@@ -26,7 +26,13 @@ var simTraits = oracle.Traits{
 // TestNoFalseAlarm compares status with the traffic on generated sites, before, during and after a fault.
 func TestNoFalseAlarm(t *testing.T) {
 	tally := oracle.NewTally(t)
-	simulate(t, 2*len(simFaults), failoverNoise, func(s *simulation) { s.testGeneratedSite(tally) })
+	simulate(t, 2*len(simFaults), failoverNoise, func(s *simulation) { s.testSite(oracle.Generate(s.seed, simTraits), tally) })
+}
+
+// TestOtherNodeNarrowsCauses has the same sites, with a pod on a second node.
+func TestOtherNodeNarrowsCauses(t *testing.T) {
+	tally := oracle.NewTally(t)
+	simulate(t, len(simFaults), failoverNoise, func(s *simulation) { s.testSite(oracle.Generate(s.seed, simTraits).WithBystander(), tally) })
 }
 
 // TestRareSites repeats seeds that have found faults. Changing the generator changes their sites.
@@ -38,13 +44,13 @@ func TestRareSites(t *testing.T) {
 		"a leaf and the gateway answer a guest's own ARP": 7445,
 	} {
 		t.Run(name, func(t *testing.T) {
-			simulateSeed(t, seed, failoverNoise, func(s *simulation) { s.testGeneratedSite(tally) })
+			simulateSeed(t, seed, failoverNoise, func(s *simulation) { s.testSite(oracle.Generate(s.seed, simTraits), tally) })
 		})
 	}
 }
 
-func (s *simulation) testGeneratedSite(tally *oracle.Tally) {
-	b := s.buildSite(oracle.Generate(s.seed, simTraits))
+func (s *simulation) testSite(site oracle.Site, tally *oracle.Tally) {
+	b := s.buildSite(site)
 	trial := oracle.Trial{T: s.t, Site: b.site, Bed: b, Limit: b.site.VerdictTime(), IsExact: true, Tally: tally}
 	trial.CheckHealthy()
 	s.waitUpTo(30 * time.Second)

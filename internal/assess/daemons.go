@@ -38,6 +38,11 @@ func (d *Daemons) ZoneProblem(node string) string {
 	return fmt.Sprintf("zone %s has no working controller, so its ports and policies are not updated: %s", node, why)
 }
 
+// MayServe reports whether a node's daemon is ready, or nothing is known about that. d may be nil.
+func (d *Daemons) MayServe(node string) bool {
+	return d == nil || noneReady(d.Nodes[node], podevent.NodeComponent, node) == ""
+}
+
 // eachProblem calls add for each daemon that doesn't serve a node.
 func (d *Daemons) eachProblem(node string, add func(reason, observation string)) {
 	if why := noneReady(d.Nodes[node], podevent.NodeComponent, node); why != "" {

@@ -92,7 +92,7 @@ func OfCluster(c Cluster) Health {
 	h.addNADs(c)
 	h.addObjects(c)
 	for _, a := range c.Attachments {
-		h.Findings = append(h.Findings, a.Findings...)
+		h.Findings = append(h.Findings, finding.WithoutConsequences(a.Findings)...)
 	}
 	h.Findings = distinctFaults(h.Findings)
 	h.Networks = c.networks(h.Findings)

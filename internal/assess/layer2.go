@@ -186,7 +186,7 @@ func (l layer2) lookAtNextHop(a *attachment) Result {
 	if active := uplink.active(); active != nil && active.Name != a.node { // The router asks only if a request gets to it.
 		causes = append(causes, Tunnel)
 	}
-	return failed(podevent.NextHopSilent, "the router has got no answer to ARP from %s on %s", hop, l.uplink()).causedByOneOf(causes...)
+	return failed(podevent.NextHopSilent, "the router has got no answer to ARP from %s on %s", hop, l.uplink()).causedBy(causes...)
 }
 
 // surveyed reports whether the node has sent requests to find the DHCP servers.

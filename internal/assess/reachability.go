@@ -24,7 +24,7 @@ type Reachability struct {
 	Harmful bool `json:"harmful,omitempty"`
 	// Isolated says that the site answers another workload of the subnet on the node.
 	Isolated bool `json:"isolated,omitempty"`
-	// Causes are all faults that fit what the node has seen. Several mean that the cause is unknown.
+	// Causes are all faults that fit what the node has seen.
 	Causes []Cause `json:"causes,omitempty"`
 	// Peer is the host that was asked. Silent says that it hasn't answered.
 	Peer   netip.Addr `json:"peer,omitzero"`

@@ -70,7 +70,13 @@ func (a *attachment) problemFinding(p entryproblem.Problem) finding.Finding {
 	if IsAboutDHCPClient(p) {
 		return a.dhcpClientFinding(p)
 	}
-	f := a.withMeasuredCauses(a.newFinding(p.Reason, p.Message), p)
+	f := a.newFinding(p.Reason, p.Message)
+	if j, isMeasured := judgementIn(p); isMeasured {
+		f = j.explain(f)
+	}
+	if p.IsOwn {
+		f.Subject = a.subject(finding.Workload)
+	}
 	if p.Advisory {
 		f.Impact = finding.Advice
 	}

@@ -63,7 +63,7 @@ func (f serverFacts) explainSilence() Result {
 	case f.others.holder != nil:
 		return f.silentAlthough("one answers a pod on node "+f.others.holder.Name, unknownCause(f.switchPort().Remedy+"; then "+f.noAddress().Remedy))
 	case f.movedFrom != nil && f.leaseNode == "" && f.workingNode == "":
-		return f.silent().alsoSeen("%s", describeEdit(f.movedFrom)).causedByOneOf(wrongEdit(f.movedFrom), f.serverDown())
+		return f.silent().alsoSeen("%s", describeEdit(f.movedFrom)).causedBy(wrongEdit(f.movedFrom), f.serverDown())
 	case f.client.wasServed && !f.client.isStarting, f.leaseNode != "":
 		return f.withHistory(f.silent(f.causesFromServerTo(f.switchPort())...))
 	case len(f.elsewhere) > 0 && !f.client.wasServed && f.workingNode == "":
@@ -166,7 +166,7 @@ func (f serverFacts) suspectVLAN() Result {
 	}
 	r := failed(podevent.DHCPServerSilent, "wrong VLAN? No DHCP server answers on %s, but one does elsewhere: %s", f.where(), strings.Join(found, "; "))
 	if !f.isUnused {
-		return r.causedByOneOf(f.serverDown(), f.wrongVLAN())
+		return r.causedBy(f.serverDown(), f.wrongVLAN())
 	}
 	r = r.causedBy(f.wrongVLAN())
 	if _, isUntagged := f.elsewhere[0]; isUntagged {

@@ -4,7 +4,7 @@
 package assess
 
 import (
-	"fmt"
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -24,8 +24,7 @@ type SiteJudgement struct {
 	// Reason is that of the problem and its Event, or "" if there is nothing to report.
 	Reason   string
 	Evidence string
-	// Causes are the faults that fit the evidence, at most three. If there are several, the node can't tell them apart, and so
-	// the cause is unknown.
+	// Causes are the faults that fit the evidence, at most three. The likeliest comes first.
 	Causes []Cause
 	// IsAdvisory says that no workload is known to be harmed.
 	IsAdvisory bool
@@ -38,39 +37,17 @@ type SiteJudgement struct {
 // IsHarmful reports whether workloads lose traffic.
 func (j SiteJudgement) IsHarmful() bool { return j.Reason != "" && !j.IsAdvisory }
 
-// Message returns the evidence with its cause in one line. That has no remedies, so it names the candidates for an unknown cause.
-func (j SiteJudgement) Message() string {
-	message := j.result(Failed).Message()
-	if len(j.Causes) < 2 {
-		return message
-	}
-	var items []string
-	for i, c := range j.Causes {
-		items = append(items, fmt.Sprintf("(%d) %s", i+1, c.Text))
-	}
-	return message + "; rule out: " + strings.Join(items, "; ")
-}
+// Message returns the evidence with its causes in one line.
+func (j SiteJudgement) Message() string { return j.result(Failed).Message() }
 
 func (j SiteJudgement) result(verdict Verdict) Result {
-	r := newResult(verdict, j.Reason, j.Evidence).causedByOneOf(j.Causes...)
+	r := newResult(verdict, j.Reason, j.Evidence).causedBy(j.Causes...)
 	r.Observations[0].Since = j.Since
 	if j.IsOwn {
 		r.Subject.Kind = finding.Workload
 	}
 	if j.IsAdvisory {
 		return r.withImpact(finding.Advice)
-	}
-	return r
-}
-
-// causedByOneOf names a cause only if it is the only candidate. Otherwise the candidates become the next steps.
-func (r Result) causedByOneOf(candidates ...Cause) Result {
-	if len(candidates) < 2 {
-		return r.causedBy(candidates...)
-	}
-	r.Causes = []finding.Cause{finding.UnknownCause}
-	for _, c := range candidates {
-		r = r.withRemedies(finding.Remedy{Cause: finding.UnknownCause.Name, Text: fmt.Sprintf("%s (to rule out: %s)", c.Remedy, c.Text)})
 	}
 	return r
 }
@@ -84,27 +61,27 @@ func (j SiteJudgement) Problem() entryproblem.Problem {
 	for _, c := range j.Causes {
 		names = append(names, c.Name)
 	}
-	return entryproblem.Problem{Reason: j.Reason, Message: j.Message(), Causes: strings.Join(names, ","), Advisory: j.IsAdvisory, IsOwn: j.IsOwn}
+	return entryproblem.Problem{Reason: j.Reason, Message: j.Message(), Observation: j.Evidence, Causes: strings.Join(names, ","), Advisory: j.IsAdvisory, IsOwn: j.IsOwn}
 }
 
-// withMeasuredCauses adds to the finding for an entry's problem what the node's probes have found. Without names of causes, or with
-// a name of a newer version, the whole message stays the observation.
-func (a *attachment) withMeasuredCauses(f finding.Finding, p entryproblem.Problem) finding.Finding {
-	if p.IsOwn {
-		f.Subject = a.subject(finding.Workload)
-	}
-	var j SiteJudgement
+// judgementIn returns what a problem has stored of a judgement. It fails without causes, or with one of a newer version.
+func judgementIn(p entryproblem.Problem) (SiteJudgement, bool) {
+	ofOlderDaemon, _, _ := strings.Cut(p.Message, "; cause")
+	j := SiteJudgement{Reason: p.Reason, Evidence: cmp.Or(p.Observation, ofOlderDaemon), Since: p.SilentSince}
 	for name := range strings.SplitSeq(p.Causes, ",") {
 		i := slices.IndexFunc(measuredCauses, func(c Cause) bool { return c.Name == name })
 		if i < 0 {
-			return f
+			return SiteJudgement{}, false
 		}
 		j.Causes = append(j.Causes, measuredCauses[i])
 	}
-	j.Evidence = strings.TrimSuffix(p.Message, j.Message())
-	measured := j.result(Failed)
-	f.Observations = measured.Observations
-	f.Causes = measured.Causes
-	f.Remedies = measured.Remedies
-	return f
+	return j, true
+}
+
+// explain gives a finding the judgement's evidence, causes and remedies.
+func (j SiteJudgement) explain(f finding.Finding) finding.Finding {
+	f.Observations = []finding.Observation{{Text: j.Evidence, Since: j.Since}}
+	f.Causes = nil
+	f.Remedies = nil
+	return withCauses(f, j.Causes...)
 }

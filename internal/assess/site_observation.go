@@ -39,6 +39,8 @@ type SiteObservation struct {
 	IsProxied bool
 	// AnswersSource says that Peer has answered the node from which a guest is migrating here.
 	AnswersSource bool
+	// AnsweredProbes says that Peer used to answer probes from a MAC address without an IP address.
+	AnsweredProbes bool
 	// IsQuiet says that no ARP at all has arrived on the VLAN for a while.
 	IsQuiet bool
 	// HadUplink says that the physical bridge has had a port to the site.

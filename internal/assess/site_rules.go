@@ -64,9 +64,12 @@ func hostSilent(evidence string, causes ...Cause) SiteJudgement {
 }
 
 func judgeWithoutPeer(o SiteObservation) SiteJudgement {
+	const askedInVain = "a neighbor keeps asking for a workload's address, but doesn't answer its ARP requests"
 	switch {
+	case o.Caller == outcome.Failed && o.Sent == outcome.Failed:
+		return siteUnreachable(askedInVain+", which don't leave the node on their VLAN", BridgeFlow, BridgeVLAN, Stalled)
 	case o.Caller == outcome.Failed:
-		return siteUnreachable("a neighbor keeps asking for a workload's address, but doesn't answer its ARP requests", SwitchPort, MACFilter, BridgeFlow)
+		return siteUnreachable(askedInVain, SwitchPort, MACFilter, Inspection)
 	case o.OtherHosts == outcome.Failed:
 		return siteUnknown("not checked: there is no gateway, and the neighbors that the node knows don't answer, but may be switched off")
 	case !o.Peer.IsValid():
@@ -139,7 +142,7 @@ func locateLoss(o SiteObservation) (j SiteJudgement, isLocated bool) {
 	return j, false
 }
 
-// judgeSilence handles a peer that answers nobody on the node. A MAC filter remains possible, because the peer may ignore the
+// judgeSilence handles a peer that answers nobody on the node. A MAC filter remains possible if the peer may ignore the
 // probes that would reveal one.
 func judgeSilence(o SiteObservation) SiteJudgement {
 	switch {
@@ -157,6 +160,8 @@ func judgeSilence(o SiteObservation) SiteJudgement {
 		return siteUnreachable(o.silence(), GatewayDown, SwitchPath, SwitchPort)
 	case o.Sent == outcome.Untested && !o.FromNode:
 		return siteUnreachable(o.silence(), SwitchPort, GatewayDown, BridgeFlow)
+	case o.AnsweredProbes && o.OwnMAC == outcome.Failed && o.IsQuiet:
+		return siteUnreachable(o.silence()+" or from the uplink's own, and no ARP arrives on the VLAN", SwitchPort, GatewayDown)
 	}
 	return siteUnreachable(o.silence(), SwitchPort, GatewayDown, MACFilter)
 }

@@ -53,6 +53,8 @@ func (j SiteJudgement) givenWorkingNode(node string, hearsNothing bool) SiteJudg
 	switch {
 	case j.Reason == podevent.GatewaySilent && j.mayBe(GatewayDown):
 		j.Causes = []Cause{SwitchPath, HostFilter}
+	case j.mayBe(Tunnel):
+		j.Causes = []Cause{Tunnel}
 	case j.Verdict == sitereport.Unknown:
 		j = siteUnreachable(j.Evidence, SwitchPort, MACFilter)
 	case j.mayBe(GatewayDown), j.mayBe(HostDown):

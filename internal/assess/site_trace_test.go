@@ -41,7 +41,7 @@ func TestTraceNarrowsDownASilentGateway(t *testing.T) {
 		}
 		a := attachmentOf(now, *e)
 		r := lookAtGateway(a)
-		if !slices.Equal(a.measured().Causes, c.causes) || (r.Causes[0] == finding.UnknownCause) != (len(c.causes) > 1) {
+		if !slices.Equal(a.measured().Causes, c.causes) || len(r.Causes) != len(c.causes) {
 			t.Errorf("%s: got %s: %s", name, r.Message(), r.Advice())
 		}
 	}

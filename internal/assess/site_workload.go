@@ -6,6 +6,7 @@ package assess
 import (
 	"fmt"
 	"net/netip"
+	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
@@ -47,7 +48,12 @@ func JudgeWorkload(w WorkloadProbes) (sitereport.Verdict, entryproblem.Problem) 
 	case w.Conflict.Reason != "":
 		return sitereport.Unknown, w.Conflict
 	}
-	return j.Verdict, j.Problem()
+	p := j.Problem()
+	if p.Reason != "" && o.Reply == outcome.Failed && o.HasAnswered && o.needsPeer() {
+		p.SilentPeer = o.Peer
+		p.SilentSince = o.SilentSince.UTC().Truncate(time.Second)
+	}
+	return j.Verdict, p
 }
 
 // mayBeSendersFault reports whether only one workload has asked, and the way between the uplink and the site is not to blame.

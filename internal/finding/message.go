@@ -32,7 +32,7 @@ func (f Finding) describeCauses() string {
 	for _, c := range f.Causes {
 		causes = append(causes, f.numberOf(c.Name)+c.Text)
 	}
-	return "possible causes: " + strings.Join(causes, "; ")
+	return "the cause is one of: " + strings.Join(causes, "; ")
 }
 
 // numberOf returns the number that ties one of several causes to its remedies, such as "(2) ", or else "".

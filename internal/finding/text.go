@@ -41,8 +41,12 @@ func (f Finding) text(now time.Time, width int) string {
 	for i, o := range f.Observations {
 		text += item(i > 0, "observed:", o.Text+o.age(now))
 	}
+	why := "why:"
+	if len(f.Causes) > 1 {
+		why = "one of:"
+	}
 	for i, c := range f.Causes {
-		text += item(i > 0, "why:", f.numberOf(c.Name)+c.Text)
+		text += item(i > 0, why, f.numberOf(c.Name)+c.Text)
 	}
 	for i, r := range f.Remedies {
 		text += item(i > 0 && len(f.Remedies[i-1].Changes) == 0, "what to do:", f.describeRemedy(i))

@@ -9,16 +9,17 @@ import (
 	"slices"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
 func isOutage(f finding.Finding) bool { return f.Impact == finding.Outage }
 
-// firstCause returns the name of a finding's first cause, or "" if its observation is itself the cause.
-func firstCause(f finding.Finding) string {
-	if len(f.Causes) == 0 {
-		return ""
-	}
-	return f.Causes[0].Name
+// maxCandidates is how many causes a finding may name.
+const maxCandidates = 3
+
+// rankOfTruth returns the index of the fault among a finding's causes, or -1.
+func (t *Trial) rankOfTruth(f finding.Finding) int {
+	return slices.IndexFunc(f.Causes, func(c finding.Cause) bool { return c.Name == trueCauses[t.Site.Fault] })
 }
 
 // compare returns how findings differ from what the traffic has shown in the present phase.
@@ -56,8 +57,12 @@ func (t *Trial) untruthIn(w Workload, f finding.Finding) string {
 		return ""
 	case !isAffected:
 		return "false alarm"
-	case !slices.Contains([]string{"", finding.UnknownCause.Name, trueCauses[t.Site.Fault]}, firstCause(f)):
-		return "wrong cause " + firstCause(f)
+	case len(f.Causes) > maxCandidates:
+		return "too many causes"
+	case len(f.Causes) == 0 && f.Reason != podevent.SiteUnreachable: // The observation is itself the cause.
+		return ""
+	case t.rankOfTruth(f) < 0:
+		return "wrong cause"
 	}
 	return ""
 }

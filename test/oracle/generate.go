@@ -69,10 +69,16 @@ func generateHealthy(random *rand.Rand, traits Traits) Site {
 		}
 	}
 	if traits.HasBystander && random.IntN(3) == 0 {
-		bystander := s.add(Pod, untagged[0])
-		bystander.Name = "bystander"
-		bystander.Node = 1
+		return s.WithBystander()
 	}
+	return s
+}
+
+// WithBystander returns the site with a pod on a second node, in the first subnet.
+func (s Site) WithBystander() Site {
+	bystander := s.add(Pod, s.Subnets[0])
+	bystander.Name = "bystander"
+	bystander.Node = 1
 	return s
 }
 

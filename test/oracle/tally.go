@@ -4,6 +4,7 @@
 package oracle
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -12,43 +13,72 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 )
 
+// Score counts the workloads that a fault has harmed, and what a command has said about them.
+type Score struct {
+	Harmed int
+	// Seen have an outage. For First, the true cause is the first candidate, and for Single the only one.
+	Seen, First, Single int
+}
+
 // Tally counts what the product has said about the workloads of many trials during their faults.
 type Tally struct {
 	mu     sync.Mutex
-	counts map[string]int
+	scores map[string]Score // by scoreKey
 }
+
+// allFaults stands for the sum.
+const allFaults Fault = "all faults"
+
+func scoreKey(command string, fault Fault) string { return fmt.Sprintf("%s: %s", command, fault) }
 
 // NewTally returns a Tally that is logged when the test ends.
 func NewTally(t *testing.T) *Tally {
-	tally := &Tally{counts: map[string]int{}}
+	tally := &Tally{scores: map[string]Score{}}
 	t.Cleanup(func() {
-		for _, outcome := range slices.Sorted(maps.Keys(tally.counts)) {
-			t.Logf("%6d workloads in %s", tally.counts[outcome], outcome)
+		for _, key := range slices.Sorted(maps.Keys(tally.scores)) {
+			t.Logf("%s: %+v", key, tally.scores[key])
 		}
 	})
 	return tally
+}
+
+// Require fails a test if status has said less about a fault than it can. Saying less is never untrue, so no trial notices it.
+func (tally *Tally) Require(t *testing.T, least map[Fault]Score) {
+	t.Helper()
+	tally.mu.Lock()
+	defer tally.mu.Unlock()
+	for fault, want := range least {
+		got := tally.scores[scoreKey("status", fault)]
+		if got.Seen < want.Seen || got.First < want.First || got.Single < want.Single {
+			t.Errorf("%s: status has %+v, want at least %+v", fault, got, want)
+		}
+	}
 }
 
 // Count adds a command's findings to the tally. They must agree with the traffic.
 func (t *Trial) Count(command string, found Findings) {
 	t.Tally.mu.Lock()
 	defer t.Tally.mu.Unlock()
-	for _, w := range t.Site.Workloads {
-		t.Tally.counts[command+": "+t.outcome(w, found[w.Name])]++
+	for _, name := range t.harmed {
+		for _, key := range []string{scoreKey(command, t.Site.Fault), scoreKey(command, allFaults)} {
+			t.Tally.scores[key] = t.addTo(t.Tally.scores[key], found[name])
+		}
 	}
 }
 
-func (t *Trial) outcome(w Workload, found []finding.Finding) string {
+func (t *Trial) addTo(s Score, found []finding.Finding) Score {
+	s.Harmed++
 	i := slices.IndexFunc(found, isOutage)
-	switch {
-	case !t.isHarmed(w):
-		return "unharmed or idle"
-	case i < 0:
-		return "harmed, but not seen: " + t.Site.blindSpot(w)
-	case firstCause(found[i]) == "":
-		return "outage with an observation and no cause"
-	case firstCause(found[i]) == finding.UnknownCause.Name:
-		return "outage of unknown cause"
+	if i < 0 {
+		return s
 	}
-	return "outage with the true cause"
+	s.Seen++
+	if t.rankOfTruth(found[i]) != 0 {
+		return s
+	}
+	s.First++
+	if len(found[i].Causes) == 1 {
+		s.Single++
+	}
+	return s
 }

@@ -114,6 +114,14 @@ func (t *Trial) CheckFault() {
 	if len(t.harmed) == 0 && trueCauses[t.Site.Fault] != "" && t.Site.Fault != OneMACAllowed {
 		t.T.Fatal("the fault has harmed nobody, so the test bed is wrong")
 	}
+	if t.IsExact && slices.ContainsFunc(t.Site.Workloads, func(w Workload) bool { return w.Node != 0 }) {
+		for time.Since(began) < 2*t.Site.VerdictTime() { // Only then does status rely on another node's entries.
+			time.Sleep(pause)
+			t.harmed = t.findHarmed()
+			t.rejectUntruths("during the fault", t.Bed.Status())
+		}
+		found = t.AwaitView("the comparison of the nodes", t.Bed.Status)
+	}
 	t.Count("status", found)
 }
 

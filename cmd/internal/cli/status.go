@@ -11,6 +11,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -73,16 +74,17 @@ func listAttachments(ctx context.Context, from cluster, o statusOptions, printer
 
 // lister finds the attachments of pods.
 type lister struct {
-	ctx      context.Context
-	from     cluster
-	watching bool
-	selects  func(*corev1.Pod) bool
-	problems status.Problems
-	health   *healthReader // nil for a directory
-	policies *policyReader // nil for a directory
-	nads     map[string]listedNAD
-	unread   []string
-	address  *lookup.Address // as in statusOptions
+	ctx       context.Context
+	from      cluster
+	watching  bool
+	selects   func(*corev1.Pod) bool
+	problems  status.Problems
+	health    *healthReader // nil for a directory
+	policies  *policyReader // nil for a directory
+	nads      map[string]listedNAD
+	unread    []string
+	siteViews func() assess.SiteViews
+	address   *lookup.Address // as in statusOptions
 	// ignoresDeletedNADs keeps a NAD that a running pod selects, and that no longer exists, from counting as unread.
 	ignoresDeletedNADs bool
 	// placement has the nodes as they were at nodesReadAt.
@@ -127,6 +129,7 @@ func (l *lister) miss(format string, args ...any) {
 func (l *lister) begin(namespace string) {
 	l.nads, l.problems = map[string]listedNAD{}, status.Problems{}
 	l.readProblems(namespace, "")
+	l.siteViews = sync.OnceValue(func() assess.SiteViews { return l.readSiteViews(namespace) })
 	if api, ok := l.from.(*kube.User); ok {
 		l.policies = &policyReader{api: api, namespace: namespace}
 	}
@@ -210,6 +213,7 @@ func (l *lister) attachments(pod *corev1.Pod, wanted func(status.Attachment) boo
 		if !l.isOurs(pod, a) {
 			continue // neither our rules for NADs nor our daemons matter to it
 		}
+		l.compareWithOtherNodes(pod, &found[i])
 		_, isDirectory := l.from.(directorySource)
 		around := assess.Surroundings{LacksNAD: config.blocks(pod), NADRefusal: config.Refusal(), Daemons: l.daemons(), HasNoKubelet: isDirectory}
 		around.Placement = l.placementOf(pod)

@@ -74,6 +74,11 @@ func (s *subnet) backgroundOf(w workload) background {
 		Peer: w.peer(), PeerRole: w.peerRole(), IsRouted: s.on.IsRouted(),
 		HasAnswered: s.hasAnswered, SilentSince: s.silentSince, HadUplink: s.hadUplink, AnswersSource: s.answersSource, IsQuiet: s.isQuiet(now),
 	}
+	b.peer = probe.Neighbor{Addr: w.peer()}
+	if s.lastHop.Addr == w.peer() {
+		b.peer = s.lastHop
+	}
+	b.known.AnsweredProbes = s.answersStrangers == outcome.Passed
 	b.known.IsPeerUnused = len(s.members) > 0 && !slices.ContainsFunc(slices.Collect(maps.Values(s.members)), (*member).hasOwnPeer)
 	if s.caller.isRecent(now) {
 		b.caller = s.caller.from

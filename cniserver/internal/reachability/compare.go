@@ -65,7 +65,7 @@ func (m *Monitor) compareAtUplink(ctx context.Context, w workload, b background,
 			tests.Go(func() { m.runHostTest(ctx, t) })
 		}
 		if e.Peer.IsValid() {
-			tests.Go(func() { probes = compareIdentities(ctx, c, probe.Neighbor{Addr: e.Peer}) })
+			tests.Go(func() { probes = compareIdentities(ctx, c, b.peer) })
 		}
 		askPeer()
 		tests.Wait()
@@ -150,6 +150,9 @@ func (m *Monitor) examineFromNode(ctx context.Context, on state.Segment, peer ne
 	untested.FromNode = true
 	untested.MTU = mtu
 	m.readUplink(ctx, on, &untested)
+	if on.IsRouted() && b.wasCutOff {
+		untested.Relay = m.cfg.AskRelay(ctx, on)
+	}
 	if on.IsRouted() || !peer.Is4() {
 		return examination{SiteObservation: untested}, ctx.Err()
 	}

@@ -22,6 +22,8 @@ var errUnsound = errors.New("the attachment has a fault of its own")
 
 // background is what an examination takes from earlier ones, and from the rest of the segment.
 type background struct {
+	// peer has its last MAC address, if that is known. Some leaves drop the probes that are broadcast.
+	peer probe.Neighbor
 	// known is what the observation has before any probe.
 	known             assess.SiteObservation
 	hasAnsweredItself bool

@@ -187,7 +187,7 @@ func hadAnswered(report sitereport.Report, problems []entryproblem.Problem) bool
 	for _, p := range problems {
 		switch p.Reason {
 		case podevent.GatewaySilent:
-			return !p.Advisory || p.Causes == assess.GatewayDown.Name
+			return p.SilentPeer.IsValid() || !p.Advisory || p.Causes == assess.GatewayDown.Name // Older daemons store only the cause.
 		case podevent.HostSilent:
 			return true
 		}

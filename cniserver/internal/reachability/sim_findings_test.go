@@ -76,7 +76,7 @@ func TestEachSubnetHasItsOwnVerdict(t *testing.T) {
 		}
 		s.node.Drop(anyFrame)
 		time.Sleep(time.Minute)
-		s.checkHarm(podevent.SiteUnreachable, "cause unknown", workloads...)
+		s.checkHarm(podevent.SiteUnreachable, "the cause is one of", workloads...)
 	})
 }
 
@@ -89,7 +89,7 @@ func TestDeadGatewayHarmsOnlyItsUsers(t *testing.T) {
 		s.checkVerdicts(sitereport.Reachable, local, user)
 		s.Gateway.SetPaused(true)
 		time.Sleep(time.Minute)
-		s.checkHarm(podevent.SiteUnreachable, "cause unknown", user)
+		s.checkHarm(podevent.SiteUnreachable, "the cause is one of", user)
 		s.checkHarm("", "", local)
 	})
 }
@@ -127,7 +127,7 @@ func TestSiteWithoutRouter(t *testing.T) {
 		time.Sleep(time.Minute)
 		s.node.Drop(anyFrame)
 		time.Sleep(time.Minute)
-		s.checkHarm(podevent.SiteUnreachable, "cause unknown", w)
+		s.checkHarm(podevent.SiteUnreachable, "the cause is one of", w)
 	})
 }
 

@@ -4,11 +4,13 @@
 package reachability
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"net/netip"
 	"slices"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
@@ -53,6 +55,8 @@ type subnet struct {
 	sizes          sizeHistory
 	// hasAnsweredItself is hasAnswered without the replies to broadcasts, which may have come from a switch.
 	hasAnsweredItself bool
+	// lastHop is the next hop as it last answered.
+	lastHop probe.Neighbor
 	// These three are as in assess.SiteObservation.
 	silentSince              time.Time
 	hadUplink, answersSource bool
@@ -188,9 +192,13 @@ func (s *subnet) retriesPing() bool {
 
 // record notes an examination, and plans the next one. Anything but a good result has to come twice before it is accepted.
 func (s *subnet) record(now time.Time, e examination) {
+	if e.Reply == outcome.Failed && e.HasAnswered && e.PeerRole == assess.RoleGateway && !e.IsPeerUnused && s.accepted != nil && s.isCutOff() {
+		e.Caller = cmp.Or(e.Caller, s.accepted.Caller) // A neighbor that has given up has still shown where this outage is.
+	}
 	j := assess.JudgeSite(e.SiteObservation)
 	sparesNodeProbes := s.accepted != nil && s.isCutOff() && s.accepted.OtherMAC == outcome.Passed
-	if e.FromNode && sparesNodeProbes && len(s.senders()) > 0 {
+	outlastsLeases := s.accepted != nil && s.isCutOff() && e.IsRouted && e.Relay == outcome.Failed
+	if e.FromNode && (sparesNodeProbes && len(s.senders()) > 0 || outlastsLeases) {
 		s.due = now.Add(withJitter(faultInterval)) // only a workload can show that this outage is over
 		return
 	}
@@ -243,6 +251,7 @@ func (s *subnet) learnFrom(e examination) {
 	s.hasAnsweredItself = true
 	s.hadUplink = e.HasUplink == outcome.Passed // The peer may be on the node.
 	s.answersSource = false
+	s.lastHop = e.hop
 	if e.FromNode {
 		s.answersStrangers = outcome.Passed
 	}

@@ -9,7 +9,9 @@
 package entryproblem
 
 import (
+	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entry"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
@@ -44,9 +46,13 @@ type Report struct {
 type Problem struct {
 	Reason  string `json:"reason"`
 	Message string `json:"message"`
-	// Causes has the names of the faults that fit, separated by commas. Several mean that the cause is unknown. Only the node's
-	// probes to the site set it.
-	Causes string `json:"causes,omitempty"`
+	// Causes has the names of the faults that fit, separated by commas, and Observation is the Message without them. Only the
+	// node's probes to the site set these.
+	Causes      string `json:"causes,omitempty"`
+	Observation string `json:"observation,omitempty"`
+	// SilentPeer is a gateway or next hop that used to answer the probes, and SilentSince is when it stopped, in whole seconds.
+	SilentPeer  netip.Addr `json:"silent_peer,omitzero"`
+	SilentSince time.Time  `json:"silent_since,omitzero"`
 	// IsOwn says that the probes have found a fault of this workload, and not of its whole subnet.
 	IsOwn bool `json:"own,omitempty"`
 	// Advisory says that the attachment works in spite of the problem.
@@ -72,6 +78,7 @@ func Trim(problems []Problem) []Problem {
 	var rejections, faults, advisories []Problem
 	for _, p := range problems {
 		p.Message = plaintext.Shorten(plaintext.Line(p.Message), maxMessage)
+		p.Observation = plaintext.Shorten(plaintext.Line(p.Observation), maxMessage)
 		switch {
 		case p.Advisory:
 			advisories = append(advisories, p)
