@@ -128,15 +128,49 @@ func TestEveryFindingHasAnAlert(t *testing.T) {
 	)
 	cases := allFindingCases()
 	end := fmt.Sprint(caseMinutes, "m")
+	cases.evaluate(t, map[string]any{"eval_time": end, "expr": minutesPending, "exp_samples": cases.samples}, map[string]any{"eval_time": end, "expr": faulty})
+}
+
+// TestOneFaultRaisesOneCriticalAlert puts each pair of critical reasons on one node and segment. The table of reasons says which
+// of them is only a consequence. One workload's fault must not hide that of a whole segment, though.
+func TestOneFaultRaisesOneCriticalAlert(t *testing.T) {
+	alertOf := map[string]string{}
+	for alert, reasons := range nodeAlerts {
+		for _, reason := range reasons {
+			if alert.severity == "critical" {
+				alertOf[reason] = alert.name
+			}
+		}
+	}
+	var cases findingCases
+	cases.addSeries("ovn_dhcp_ipam_controller_leading")
+	for own, alert := range alertOf {
+		for other := range alertOf {
+			if alertOf[other] == alert {
+				continue
+			}
+			node := min(own, other) + " " + max(own, other)
+			cases.addSeries(fmt.Sprintf(`ovn_dhcp_ipam_findings{kind="workload", reason=%q, impact="outage", ovn_node=%q, segment="10"}`, own, node))
+			cause, effect := finding.RowOf(other), finding.RowOf(own)
+			if cause.Explains(effect) && (cause.Subject != finding.Workload || effect.Subject == finding.Workload) {
+				continue
+			}
+			cases.samples = append(cases.samples, map[string]any{"labels": fmt.Sprintf(`{alertname="OVNDHCP%s", ovn_node=%q}`, alert, node), "value": 1})
+		}
+	}
+	const everFired = `count by (alertname, ovn_node) (max_over_time(ALERTS{alertstate="firing"}[1h]))`
+	cases.evaluate(t, map[string]any{"eval_time": fmt.Sprint(caseMinutes, "m"), "expr": everFired, "exp_samples": cases.samples})
+}
+
+// evaluate has promtool run the alerts on the cases, and check the results of queries.
+func (c *findingCases) evaluate(t *testing.T, queries ...map[string]any) {
+	t.Helper()
 	test, err := json.Marshal(map[string]any{
 		"rule_files": []string{"alerts.yaml"},
 		"tests": []map[string]any{{
-			"interval":     "1m",
-			"input_series": cases.series,
-			"promql_expr_test": []map[string]any{
-				{"eval_time": end, "expr": minutesPending, "exp_samples": cases.samples},
-				{"eval_time": end, "expr": faulty},
-			},
+			"interval":         "1m",
+			"input_series":     c.series,
+			"promql_expr_test": queries,
 		}},
 	})
 	if err != nil {

@@ -48,6 +48,8 @@ tests:
 - name: OVNDHCPZoneWithoutController fires for a zone of several nodes, but not for a node that was removed
   interval: 1m
   input_series:
+  - {series: 'ovn_dhcp_ipam_controller_leading{instance="c3"}', values: '1x20'}
+  - {series: 'ovn_dhcp_ipam_controller_zone_synced{instance="c3",ovn_zone="west"}', values: '1x20'}
   - {series: 'ovn_dhcp_ipam_controller_zone_synced{instance="c1",ovn_zone="east"}', values: '1x5 stale'}
   - {series: 'ovn_dhcp_ipam_node_zone_info{instance="n2",ovn_zone="removed"}', values: '1x4 stale'}
   - {series: 'ovn_dhcp_ipam_controller_zone_synced{instance="c2",ovn_zone="removed"}', values: '1x5 stale'}
@@ -79,6 +81,13 @@ tests:
   - eval_time: 18m
     alertname: OVNDHCPZoneWithoutController
     exp_alerts: []
+- name: OVNDHCPZoneWithoutController is quiet if no zone has one, since OVNDHCPNoController fires
+  interval: 1m
+  input_series:
+  - {series: 'ovn_dhcp_ipam_node_zone_info{instance="n1",ovn_zone="a"}', values: '1x20'}
+  alert_rule_test:
+  - {eval_time: 5m, alertname: OVNDHCPZoneWithoutController, exp_alerts: []}
+  - {eval_time: 18m, alertname: OVNDHCPZoneWithoutController, exp_alerts: []}
 - name: OVNDHCPNoOpenvSwitch fires
   interval: 1m
   input_series:

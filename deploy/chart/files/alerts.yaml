@@ -10,7 +10,7 @@ groups:
       summary: 'No controller keeps OVN''s northbound database in step.'
       runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpnocontroller
   - alert: OVNDHCPZoneWithoutController
-    expr: 'count by (ovn_zone) (ovn_dhcp_ipam_node_zone_info or ovn_dhcp_ipam_controller_zone_synced{ovn_zone!=""} or (last_over_time(ovn_dhcp_ipam_controller_zone_synced{ovn_zone!=""}[1d]) unless on (ovn_zone) last_over_time(ovn_dhcp_ipam_node_zone_info[25h]))) unless on (ovn_zone) ovn_dhcp_ipam_controller_zone_synced == 1 unless on () (ovn_dhcp_ipam_controller_leading == 1 unless on (instance) ovn_dhcp_ipam_controller_zone_synced)'
+    expr: 'count by (ovn_zone) (ovn_dhcp_ipam_node_zone_info or ovn_dhcp_ipam_controller_zone_synced{ovn_zone!=""} or (last_over_time(ovn_dhcp_ipam_controller_zone_synced{ovn_zone!=""}[1d]) unless on (ovn_zone) last_over_time(ovn_dhcp_ipam_node_zone_info[25h]))) unless on (ovn_zone) ovn_dhcp_ipam_controller_zone_synced == 1 unless on () (ovn_dhcp_ipam_controller_leading == 1 unless on (instance) ovn_dhcp_ipam_controller_zone_synced) unless on () ALERTS{alertname="OVNDHCPNoController", alertstate="firing"}'
     for: 5m
     labels: {severity: critical}
     annotations:
@@ -129,7 +129,12 @@ groups:
       summary: 'Node {{ $labels.ovn_node }} has no working node daemon that Prometheus can reach, so its leases may not be renewed.'
       runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpnodewithoutdaemon
   - alert: OVNDHCPPortsNotBound
-    expr: 'sum by (ovn_node, segment) (ovn_dhcp_ipam_findings{impact!="advice", reason="PortNotBound"})'
+    expr: |
+      sum by (ovn_node, segment) (
+        ovn_dhcp_ipam_findings{impact!="advice", reason="PortNotBound"}
+        unless on (instance) ovn_dhcp_ipam_ovsdb_connected{database="Open_vSwitch"} == 0
+      )
+      unless on (ovn_node, segment) ovn_dhcp_ipam_findings{impact!="advice", reason="NorthboundRefused"}
     for: 5m
     labels: {severity: critical}
     annotations:
@@ -146,11 +151,10 @@ groups:
     annotations:
       summary: 'Node {{ $labels.ovn_node }}, {{ $labels.segment }}: {{ $value }} attachments lose traffic to the site.'
       runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpsiteunreachable
-  # This alert and the next are silent where one of the two above has the cause.
   - alert: OVNDHCPServerSilent
     expr: |
       sum by (ovn_node, segment) (ovn_dhcp_ipam_findings{impact!="advice", reason=~"DHCPRenewalUnanswered|DHCPLeaseOverdue"})
-      unless on (ovn_node, segment) ovn_dhcp_ipam_findings{impact!="advice", reason=~"SiteUnreachable|NoBridgeMapping|NoGatewayNode|PortNotBound"}
+      unless on (ovn_node, segment) ovn_dhcp_ipam_findings{impact!="advice", reason=~"SiteUnreachable|GatewaySilent|NoBridgeMapping|NoGatewayNode|PortNotBound|NorthboundRefused"}
     for: 1m
     labels: {severity: critical}
     annotations:
@@ -159,7 +163,8 @@ groups:
   - alert: OVNDHCPLeasesLost
     expr: |
       sum by (ovn_node, segment) (ovn_dhcp_ipam_findings{impact!="advice", reason="DHCPLeaseLost"})
-      unless on (ovn_node, segment) ovn_dhcp_ipam_findings{impact!="advice", reason=~"SiteUnreachable|NoBridgeMapping|NoGatewayNode|PortNotBound"}
+      unless on (ovn_node, segment) ovn_dhcp_ipam_findings{impact!="advice", reason=~"SiteUnreachable|GatewaySilent|NoBridgeMapping|NoGatewayNode|PortNotBound|NorthboundRefused"}
+      unless on (ovn_node, segment) ovn_dhcp_ipam_findings{impact!="advice", reason=~"DHCPRenewalUnanswered|DHCPLeaseOverdue"}
     for: 2m
     labels: {severity: critical}
     annotations:
@@ -172,14 +177,15 @@ groups:
     annotations:
       summary: 'OVN''s northbound database doesn''t take the rows of {{ $value }} objects of kind {{ $labels.kind }}{{ with $labels.network }} for network {{ . }}{{ end }}{{ with $labels.ovn_node }} on node {{ . }}{{ end }}.'
       runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpnorthboundrefuses
-  # This alert is silent where another one has the cause.
   - alert: OVNDHCPAddsFail
     expr: |
       sum by (ovn_node, segment) (
         ovn_dhcp_ipam_findings{impact!="advice", reason="NoWorkloadStarts"}
         unless on (instance) ovn_dhcp_ipam_ovsdb_connected{database="Open_vSwitch"} == 0
       )
-      unless on (ovn_node, segment) ALERTS{alertname=~"OVNDHCP(PortsNotBound|SiteUnreachable|ServerSilent|LeasesLost)", alertstate="firing"}
+      unless on (ovn_node, segment) ovn_dhcp_ipam_findings{impact!="advice", reason=~"SiteUnreachable|GatewaySilent|NoBridgeMapping|NoGatewayNode|PortNotBound|NorthboundRefused"}
+      unless on (ovn_node, segment) ovn_dhcp_ipam_findings{impact!="advice", reason=~"DHCPRenewalUnanswered|DHCPLeaseOverdue|DHCPLeaseLost"}
+      unless on (ovn_node) ovn_dhcp_ipam_findings{impact!="advice", reason="NodeDaemonNotReady"}
       unless on (ovn_node) label_replace(ALERTS{alertname="OVNDHCPZoneWithoutController", alertstate="firing"}, "ovn_node", "$1", "ovn_zone", "(.*)")
       unless on () ALERTS{alertname="OVNDHCPNoController", alertstate="firing"}
     for: 10m
