@@ -44,6 +44,21 @@ func (s *Server) listFindings() []finding.Finding {
 	return append(all, assess.OfFailedStarts(s.starts.List())...)
 }
 
+// countUnleased counts the workloads on a segment that can't start or work for lack of a lease.
+func (s *Server) countUnleased(on state.Segment) (count int) {
+	for _, start := range s.starts.List() {
+		if start.LacksLease && start.Subject.Segment == bynetwork.SegmentName(on) {
+			count++
+		}
+	}
+	s.attachments.Survey(func(a state.Attachment) {
+		if a.IsLive() && a.Segment() == on && assess.LacksLease(s.recordOf(a)) {
+			count++
+		}
+	})
+	return count
+}
+
 // recordOf returns what the API will say about an attachment once the node has written all that it knows.
 func (s *Server) recordOf(a state.Attachment) assess.Record {
 	known := s.monitor.latest.of(a)

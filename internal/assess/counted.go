@@ -4,6 +4,8 @@
 package assess
 
 import (
+	"slices"
+
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
@@ -17,4 +19,11 @@ func OfUnreadyDaemon(node string, why error) finding.Finding {
 
 func riskOf(subject finding.Subject, reason, observation string) finding.Finding {
 	return finding.Finding{Subject: subject, Reason: reason, Impact: finding.AtRisk, Observations: []finding.Observation{{Text: observation}}}
+}
+
+// LacksLease reports whether an attachment has an outage because no DHCP server grants it a lease.
+func LacksLease(r Record) bool {
+	return slices.ContainsFunc(finding.WithoutConsequences(Recorded(r)), func(f finding.Finding) bool {
+		return f.Impact == finding.Outage && finding.RowOf(podevent.DHCPServerSilent).Explains(finding.RowOf(f.Reason))
+	})
 }

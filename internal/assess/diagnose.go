@@ -63,6 +63,8 @@ type attachment struct {
 	hasEntry bool
 	entryErr error
 	record   Record
+	// silentNodes counts the other nodes that the same peer doesn't answer.
+	silentNodes int
 	// add is the last ADD of this pod, unless the pod is attached.
 	add *Add
 }

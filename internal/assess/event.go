@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/podnic"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
@@ -117,12 +118,16 @@ func (a *attachment) eventFindings() (findings []finding.Finding) {
 		if e.Reason == podevent.FailedCreatePodSandBox {
 			f.Remedies = append(f.Remedies, a.cancelRemedies()...)
 		}
-		if !e.isAbout(a.NADKey) { // It may be about another attachment of the pod.
+		if !e.isAbout(a.NADKey) && !(e.Reason == podevent.FailedCreatePodSandBox && a.isOnlySelection()) { // It may be about another attachment of the pod.
 			f.Subject.Network = ""
 		}
 		findings = append(findings, f)
 	}
 	return findings
+}
+
+func (a *attachment) isOnlySelection() bool {
+	return len(podnic.Of(a.Subject, podnet.AnnotationKeyOf(a.Subject)).Selections()) == 1
 }
 
 func (a *attachment) stillApplies(e Event) bool {

@@ -98,6 +98,8 @@ func (a *attachment) leaseOfAdd() Result {
 	case a.add.DHCP != nil && a.add.DHCP.Conflict != "":
 		return failed(podevent.NotAttached, "the pod has declined the address from the DHCP server: %s", a.add.DHCP.Conflict).
 			advise("find out which host uses the address without a lease")
+	case a.add.Error != "" && a.siteAnswers(): // The switch port forwards.
+		return failed(podevent.NotAttached, "%s", a.add.Error).advise(answers)
 	case a.add.Error != "":
 		return failed(podevent.NotAttached, "%s", a.add.Error).advise(answers + ". If the next try succeeds, " + a.layout.hints().slowLease)
 	}

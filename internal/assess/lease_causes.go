@@ -24,7 +24,7 @@ func (a *attachment) withLeaseCause(f finding.Finding, p entryproblem.Problem) f
 		f.Remedies = origin.Remedies
 		return f
 	}
-	why := Result{}.causedBy(a.leaseCause(p))
+	why := Result{}.causedBy(a.leaseCauses(p)...)
 	if a.surveyConfirms(p) {
 		why = a.judgeServersFor(dhcpClient{need: needsLease, macText: a.macText(), isVM: a.hasGuest(), wasServed: true, isAskedFor: true})
 		f.Observations = append(f.Observations, why.Observations[0]) // The finding has the client's history already.
@@ -63,29 +63,42 @@ func (a *attachment) serverAnswersNow(p entryproblem.Problem) bool {
 	return slices.Contains(a.answeringServers(), p.DHCP.Server)
 }
 
-func (a *attachment) leaseCause(p entryproblem.Problem) Cause {
-	site := sitereport.ReportIn(podnet.AnnotationKeyOf(a.Subject).Value(a.Subject), a.NADKey)
+func (a *attachment) leaseCauses(p entryproblem.Problem) []Cause {
 	switch {
 	case a.entry.DHCP.StaticOnly && !p.DHCP.Address.Is6():
-		return Cause{"static-network", "ipam.ipv4 is static, so no DHCP server is expected", "configure a static address in the guest, or turn off its DHCP client on this NIC"}
+		return []Cause{{"static-network", "ipam.ipv4 is static, so no DHCP server is expected", "configure a static address in the guest, or turn off its DHCP client on this NIC"}}
 	case p.DHCP.Refusal.Server.IsValid() && p.DHCP.Refusal.Server == p.DHCP.Server:
-		return a.endingCause(p)
+		return []Cause{a.endingCause(p)}
 	case p.DHCP.Address.Is6():
-		return unknownCause("check the DHCPv6 server and the way to it")
+		return []Cause{unknownCause("check the DHCPv6 server and the way to it")}
 	case p.DHCP.ServerTest == entryproblem.ServerAnswers && p.Fact.MAC == "" && a.entry.DHCP.Renewal.Ending == podnet.EndingSilence:
-		return a.endingCause(p)
+		return []Cause{a.endingCause(p)}
 	case p.DHCP.ServerTest == entryproblem.ServerAnswers:
-		return unknownCause(a.checkServerLog(p) + ", and check its reservation, the pool, and DHCP snooping on the switch")
+		return []Cause{a.unservedClient(p), dhcpFilter}
 	case a.serverAnswersNow(p):
-		return unknownCause("if the server was just repaired, wait for the client's next request; otherwise " + a.checkServerLog(p))
+		return []Cause{unknownCause("if the server was just repaired, wait for the client's next request; otherwise " + a.checkServerLog(p))}
 	case p.DHCP.Refusal.Server.IsValid():
 		remedy := fmt.Sprintf("if %s has replaced %s, reserve %s for %s there, or restart the guest's DHCP client; otherwise %s",
 			p.DHCP.Refusal.Server, p.DHCP.Server, p.DHCP.Address, a.clientText(p), ServerDown.Remedy)
-		return Cause{ServerDown.Name, "the lease's DHCP server is down or was replaced, and the one that answers refuses the address", remedy}
-	case p.DHCP.ServerTest == entryproblem.ServerFellSilent && site.Verdict == sitereport.Reachable:
-		return Cause{ServerDown.Name, "the DHCP server or its relay is down, or DHCP doesn't pass between it and this node", ServerDown.Remedy}
+		return []Cause{{ServerDown.Name, "the lease's DHCP server is down or was replaced, and the one that answers refuses the address", remedy}}
 	}
-	return unknownCause("check the DHCP server and the way to it, and " + a.checkServerLog(p))
+	return a.causesOfSilence(p)
+}
+
+// causesOfSilence handles a server that is not known to answer anybody. Some always ignore the node's test.
+func (a *attachment) causesOfSilence(p entryproblem.Problem) []Cause {
+	causes := []Cause{{ServerDown.Name, "the DHCP server or its relay is down, or DHCP doesn't pass between it and this node", ServerDown.Remedy}}
+	if p.DHCP.ServerTest != entryproblem.ServerFellSilent {
+		causes = append(causes, a.unservedClient(p))
+	}
+	if sitereport.ReportIn(podnet.AnnotationKeyOf(a.Subject).Value(a.Subject), a.NADKey).Verdict != sitereport.Reachable {
+		causes = append(causes, Cause{"cut-off", "the node doesn't reach the site on this network", "compare the nodes with trace network"})
+	}
+	return causes
+}
+
+func (a *attachment) unservedClient(p entryproblem.Problem) Cause {
+	return Cause{NoAddress.Name, "the DHCP server's pool is full, or it has no reservation for this client", a.checkServerLog(p) + ", and check its reservation and the pool"}
 }
 
 // originOf returns a recorded fault that also keeps the client's requests from the server.

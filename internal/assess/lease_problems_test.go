@@ -84,9 +84,9 @@ func TestServerThatMayIgnoreTheTestIsNotCalledDown(t *testing.T) {
 		t.Fatal(err)
 	}
 	pod.Annotations[podnet.Annotation] = annotation
-	for test, want := range map[entryproblem.ServerTest]string{entryproblem.ServerSilent: "unknown", entryproblem.ServerFellSilent: ServerDown.Name} {
+	for test, want := range map[entryproblem.ServerTest]string{entryproblem.ServerSilent: "server-down no-address", entryproblem.ServerFellSilent: ServerDown.Name} {
 		p := entryproblem.Problem{Reason: podevent.DHCPRenewalUnanswered, DHCP: entryproblem.DHCPHistory{Since: now, ServerTest: test}}
-		if got := Recorded(Record{Pod: pod, NADKey: "default/lan", NodeProblems: []entryproblem.Problem{p}})[0].Causes[0].Name; got != want {
+		if got := causeNamesOf(Recorded(Record{Pod: pod, NADKey: "default/lan", NodeProblems: []entryproblem.Problem{p}})[0]); got != want {
 			t.Errorf("%s: got the cause %s, want %s", test, got, want)
 		}
 	}

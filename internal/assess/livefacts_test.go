@@ -30,7 +30,7 @@ func withNodeProblem(t *testing.T, annotation string, p entryproblem.Problem) *E
 
 func TestTraceNamesEditOfVLAN(t *testing.T) {
 	for _, vlanAtAdd := range []int{0, 100} {
-		for untaggedOffer, want := range map[string]string{"10.1.192.9/24": "wrong-vlan", "10.9.0.7/24": "unknown"} {
+		for untaggedOffer, want := range map[string]string{"10.1.192.9/24": "wrong-vlan", "10.9.0.7/24": "wrong-vlan switch-port gateway-down"} {
 			e := healthy()
 			n := e.Node
 			n.PhysicalNetwork = "physnet"

@@ -53,6 +53,8 @@ type NodeNetwork struct {
 	NeighborError string       `json:"neighborError,omitempty"`
 	// HasLeases says that a pod or VM on the node has a lease on the network.
 	HasLeases bool `json:"hasLeases,omitempty"`
+	// Unleased counts the workloads on the node and segment that need a lease, and get none.
+	Unleased int `json:"unleased,omitempty"`
 }
 
 // Device is a network device of a node, or a bond of devices.

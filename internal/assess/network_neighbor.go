@@ -74,7 +74,7 @@ func (n networkNode) explainSilentNeighbor() Result {
 	case network.isLayer2() && network.served > 0:
 		return unknown("%s answers no ARP probe on any checked node, but the DHCP server is reached through the active gateway node", network.neighbor()).withRemedies(manualStep(nameAnotherHost))
 	}
-	r := failed(podevent.NextHopSilent, "%s, on any checked node", silence).causedBy(unknownCause(checkHost + "; then " + checkVLAN))
+	r := failed(podevent.NextHopSilent, "%s, on any checked node", silence).causedBy(Cause{HostDown.Name, "that host is down, or has another address", checkHost}, noVLAN)
 	return r.withImpact(finding.AtRisk)
 }
 

@@ -28,6 +28,7 @@ func (c *comparedNetwork) on(node CheckedNode) networkNode {
 	pod := *c.whole
 	pod.Evidence = &e
 	pod.node = node.Name
+	pod.silentNodes = c.silent[node.site().Peer] - 1
 	return networkNode{node, c, &pod}
 }
 

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
@@ -42,6 +43,9 @@ func (n networkNode) checkServers() NetworkCheck {
 func (n networkNode) serverFacts() serverFacts {
 	f := n.pod.serverFacts()
 	f.client = dhcpClient{need: willNeedLease, macText: "the workloads' MAC addresses"}
+	if n.network.unleased > 0 {
+		f.client.need = needsLease
+	}
 	f.leaseNode = cmp.Or(n.network.leaseNode, f.leaseNode)
 	f.movedFrom = n.network.movedFrom
 	f.ignoresHolder = n.network.ignoresHolder()
@@ -66,7 +70,7 @@ func (n networkNode) serverFacts() serverFacts {
 func (n networkNode) checkOffers() Result {
 	r := n.serverFacts().judge()
 	if r.Verdict != OK {
-		return r
+		return n.network.weigh(r)
 	}
 	if l, isLayer2 := n.pod.layout.(layer2); isLayer2 && l.lookAtScope(n.pod).hasFailed() {
 		return l.lookAtScope(n.pod)
@@ -78,20 +82,22 @@ func (n networkNode) checkOffers() Result {
 	return r
 }
 
-// checkSilence weighs the finding about a node that no server answers. No workload was seen to suffer, and the server may ignore
-// unknown clients, so it is an outage only if other nodes fare better, or if the server ignores its own client too.
+// checkSilence weighs the finding about a node that no server answers. It is an outage only if a workload lacks a lease, or if
+// other nodes fare better.
 func (n networkNode) checkSilence() Result {
 	f := n.serverFacts()
 	r := f.judge()
 	mayHaveNoServer := n.network.hasStaticRanges() && f.leaseNode == ""
 	switch {
+	case n.network.unleased > 0:
+		return n.network.weigh(r)
 	case !r.hasFailed(), f.others.served > 0, f.lacksNeighbor && !f.siteAnswers && f.others.connected > 0:
 		return r
 	case mayHaveNoServer && n.network.isLayer2(), f.siteAnswers && (mayHaveNoServer || n.network.Gateway.IsValid()):
 		r.Verdict = Warning
 		return r
-	case n.network.isLayer2(), f.lacksNeighbor:
-		return n.network.weighSilence(r)
+	case n.network.isLayer2(), f.lacksNeighbor, f.ignoresHolder:
+		return n.network.weigh(r)
 	case !f.siteAnswers && f.neighbor.IsValid() && n.Answer.Network == nil:
 		return olderDaemon().Result
 	case n.found().NeighborError != "":
@@ -99,16 +105,20 @@ func (n networkNode) checkSilence() Result {
 	case mayHaveNoServer, f.others.holder != nil:
 		return unknown("not checked: no DHCP server answers unknown clients, and the node knows no other host on the VLAN").advise(nameAHost)
 	}
-	return n.network.weighSilence(r).withRemedies(manualStep("if the server ignores unknown clients, name a host on the VLAN with --gateway"))
+	return n.network.weigh(r).withRemedies(manualStep("if the server ignores unknown clients, name a host on the VLAN with --gateway"))
 }
 
 func (c *comparedNetwork) ignoresHolder() bool { return c.silentServer.IsValid() && c.holder == nil }
 
-func (c *comparedNetwork) weighSilence(r Result) Result {
-	if !c.ignoresHolder() {
+// weigh gives a failure of the DHCP server the impact that it has in the traces of the network's workloads.
+func (c *comparedNetwork) weigh(r Result) Result {
+	switch {
+	case !r.hasFailed():
+		return r
+	case c.unleased == 0:
 		return r.withImpact(finding.AtRisk)
 	}
-	return r.alsoSeen("DHCP server %s doesn't even answer a pod that has a lease from it", c.silentServer)
+	return r.alsoSeen("the network has %s without a lease, which status lists", plaintext.Count(c.unleased, "workload"))
 }
 
 // usualServers returns the offers of the set of servers that has answered the most nodes.

@@ -89,6 +89,10 @@ type comparedNetwork struct {
 	reaching map[netip.Addr]CheckedNode
 	// leaseNode is a node on which a workload has a lease on the network, or "".
 	leaseNode string
+	// silent counts the nodes that each of these hosts doesn't answer.
+	silent map[netip.Addr]int
+	// unleased is the sum of NodeNetwork.Unleased.
+	unleased int
 	// silentServer is a server that has not answered a pod to which it has given a lease, on a node that is not cut off.
 	silentServer netip.Addr
 	// movedFrom is that of any node.
@@ -131,6 +135,7 @@ func (t NetworkTrace) Findings() []finding.Finding {
 
 func compareNodes(now time.Time, network *NetworkFacts, nodes []CheckedNode) *comparedNetwork {
 	c := &comparedNetwork{NetworkFacts: network, whole: attachmentOf(now, network.Evidence), usual: usualServers(nodes), reaching: map[netip.Addr]CheckedNode{}}
+	c.silent = map[netip.Addr]int{}
 	c.whole.conf = network.Conf
 	for _, node := range nodes {
 		if node.Answer == nil {
@@ -140,6 +145,10 @@ func compareNodes(now time.Time, network *NetworkFacts, nodes []CheckedNode) *co
 		if site := node.site(); site.Peer.Is4() && site.Passes > c.reaching[site.Peer].site().Passes {
 			c.reaching[site.Peer] = node
 		}
+		if node.site().Silent {
+			c.silent[node.site().Peer]++
+		}
+		c.unleased += node.found().Unleased
 		if node.found().HasLeases {
 			c.leaseNode = cmp.Or(c.leaseNode, node.Name)
 		}

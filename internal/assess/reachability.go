@@ -41,6 +41,8 @@ type Reachability struct {
 	LosesPings bool `json:"losesPings,omitempty"`
 	// IsOwn says that the probes went through the attachment's own port.
 	IsOwn bool `json:"isOwn,omitempty"`
+	// IsGuestSilent says that they could not, because the guest has not confirmed its address.
+	IsGuestSilent bool `json:"isGuestSilent,omitempty"`
 }
 
 // Cause is a fault that would explain a finding.
@@ -107,6 +109,9 @@ func (a *attachment) unconfirmed(format string, args ...any) Result {
 // answeringHost says who has answered whom.
 func (a *attachment) answeringHost() Result {
 	switch {
+	case a.Node.Reachability.IsGuestSilent:
+		return unknown("the site answers the node, but the guest doesn't answer ARP for its address on this NIC").
+			advise("check that the guest is running, and that it still has the address")
 	case a.Node.Reachability.Silent:
 		return ok("none is in use, and %s", a.Node.Reachability.Evidence)
 	case a.Node.Reachability.PeerRole == RoleDHCPServer:

@@ -12,6 +12,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/audit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podend"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -121,7 +122,8 @@ func (a *attachment) isStarting() bool {
 
 // subject returns the attachment, or its segment, node or network.
 func (a *attachment) subject(kind finding.Kind) finding.Subject {
-	s := finding.Subject{Kind: kind, Node: a.node, Network: a.NADKey}
+	const maxKey = 512 // A pod can select any text, but no NAD has a longer key.
+	s := finding.Subject{Kind: kind, Node: a.node, Network: plaintext.Shorten(a.NADKey, maxKey)}
 	switch {
 	case a.Overlay != nil:
 		s.Segment = "layer2 network " + a.Overlay.Network
@@ -133,7 +135,7 @@ func (a *attachment) subject(kind finding.Kind) finding.Subject {
 		s.Namespace = a.Namespace
 		s.Name = a.Pod
 	case finding.Network:
-		s.Namespace, s.Name, _ = strings.Cut(podnet.NADName(a.NADKey), "/")
+		s.Namespace, s.Name, _ = strings.Cut(podnet.NADName(s.Network), "/")
 	}
 	return s
 }

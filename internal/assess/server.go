@@ -107,6 +107,7 @@ func (a *attachment) serverFacts() serverFacts {
 	}
 	if n.LeaseHolder != nil {
 		f.leaseNode = n.Name
+		f.ignoresHolder = n.LeaseHolder.SilentServer.IsValid()
 	}
 	f.isUnused = a.Controller != nil && a.Controller.SegmentUnused
 	for _, other := range a.otherWorkloads() {
@@ -120,12 +121,18 @@ func (a *attachment) serverFacts() serverFacts {
 	return f
 }
 
-// cutOff returns the finding about a node that doesn't reach the site, or nil.
+// cutOff returns the finding about a node that doesn't reach the site, or nil. A workload that has lost its lease can't show that
+// any more, but its entry remembers it.
 func (a *attachment) cutOff() *Result {
-	if a.measured().Reason != podevent.SiteUnreachable {
-		return nil
+	if a.measured().Reason == podevent.SiteUnreachable {
+		return new(failedBy(a.measured()))
 	}
-	return new(failedBy(a.measured()))
+	for _, p := range a.record.NodeProblems {
+		if p.Reason == podevent.SiteUnreachable && !a.hasRechecked(p.Reason) {
+			return new(resultOf(a.problemFinding(p)))
+		}
+	}
+	return nil
 }
 
 // dhcpClient describes the attachment as a client of the servers.

@@ -18,6 +18,9 @@ type UnansweredAdd struct {
 	IsVM bool
 	// AnsweringServer has answered another client on the node meanwhile. It is the zero Addr if none has.
 	AnsweringServer netip.Addr
+	// HasLeases says that another workload on the node has a lease on the segment. HasServerStopped says that the server of
+	// that lease no longer answers a test that it used to answer.
+	HasLeases, HasServerStopped bool
 	// WasServed says that the workload has had a lease on the network before.
 	WasServed bool
 	// SiteAnswers says that the site answers another workload on the node and segment. CutOff is the node's message about
@@ -30,6 +33,8 @@ type UnansweredAdd struct {
 func OfUnansweredAdd(add UnansweredAdd) finding.Finding {
 	client := dhcpClient{need: needsLease, macText: add.MAC, isVM: add.IsVM, isStarting: true, isAskedFor: true, wasServed: add.WasServed}
 	f := serverFacts{conf: add.Conf, siteAnswers: add.SiteAnswers, holdersServer: add.AnsweringServer, client: client}
+	f.hasLeases = add.HasLeases
+	f.ignoresHolder = add.HasServerStopped
 	if add.CutOff != "" && !add.SiteAnswers {
 		f.cutOff = new(failed(podevent.SiteUnreachable, "other workloads on the node don't reach the site either: %s", add.CutOff))
 	}

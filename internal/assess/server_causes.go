@@ -17,7 +17,7 @@ var dhcpFilter = Cause{"dhcp-filter", "DHCP is dropped between this node and the
 
 func (f serverFacts) serverDown() Cause {
 	cause := ServerDown
-	if f.leaseNode == "" && !f.client.wasServed {
+	if f.leaseNode == "" && !f.hasLeases && !f.client.wasServed {
 		cause.Remedy += "; if the VLAN is meant to have no server, set ipam.ipv4 to static"
 	}
 	return cause
@@ -27,7 +27,8 @@ func (f serverFacts) serverDown() Cause {
 func (f serverFacts) noAddress() Cause {
 	cause := NoAddress
 	if !f.client.wasServed {
-		cause.Remedy = "register " + f.client.macText + " with the server, or enlarge its pool" + f.classAdvice()
+		cause.Remedy = "register " + f.client.macText + " with the server, or enlarge its pool"
+		cause.Text += f.classClause()
 		return cause
 	}
 	cause.Text = "the DHCP server's pool is full, or this workload's reservation is gone"
@@ -38,12 +39,12 @@ func (f serverFacts) noAddress() Cause {
 	return cause
 }
 
-// classAdvice continues a remedy for a VM's first start, at which the node doesn't know the guest's classes yet.
-func (f serverFacts) classAdvice() string {
+// classClause continues a cause for a VM's first start, at which the node doesn't know the guest's classes yet.
+func (f serverFacts) classClause() string {
 	if !f.client.isVM || !f.client.isStarting || f.client.wasServed || len(f.conf.DHCP.Provide) > 0 {
 		return ""
 	}
-	return "; if the server serves only certain vendor or user classes, send the guest's with ipam.provide"
+	return ", or it needs the guest's vendor or user class, which ipam.provide can send"
 }
 
 func (f serverFacts) switchPort() Cause { return missingVLAN(f.conf.VLANID) }
@@ -85,17 +86,19 @@ func (f serverFacts) withVLANPatch(r Result, vlan int) Result {
 	return r.withRemedies(remedy)
 }
 
-// nextSteps says what to look at if the facts single out no cause.
-func (f serverFacts) nextSteps() string {
-	const server = "check that the DHCP server is running, and look for the requests in its log"
-	if f.siteAnswers {
-		return server + f.classAdvice()
+// unprovenVLAN is the cause for a VLAN on which nothing is known to have answered this node.
+func (f serverFacts) unprovenVLAN() Cause {
+	if f.workingNode != "" {
+		return f.switchPort()
 	}
-	return server + "; if there are none, " + checkVLAN + f.classAdvice()
+	return noVLAN
 }
 
-// checkVLAN says what to look at if nothing answers on a VLAN.
-var checkVLAN = "check vlanID, that the node's switch port has the VLAN, and that there is no " + MACFilter.Text
+var (
+	noVLAN = Cause{"wrong-vlan", "vlanID is wrong, or the node's switch port lacks that VLAN or filters MAC addresses",
+		"check vlanID, that the node's switch port has the VLAN, and that there is no " + MACFilter.Text}
+	wayToRelayedServer = Cause{Tunnel.Name, "the tunnel to the active gateway node is broken, or that node doesn't reach the site", Tunnel.Remedy + "; then " + GatewayUplink.Remedy}
+)
 
 func (f serverFacts) checkScope() string {
 	router, _ := f.relay()

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/uplink"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -31,8 +32,9 @@ type serverFacts struct {
 	holdersServer netip.Addr
 	// ignoresHolder says that the server has answered no such pod on any node, which rules out a mere lack of addresses.
 	ignoresHolder bool
-	// leaseNode is a node on which another workload has got a lease on the segment.
+	// leaseNode is a node on which another workload has got a lease on the segment. An ADD knows only that its own node hasLeases.
 	leaseNode string
+	hasLeases bool
 	// workingNode is one on which another workload there reaches the site. isUnused says that there is no other workload.
 	workingNode string
 	isUnused    bool
@@ -137,14 +139,19 @@ func (f serverFacts) judgeMissingOffer() Result {
 	return ok("%s", seen)
 }
 
-// judgeHarmlessSilence names no cause. A server that ignores unknown clients looks the same, and the check of the lease reports
-// renewals that go unanswered.
+// judgeHarmlessSilence names a cause only if the server ignores a pod with a lease too. Otherwise it may just ignore unknown
+// clients, and the check of the lease reports renewals that go unanswered.
 func (f serverFacts) judgeHarmlessSilence() Result {
 	check := "check that the DHCP server is running"
 	if router, isRelayed := f.relay(); isRelayed {
 		check = checkRelayedServer(router)
 	} else if f.cutOff != nil {
 		return unknown("not checked: the node doesn't reach the site")
+	}
+	if f.ignoresHolder && f.client.need == needsRenewals {
+		r := f.explainSilence().alsoSeen("%s", f.client.outcomeOfExpiry).withImpact(finding.AtRisk)
+		r.Verdict = Warning
+		return r
 	}
 	remedy := "nothing if it ignores unknown clients; otherwise " + check
 	if f.client.lacksRenewals {

@@ -18,8 +18,8 @@ import (
 func (f serverFacts) explainMissingOffer() (seen string, causes []Cause) {
 	if router, isRelayed := f.relay(); isRelayed {
 		// OVN drops an offer with another server identifier, which looks the same as none.
-		next := fmt.Sprintf("%s; if it serves only known clients, add %s to them", f.checkScope(), f.client.macText)
-		return fmt.Sprintf("DHCP server %s answers through the relay, but no offer arrives", router.Server), []Cause{unknownCause(next)}
+		scope := Cause{"wrong-scope", "the DHCP server has no fitting scope for the network", f.checkScope()}
+		return fmt.Sprintf("DHCP server %s answers through the relay, but no offer arrives", router.Server), []Cause{f.noAddress(), scope}
 	}
 	if len(f.answers) > 0 {
 		servers := describeHosts(serverAddresses(f.answers))
@@ -56,32 +56,34 @@ func (f serverFacts) explainSilence() Result {
 		return f.silentAlthough(f.servedElsewhere()+", and the site answers this node", dhcpFilter, MACFilter)
 	case f.others.served > 0:
 		return f.silentAlthough(f.servedElsewhere(), f.switchPort(), MACFilter)
-	case f.siteAnswers && (f.hasSurveyed || f.client.wasServed):
+	case f.siteAnswers:
 		return f.withHistory(f.silentAlthough("the node has the VLAN: another host there answers", f.causesFromServerTo(dhcpFilter)...))
 	case f.lacksNeighbor && f.others.connected > 0:
 		return f.explainSilentNeighbor()
 	case f.others.holder != nil:
-		return f.silentAlthough("one answers a pod on node "+f.others.holder.Name, unknownCause(f.switchPort().Remedy+"; then "+f.noAddress().Remedy))
+		return f.silentAlthough("one answers a pod on node "+f.others.holder.Name, f.switchPort(), f.noAddress(), MACFilter)
 	case f.movedFrom != nil && f.leaseNode == "" && f.workingNode == "":
 		return f.silent().alsoSeen("%s", describeEdit(f.movedFrom)).causedBy(wrongEdit(f.movedFrom), f.serverDown())
-	case f.client.wasServed && !f.client.isStarting, f.leaseNode != "":
+	case f.client.wasServed && !f.client.isStarting, f.leaseNode != "", f.hasLeases, f.ignoresHolder:
 		return f.withHistory(f.silent(f.causesFromServerTo(f.switchPort())...))
 	case len(f.elsewhere) > 0 && !f.client.wasServed && f.workingNode == "":
 		return f.suspectVLAN()
 	}
-	return f.withHistory(f.silent(unknownCause(f.nextSteps())))
+	return f.withHistory(f.silent(f.serverDown(), f.unprovenVLAN(), f.noAddress()))
 }
 
 func (f serverFacts) explainSilentRelay() Result {
 	router, _ := f.relay()
+	server := Cause{ServerDown.Name, "the DHCP server is down, or its replies don't reach the relay", checkRelayedServer(router)}
 	switch {
 	case f.others.served > 0:
 		return f.silentAlthough(f.servedElsewhere(), Tunnel)
 	case f.siteAnswers && (f.client.wasServed || f.leaseNode != ""):
-		server := Cause{ServerDown.Name, "the DHCP server is down, or its replies don't reach the relay", checkRelayedServer(router)}
 		return f.withHistory(f.silentAlthough("the router's next hop answers", server))
+	case f.siteAnswers:
+		return f.silent(server, f.noAddress())
 	}
-	return f.withHistory(f.silent(unknownCause(checkRelayedServer(router))))
+	return f.withHistory(f.silent(server, f.noAddress(), wayToRelayedServer))
 }
 
 func (f serverFacts) silent(causes ...Cause) Result {
@@ -104,6 +106,9 @@ func (f serverFacts) withHistory(r Result) Result {
 	if f.others.unserved > 0 {
 		r = r.alsoSeen("%d nodes in all have asked, and got no answer", f.others.unserved+1)
 	}
+	if f.ignoresHolder && f.hasSurveyed {
+		return r.alsoSeen("the DHCP server doesn't even answer a pod that has a lease from it")
+	}
 	if f.client.wasServed {
 		return r.alsoSeen("this workload has had a lease on the network before")
 	}
@@ -119,7 +124,7 @@ func (f serverFacts) withHistory(r Result) Result {
 // causesFromServerTo returns the causes at the server, and then one at this node unless other nodes have the same fault.
 func (f serverFacts) causesFromServerTo(atNode Cause) []Cause {
 	causes := []Cause{f.serverDown()}
-	if !f.client.wasServed && !f.ignoresHolder {
+	if (!f.client.wasServed || f.client.isStarting) && !f.ignoresHolder { // A stopped workload may have lost its address to another.
 		causes = append(causes, f.noAddress())
 	}
 	if f.others.unserved == 0 {
@@ -132,7 +137,7 @@ func (f serverFacts) explainSilentNeighbor() Result {
 	r := f.silent().alsoSeen("%s doesn't answer ARP either, although it answers on %s", f.neighbor, plaintext.Count(f.others.connected, "other node"))
 	if f.neighborIsBorrowed && f.others.unserved > 0 && f.others.holder == nil {
 		// A stopped server at a site that routes to each rack looks like a missing VLAN at one that ignores unknown clients.
-		return r.alsoSeen("no DHCP server answers there either").causedBy(unknownCause(f.nextSteps()))
+		return r.alsoSeen("no DHCP server answers there either").causedBy(f.serverDown(), f.switchPort(), MACFilter)
 	}
 	return r.causedBy(f.switchPort(), MACFilter)
 }
@@ -166,11 +171,11 @@ func (f serverFacts) suspectVLAN() Result {
 	}
 	r := failed(podevent.DHCPServerSilent, "wrong VLAN? No DHCP server answers on %s, but one does elsewhere: %s", f.where(), strings.Join(found, "; "))
 	if !f.isUnused {
-		return r.causedBy(f.serverDown(), f.wrongVLAN())
+		return r.causedBy(f.serverDown(), f.wrongVLAN(), f.noAddress())
 	}
 	r = r.causedBy(f.wrongVLAN())
 	if _, isUntagged := f.elsewhere[0]; isUntagged {
 		r = f.withVLANPatch(r, 0)
 	}
-	return r.causedBy(f.serverDown())
+	return r.causedBy(f.serverDown(), f.noAddress())
 }

@@ -22,6 +22,7 @@ var (
 	MACInUse    = Cause{"mac-in-use", "another host has the same MAC address", "look the MAC address up in the switches' tables"}
 	Inspection  = Cause{"arp-inspection", "the site rejects the IP address, as ARP inspection does without a binding", "check the switch's DHCP snooping bindings, and that the address belongs to this VLAN"}
 	OtherSubnet = Cause{"other-subnet", "the VLAN has another subnet in the node's rack", "keep the VM in its rack with a nodeSelector"}
+	renumbered  = Cause{OtherSubnet.Name, "the VLAN has got another subnet, or the node's switch port another VLAN", "if the new subnet is intended, restart the workloads or their DHCP clients; otherwise correct the switch port"}
 	SwitchMTU   = Cause{"switch-mtu", "the MTU of a switch port on the way is too small", "raise the MTU of the switch ports, or lower the network's mtu"}
 	GatewayMTU  = Cause{"gateway-mtu", "the gateway's MTU is too small", "check the MTU of the gateway's interface"}
 	HostMTU     = Cause{"host-mtu", "that host's own MTU is smaller", "check the MTU of that host's interface"}

@@ -31,6 +31,6 @@ func (a *attachment) givenEdit(j SiteJudgement) SiteJudgement {
 		j.Evidence += ", where a DHCP server still offers their subnet"
 		j.Causes = nil
 	}
-	j.Causes = append([]Cause{wrongEdit(from)}, j.Causes...)
+	j.Causes = append([]Cause{wrongEdit(from)}, j.Causes[:min(len(j.Causes), 2)]...)
 	return j
 }

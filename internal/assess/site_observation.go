@@ -30,6 +30,8 @@ type SiteObservation struct {
 	IsRouted bool
 	// FromNode says that no workload could send, so the node has asked from a MAC address of its own making.
 	FromNode bool
+	// IsGuestSilent says that the guest that a trace is about has not confirmed its address, so another sender has asked.
+	IsGuestSilent bool
 	// Reply says whether Peer has answered by unicast, and HasAnswered whether it did so earlier.
 	Reply       outcome.Result
 	HasAnswered bool

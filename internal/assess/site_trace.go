@@ -4,6 +4,7 @@
 package assess
 
 import (
+	"net/netip"
 	"slices"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
@@ -16,7 +17,7 @@ func ReachabilityOf(o SiteObservation, isOwn bool) *Reachability {
 	j := JudgeSite(o)
 	return &Reachability{
 		Verdict: string(j.Verdict), Reason: j.Reason, Evidence: j.Evidence, Causes: j.Causes, Harmful: j.IsHarmful(), Isolated: o.Neighbor == outcome.Passed,
-		Peer: o.Peer, PeerRole: o.PeerRole, Passes: o.Passes, LosesPings: o.LosesPings, IsOwn: isOwn,
+		Peer: o.Peer, PeerRole: o.PeerRole, Passes: o.Passes, LosesPings: o.LosesPings, IsOwn: isOwn, IsGuestSilent: o.IsGuestSilent,
 		Silent: o.Reply == outcome.Failed, SilentSince: o.SilentSince, HearsNothing: o.IsQuiet && o.OwnMAC == outcome.Failed,
 	}
 }
@@ -37,8 +38,14 @@ func (a *attachment) measured() (j SiteJudgement) {
 	if a.WorkingNode != "" && !mayDropOnlyProbes {
 		j = j.givenWorkingNode(a.WorkingNode, r.HearsNothing && !hasDHCP)
 	}
+	if a.silentNodes > 0 && j.mayBe(GatewayDown) {
+		j = j.givenSilentNodes(a.silentNodes)
+	}
 	if hasDHCP {
 		j = j.givenDHCPReply()
+		if a.Overlay == nil {
+			j = j.givenOffers(offersOf(a.Node.Servers.Servers), r.Peer)
+		}
 	}
 	if !hasDHCP && a.WorkingNode == "" {
 		j = a.givenEdit(j)
@@ -77,6 +84,17 @@ func (j SiteJudgement) givenDHCPReply() SiteJudgement {
 	j = j.without(SwitchPort).without(Inspection)
 	j.Causes = append(j.Causes, Inspection)
 	j.Evidence += "; a DHCP server answers the node"
+	return j
+}
+
+// givenOffers returns the judgement on a silent gateway, once it is known which subnets are on offer. A VLAN can have several.
+func (j SiteJudgement) givenOffers(offers []Server, gateway netip.Addr) SiteJudgement {
+	hasGateway := func(s Server) bool { return s.Offer.Contains(gateway) || s.Gateway == gateway }
+	if len(offers) == 0 || !gateway.Is4() || j.Reason != podevent.SiteUnreachable || !j.mayBe(GatewayDown) || slices.ContainsFunc(offers, hasGateway) {
+		return j
+	}
+	j.Evidence += "; " + describeOffers(offers)
+	j.Causes = []Cause{renumbered, GatewayDown}
 	return j
 }
 

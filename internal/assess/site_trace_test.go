@@ -71,3 +71,25 @@ func TestOneSenderSaysNothingAboutAnIdleNIC(t *testing.T) {
 		}
 	}
 }
+
+func TestTraceNamesTheSubnetOnOffer(t *testing.T) {
+	for offer, want := range map[string]string{"172.16.0.9/24": "other-subnet gateway-down", gateway.String() + "/24": "gateway-down mac-filter arp-inspection"} {
+		e := healthy()
+		e.Node.Reachability = ReachabilityOf(silentGateway(), true)
+		e.Node.Servers.Servers = []Server{server("172.16.0.1", offer)}
+		if f := Trace(now, *e).Findings()[0]; causeNamesOf(f) != want {
+			t.Errorf("with an offer of %s: got %s, want the causes %s", offer, f.Message(), want)
+		}
+	}
+}
+
+func TestServerThatIgnoresItsOwnClientIsARisk(t *testing.T) {
+	for want, holder := range map[string]*Reply{"at-risk DHCPServerSilent": {SilentServer: gateway}, "advice DHCPServerSilent": {}} {
+		e := healthy()
+		e.Node.Servers = Servers{}
+		e.Node.LeaseHolder = holder
+		if got := impactsOf(Trace(now, *e).Findings()); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

@@ -136,6 +136,10 @@ func (j SiteJudgement) givenOtherNodes(answers map[string]bool, own string, isSe
 		}
 	}
 	switch {
+	case working != "" && isSettled && j.Reason == podevent.GatewaySilent: // That node's switch may be answering for a dead gateway.
+		j = j.givenWorkingNode(working, false)
+		j.Causes = append(j.Causes, GatewayDown)
+		return j
 	case working != "" && isSettled:
 		return j.givenWorkingNode(working, false)
 	case working == "" && silent > 0:

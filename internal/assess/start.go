@@ -21,6 +21,8 @@ type FailedStart struct {
 	// InvalidRequest says that the ADD failed because of what the pod or its NAD asks for, or because a DHCP server that
 	// answers others doesn't serve this client.
 	InvalidRequest bool
+	// LacksLease says that no DHCP server has granted the ADD a lease.
+	LacksLease bool
 	// Overtaken says that another ADD on the segment has begun since then, and has succeeded.
 	Overtaken bool
 	// NetworkHasWorked says that a workload of the node has had a lease with the same NAD and segment, so neither is mistyped.

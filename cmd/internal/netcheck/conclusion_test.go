@@ -26,22 +26,27 @@ func TestConclusion(t *testing.T) {
 	cutOff := on(1, func(a *assess.Node) {
 		a.Reachability = &assess.Reachability{Verdict: "unreachable", Reason: podevent.SiteUnreachable}
 	})
+	podWaits := on(1, func(a *assess.Node) { a.Network.Unleased = 1 })
+	noOffer := func(a *assess.Node) { a.Servers.Servers = []assess.Server{{Address: gateway}} }
 	moved := on(3, func(a *assess.Node) { a.MovedFrom = &uplink.Settings{PhysicalNetwork: "physnet"} })
 	for name, test := range map[string]struct {
 		changes []change
 		text    string
 		fails   bool
 	}{
-		"workloads without a daemon": {[]change{noDaemon, workloadsOn("node2")}, "OUTAGE: NodeDaemonNotReady (node node2)", true},
-		"node that needs no daemon":  {[]change{noDaemon, workloadsOn("node1")}, "2 ok, 1 skipped", false},
-		"no controller runs":         {[]change{noAnswer, noControllerPod}, "OUTAGE: ControllerNotReady", true},
-		"embedded controller":        {[]change{noAnswer}, "unknown: controller\n3 nodes: 3 ok", false},
-		"rejected NAD":               {[]change{rejected}, "OUTAGE: InvalidNetworkConfig", true},
-		"known client is ignored":    {[]change{everywhere(noServer), holder(assess.Reply{SilentServer: gateway})}, "OUTAGE: DHCPServerSilent", true},
-		"no known client has asked":  {[]change{everywhere(noServer), holder(assess.Reply{})}, "AT RISK: DHCPServerSilent", true},
-		"known client is cut off":    {[]change{everywhere(noServer), holder(assess.Reply{SilentServer: gateway}), cutOff}, "AT RISK: DHCPServerSilent", true},
-		"edited VLAN":                {[]change{everywhere(noServer), moved}, "from physical network physnet, untagged", true},
-		"no carrier":                 {[]change{on(3, noServer), on(3, uplinks(assess.Device{Name: "eth1", MTU: 1500, Down: true}))}, "FAILED: uplink on node3", true},
+		"workloads without a daemon":  {[]change{noDaemon, workloadsOn("node2")}, "OUTAGE: NodeDaemonNotReady (node node2)", true},
+		"node that needs no daemon":   {[]change{noDaemon, workloadsOn("node1")}, "2 ok, 1 skipped", false},
+		"no controller runs":          {[]change{noAnswer, noControllerPod}, "OUTAGE: ControllerNotReady", true},
+		"embedded controller":         {[]change{noAnswer}, "unknown: controller\n3 nodes: 3 ok", false},
+		"rejected NAD":                {[]change{rejected}, "OUTAGE: InvalidNetworkConfig", true},
+		"known client is ignored":     {[]change{everywhere(noServer), holder(assess.Reply{SilentServer: gateway})}, "AT RISK: DHCPServerSilent", true},
+		"stopped server, a pod waits": {[]change{everywhere(noServer), podWaits}, "OUTAGE: DHCPServerSilent", true},
+		"full pool":                   {[]change{everywhere(noOffer)}, "advice: NoDHCPOffer", false},
+		"full pool, a pod waits":      {[]change{everywhere(noOffer), podWaits}, "OUTAGE: NoDHCPOffer", true},
+		"no known client has asked":   {[]change{everywhere(noServer), holder(assess.Reply{})}, "AT RISK: DHCPServerSilent", true},
+		"known client is cut off":     {[]change{everywhere(noServer), holder(assess.Reply{SilentServer: gateway}), cutOff}, "AT RISK: DHCPServerSilent", true},
+		"edited VLAN":                 {[]change{everywhere(noServer), moved}, "from physical network physnet, untagged", true},
+		"no carrier":                  {[]change{on(3, noServer), on(3, uplinks(assess.Device{Name: "eth1", MTU: 1500, Down: true}))}, "FAILED: uplink on node3", true},
 	} {
 		network := newNetwork(t, localnetConfig)
 		nodes := healthyNodes(network, 3)

@@ -53,6 +53,7 @@ type Collector struct {
 	drops       *drops.Monitor
 	site        *reachability.Monitor
 	prober      *probe.Prober
+	unleased    func(state.Segment) int
 	check       func(context.Context, state.Attachment) *assess.Check
 }
 
@@ -73,6 +74,8 @@ type Config struct {
 	Drops                 *drops.Monitor
 	Site                  *reachability.Monitor
 	Prober                *probe.Prober
+	// Unleased returns assess.NodeNetwork.Unleased.
+	Unleased func(state.Segment) int
 	// Check runs a CNI CHECK.
 	Check func(context.Context, state.Attachment) *assess.Check
 }
@@ -91,6 +94,7 @@ func NewCollector(cfg Config) *Collector {
 		drops:        cfg.Drops,
 		site:         cfg.Site,
 		prober:       cfg.Prober,
+		unleased:     cfg.Unleased,
 		check:        cfg.Check,
 		surveyor:     &networkProber{clusterID: cfg.ClusterID, vswitch: cfg.Switch, node: cfg.Node},
 	}

@@ -24,7 +24,7 @@ import (
 
 // checkNetwork fills in n, the node's answer, when the trace command asks about a whole network.
 func (c *Collector) checkNetwork(ctx context.Context, q assess.Question, n *assess.Node) {
-	n.Network = &assess.NodeNetwork{HasLeases: c.hasLeases(q.Network.Name)}
+	n.Network = &assess.NodeNetwork{HasLeases: c.hasLeases(q.Network.Name), Unleased: c.unleased(segmentOf(q, state.Attachment{}))}
 	n.MovedFrom = c.networkMovedFrom(q)
 	var both panics.Group
 	if q.PhysicalNetwork != "" {

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -110,7 +111,10 @@ func (u *Updater) OnLost(ctx context.Context, key string, lease dhcp.Lease) erro
 	if err := errors.Join(err, unsynced); err != nil {
 		return err
 	}
-	cause := fmt.Sprintf("DHCP server %s did not renew the lease before it expired, or a server rejected it", lease.Server)
+	cause := fmt.Sprintf("DHCP server %s did not renew the lease before it expired", lease.Server)
+	if lease.Expires.IsZero() || time.Until(lease.Expires) > time.Second {
+		cause = "a DHCP server rejected the lease before its end"
+	}
 	if err := u.keeper.RenewalError(key); err != nil {
 		cause = fmt.Sprintf("the lease has expired, because node %s could not send the request to renew it: %v", u.node, err)
 	}

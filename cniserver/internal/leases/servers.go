@@ -5,7 +5,6 @@ package leases
 
 import (
 	"context"
-	"net/netip"
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/dhcpservers"
@@ -94,16 +93,4 @@ func (m *Manager) testServerIfSlow(ctx context.Context, add *state.Add) (stop fu
 		cancel()
 		test.Wait()
 	}
-}
-
-// answeringServer returns a server that has answered other clients while an ADD was asking, or the zero Addr.
-func (m *Manager) answeringServer(a *state.Add) netip.Addr {
-	if a.AskedSince.IsZero() {
-		return netip.Addr{}
-	}
-	s, ok := m.latestServerOn(a.Segment())
-	if !ok || !m.Servers.StatusOf(s).HasAnsweredSince(a.AskedSince) {
-		return netip.Addr{}
-	}
-	return s.Addr
 }

@@ -31,12 +31,13 @@ type unansweredError struct {
 
 func (e *unansweredError) Unwrap() error { return e.exchange }
 
+// Error begins with the conclusion, since the tables that quote it may leave out its end.
 func (e *unansweredError) Error() string {
-	text := fmt.Sprintf("%v; %s", e.exchange, e.finding.Message())
+	text := e.finding.Message()
 	if len(e.finding.Remedies) > 0 {
 		text += "; first " + e.finding.Remedies[0].Text
 	}
-	return text + `; "kubectl ovn-dhcp trace" finds out more`
+	return fmt.Sprintf(`%s; "kubectl ovn-dhcp trace" finds out more; %v`, text, e.exchange)
 }
 
 // WithoutConclusion returns an ADD's error without the causes that the node has named. A trace has more facts, and may rule them out.
@@ -69,7 +70,8 @@ func (m *Manager) explainSilence(a *state.Add, err error) error {
 	if !isUnanswered(err) {
 		return err
 	}
-	facts := assess.UnansweredAdd{Conf: a.Conf, MAC: a.MAC, IsVM: a.IsVM(), WasServed: a.Preferred.IsValid(), AnsweringServer: m.answeringServer(a)}
+	facts := assess.UnansweredAdd{Conf: a.Conf, MAC: a.MAC, IsVM: a.IsVM(), WasServed: a.Preferred.IsValid()}
+	m.addServerFacts(&facts, a)
 	for _, other := range m.attachments.All() {
 		if m.siteOf == nil || !other.IsLive() || other.Segment() != a.Segment() {
 			continue
@@ -81,4 +83,21 @@ func (m *Manager) explainSilence(a *state.Add, err error) error {
 		}
 	}
 	return &unansweredError{err, assess.OfUnansweredAdd(facts), facts.AnsweringServer.IsValid()}
+}
+
+// addServerFacts adds how the server of the node's other leases has behaved while an ADD was asking.
+func (m *Manager) addServerFacts(facts *assess.UnansweredAdd, a *state.Add) {
+	if a.AskedSince.IsZero() {
+		return
+	}
+	s, ok := m.latestServerOn(a.Segment())
+	if !ok {
+		return
+	}
+	status := m.Servers.StatusOf(s)
+	facts.HasServerStopped = status.Verdict == entryproblem.ServerFellSilent
+	if status.HasAnsweredSince(a.AskedSince) {
+		facts.AnsweringServer = s.Addr
+	}
+	facts.HasLeases = true
 }

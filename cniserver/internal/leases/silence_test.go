@@ -37,18 +37,18 @@ func TestExplainSilence(t *testing.T) {
 		verdict sitereport.Verdict
 		reason  string
 	}{
-		"cause unknown; first check that the DHCP server is running": {fresh, sitereport.Unknown, ""},
-		"(1) " + assess.ServerDown.Text:                              {restarted, sitereport.Reachable, ""},
-		"ipam.provide":                                               {vm, sitereport.Unknown, ""},
-		"don't reach the site either":                                {restarted, sitereport.Unreachable, podevent.SiteUnreachable},
-		"no offer comes from 10.2.0.2 through the relay":             {relayedAdd(), sitereport.Unknown, ""},
+		"(2) vlanID is wrong":                            {fresh, sitereport.Unknown, ""},
+		"(1) " + assess.ServerDown.Text:                  {restarted, sitereport.Reachable, ""},
+		"ipam.provide":                                   {vm, sitereport.Unknown, ""},
+		"don't reach the site either":                    {restarted, sitereport.Unreachable, podevent.SiteUnreachable},
+		"no offer comes from 10.2.0.2 through the relay": {relayedAdd(), sitereport.Unknown, ""},
 	} {
 		m := &Manager{attachments: attachments, siteOf: func(state.Attachment) (sitereport.Verdict, entryproblem.Problem) {
 			return test.verdict, entryproblem.Problem{Reason: test.reason, Message: "any wording"}
 		}}
 		var silence error = &dhcp.SilenceError{Discovers: 9, Discarded: map[string]int{dhcpreply.ForAnotherClient: 16}}
 		err := m.explainSilence(test.add, silence)
-		if !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "pool") || !errors.Is(err, silence) || WithoutConclusion(err) != silence {
+		if !strings.Contains(err.Error(), want) || !strings.HasSuffix(err.Error(), silence.Error()) || !errors.Is(err, silence) || WithoutConclusion(err) != silence {
 			t.Errorf("got %q, want %q", err, want)
 		}
 		var refusal error = &dhcp.SilenceError{Discovers: 1, Requests: 1, NAKs: 1}

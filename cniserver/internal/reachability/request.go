@@ -51,6 +51,7 @@ func (m *Monitor) Examine(ctx context.Context, r Request) (o assess.SiteObservat
 		return o, false, err
 	}
 	e = m.withNeighborsPings(ctx, s, e)
+	e.IsGuestSilent = own.IsVM() && len(senders) > 0 && senders[0].Key() == r.Key && e.sender != r.Key
 	e.LacksRoute = e.Reply == outcome.Failed && m.lacksRoute(own)
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -7,6 +7,7 @@ package starts
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/lru"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
@@ -73,6 +75,7 @@ func NewTracker(getPod func(ctx context.Context, namespace, name string) (*corev
 func (t *Tracker) Failed(add Add, err error, invalidRequest bool) {
 	now := time.Now()
 	facts := assess.FailedStart{Subject: add.Subject, Error: err.Error(), Since: now, Time: now, InvalidRequest: invalidRequest}
+	_, facts.LacksLease = errors.AsType[*dhcp.SilenceError](err)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if old, ok := t.failures[add.pod()]; ok && old.add.UID == add.UID && old.add.Subject == add.Subject {
