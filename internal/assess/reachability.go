@@ -159,6 +159,8 @@ func lookAtMTU(a *attachment) Result {
 func (a *attachment) otherHolder() Result {
 	const remedy = "find that host by its MAC address; give it another address, or take this one out of the DHCP pool and "
 	switch {
+	case a.Node != nil && a.Node.OtherHolder != nil && a.hasEntry && a.Node.OtherHolder.MAC == a.entry.MAC.String():
+		return resultOf(a.problemFinding(DoubleProblem(a.Node.OtherHolder.MAC, a.address())))
 	case a.Node != nil && a.Node.OtherHolder != nil && a.Node.OtherHolder.MAC != "":
 		return failed(podevent.DuplicateAddress, "%s", ConflictProblem(a.Node.OtherHolder.MAC, a.address()).Message).advise(remedy + a.recreate())
 	case a.Controller == nil || a.Controller.Busy:

@@ -19,7 +19,7 @@ var (
 	SwitchPort  = Cause{"switch-port", "the node's switch port lacks the VLAN or is blocked", "check that the node's switch port has the VLAN, and forwards"}
 	GatewayDown = Cause{"gateway-down", "the gateway is down or cut off", "check whether others can reach the gateway"}
 	MACFilter   = Cause{"mac-filter", "MAC filtering by a hypervisor or switch port", "let the node's port use any MAC address (on vSphere: MAC learning or promiscuous mode, and forged transmits), and raise its limit on MAC addresses"}
-	MACInUse    = Cause{"mac-in-use", "another host has the same MAC address", "look the MAC address up in the switches' tables"}
+	MACInUse    = Cause{"mac-in-use", "another host has the same MAC address", "look the MAC address up in the switches' tables, and switch off or change the other host"}
 	Inspection  = Cause{"arp-inspection", "the site rejects the IP address, as ARP inspection does without a binding", "check the switch's DHCP snooping bindings, and that the address belongs to this VLAN"}
 	OtherSubnet = Cause{"other-subnet", "the VLAN has another subnet in the node's rack", "keep the VM in its rack with a nodeSelector"}
 	renumbered  = Cause{OtherSubnet.Name, "the VLAN has got another subnet, or the node's switch port another VLAN", "if the new subnet is intended, restart the workloads or their DHCP clients; otherwise correct the switch port"}

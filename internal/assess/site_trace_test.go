@@ -93,3 +93,11 @@ func TestServerThatIgnoresItsOwnClientIsARisk(t *testing.T) {
 		}
 	}
 }
+
+func TestTraceNamesHostWithTheSameMAC(t *testing.T) {
+	e := healthy()
+	e.Node.OtherHolder = &Reply{MAC: attachmentOf(now, *e).entry.MAC.String()}
+	if f := Trace(now, *e).Findings()[0]; causeNamesOf(f) != MACInUse.Name {
+		t.Errorf("got %s: %s", f.Message(), f.Advice())
+	}
+}

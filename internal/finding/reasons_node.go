@@ -36,8 +36,9 @@ var nodeEvents = []Row{{
 }, {
 	Reason: podevent.DuplicateAddress, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
 	Place: PlaceAddress, Rechecked: ByNode, Traits: Measured, breaks: theAddress,
-	Meaning: "Another host answers ARP for the workload's address, so either may lose traffic.",
-	Remedy:  "Find the host by the MAC address in the message. Change its address, or take that out of the DHCP pool and recreate the pod.",
+	Meaning: "Another host answers ARP for the workload's address, so either may lose traffic. A host that also has its MAC address is noticed " +
+		"only by its ARP broadcasts, and only on a node with one uplink port.",
+	Remedy: "Find the host by the MAC address in the message. Change its address, or take that out of the DHCP pool and recreate the pod.",
 }, {
 	Reason: podevent.DHCPRouteOmitted, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod",
 	Meaning: "Some [routes](../concepts/leases.md#routes) from the DHCP server were not installed. The message explains why.",

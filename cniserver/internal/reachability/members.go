@@ -84,7 +84,7 @@ func (s *subnet) takeOver(now time.Time, old *subnet, w workload) {
 	if m.hasGateway && m.prefix == w.prefix || old.on != s.on {
 		s.hasAnswered = s.hasAnswered || old.hasAnswered
 	}
-	s.members[w.Key()] = &member{workload: m.workload, isInherited: m.isInherited, double: m.double, defenses: m.defenses}
+	s.members[w.Key()] = &member{workload: m.workload, isInherited: m.isInherited, double: m.double, defenses: m.defenses, sightings: m.sightings}
 	s.offerSender(now, w)
 }
 
@@ -176,6 +176,10 @@ func (s *subnet) inherit(now time.Time, m *member, report sitereport.Report, pro
 			}
 			m.isolation.raise(now)
 		case podevent.DuplicateAddress:
+			if p.Causes == assess.MACInUse.Name {
+				m.sightings = sightings{count: sightingsOfDouble, last: now}
+				continue
+			}
 			m.conflict = suspicion{due: now, hasFailed: true, problem: p}
 		}
 	}
