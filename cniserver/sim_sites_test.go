@@ -27,12 +27,28 @@ var simTraits = oracle.Traits{
 func TestNoFalseAlarm(t *testing.T) {
 	tally := oracle.NewTally(t)
 	simulate(t, 2*len(simFaults), failoverNoise, func(s *simulation) { s.testSite(oracle.Generate(s.seed, simTraits), tally) })
+	tally.Require(t, map[oracle.Fault]oracle.Score{
+		oracle.BindingsLost:         {Seen: 2, First: 2},
+		oracle.FlowDropsOne:         {Seen: 2, First: 2},
+		oracle.CablePulled:          {Seen: 7, First: 7, Single: 7},
+		oracle.GatewayDown:          {Seen: 1, First: 1, Single: 1},
+		oracle.SourcesFiltered:      {Seen: 3, First: 3, Single: 3},
+		oracle.OneMACAllowed:        {Seen: 2, First: 2},
+		oracle.OneMACBlocked:        {Seen: 2, First: 1},
+		oracle.LargeFromNodeDropped: {Seen: 5, First: 5, Single: 5},
+		oracle.LargeToNodeDropped:   {Seen: 1, First: 1, Single: 1},
+		oracle.VLANRemoved:          {Seen: 4, First: 4},
+		oracle.PortDeaf:             {Seen: 5, First: 5},
+		oracle.PortMute:             {Seen: 5, First: 5},
+		oracle.UplinkShrunk:         {Seen: 8, First: 8, Single: 8},
+	})
 }
 
 // TestOtherNodeNarrowsCauses has the same sites, with a pod on a second node.
 func TestOtherNodeNarrowsCauses(t *testing.T) {
 	tally := oracle.NewTally(t)
 	simulate(t, len(simFaults), failoverNoise, func(s *simulation) { s.testSite(oracle.Generate(s.seed, simTraits).WithBystander(), tally) })
+	tally.Require(t, map[oracle.Fault]oracle.Score{oracle.PortMute: {Single: 1}})
 }
 
 // TestRareSites repeats seeds that have found faults. Changing the generator changes their sites.
