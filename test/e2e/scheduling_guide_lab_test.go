@@ -47,7 +47,7 @@ func TestSchedulingGuide(t *testing.T) {
 	patchNode("node2", `{"spec": {"taints": null}}`)
 	patchNode("node1", `{"spec": {"unschedulable": true}}`)
 	w.apply(w.guideObject(guide, "Pod"))
-	w.waitForManual(manual.Output{Page: page, Command: "kubectl ovn-dhcp trace pod/printer", Only: []string{"NoNodeForNetwork"}, Await: []string{"NoNodeForNetwork"}}, w.socketArgs(0)...)
+	w.waitForManual(manual.Output{Page: page, Command: "kubectl ovn-dhcp trace pod/printer", Only: []string{"^OUTAGE: NoNodeForNetwork"}, Await: []string{"NoNodeForNetwork"}}, w.socketArgs(0)...)
 	w.waitForAdminReport([]string{"status", "--problems"}, "printer", "NoNodeForNetwork")
 	w.waitForFailure("health", "1 in outage", "NoNodeForNetwork (pod default/printer)")
 }

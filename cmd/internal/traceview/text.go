@@ -29,12 +29,12 @@ func (t Attachment) Text(now time.Time, width int) string {
 	return text + t.unaskedLines(width) + t.summary()
 }
 
-// findingsText returns findings between empty lines, or "" if there are none.
+// findingsText returns findings and the heading of the checks below them, or "" if there is no finding.
 func findingsText(findings []finding.Finding, now time.Time, width int) string {
 	if len(findings) == 0 {
 		return ""
 	}
-	return finding.Text(findings, now, width) + "\n"
+	return finding.Text(findings, now, width) + "\nchecks\n"
 }
 
 // folded returns the checks of a trace. If it fails, one row counts those that have passed, and the skipped ones are left out.
@@ -56,9 +56,9 @@ func (t Attachment) folded(rows []tracerow.Finding) []tracerow.Finding {
 		return kept
 	}
 	count := passed[0]
-	count.Place = plaintext.Count(len(passed), "other check")
+	count.Place = plaintext.Count(len(passed), "more check")
 	count.Evidence = "-o yaml lists all checks"
-	return append(kept, count)
+	return slices.Insert(kept, min(len(kept), slices.Index(rows, passed[0])), count)
 }
 
 // checkLines returns the results of checks. One that a finding above it has told only names that finding.

@@ -38,7 +38,7 @@ func TestTraceBeginsWithItsConclusion(t *testing.T) {
 				t.Errorf("%s: want %q once:\n%s", impact, want, text)
 			}
 		}
-		if strings.Contains(text, "br-ex") == fails || strings.Contains(text, "1 other check") != fails {
+		if strings.Contains(text, "br-ex") == fails || strings.Contains(text, "1 more check") != fails {
 			t.Errorf("%s: only a trace that fails should count its passed checks:\n%s", impact, text)
 		}
 		for line := range strings.SplitSeq(text, "\n") {
