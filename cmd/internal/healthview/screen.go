@@ -20,7 +20,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// healthLines is the most lines that health prints, unless the causes need more. On a terminal of 24,
+// healthLines is the most lines that health prints, unless the causes and one network need more. On a terminal of 24,
 // that leaves room for its error and the prompt.
 const healthLines = 22
 
@@ -139,13 +139,13 @@ func workloadTroubles(n assess.WorkloadCounts) []string {
 	return slices.Concat(ifAny(n.Outage, "in outage"), ifAny(n.AtRisk, "at risk"), ifAny(n.Starting, "starting"))
 }
 
-// networks returns an empty line and the table, in at most so many lines.
+// networks returns an empty line and the table in so many lines, but always with the worst network.
 func (s Screen) networks(room int) []string {
 	if len(s.Networks) == 0 {
 		return nil
 	}
 	shown := s.Networks
-	if rows := max(1, room-2); !s.Full && len(shown) > rows {
+	if rows := max(2, room-2); !s.Full && len(shown) > rows {
 		shown = shown[:rows-1]
 	}
 	var b strings.Builder

@@ -106,7 +106,7 @@ func TestHealthGroupsByNetworkAndCause(t *testing.T) {
 	if !strings.HasPrefix(text, "OUTAGE: Stuck (pod p0) on network a/typo0\n") {
 		t.Errorf("the findings don't come first:\n%s", text)
 	}
-	for _, want := range []string{"(2 cases, such as pod p7) on network lan", "(pod p9) on network lan", "also: 6 more", "wrong-vlan", "server-down", "full-pool", "switch-port"} {
+	for _, want := range []string{"(2 cases, such as pod p7) on network lan", "(pod p9) on network lan", "also: 6 more", "PROBLEMS\nlan ", "wrong-vlan", "server-down", "full-pool", "switch-port"} {
 		if strings.Count(text, want) != 1 {
 			t.Errorf("want %q once:\n%s", want, text)
 		}
