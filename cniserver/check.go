@@ -21,7 +21,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/portsync"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -58,18 +58,18 @@ func (s *Server) checkAttachment(ctx context.Context, c cniCall) error {
 
 // checkForTrace runs a CHECK of an attachment, so that the trace command and the container runtime can't disagree. It also
 // checks the link to a guest.
-func (s *Server) checkForTrace(ctx context.Context, a state.Attachment) *assess.Check {
+func (s *Server) checkForTrace(ctx context.Context, a state.Attachment) *evidence.Check {
 	err := s.checkAttachment(ctx, cniCall{containerID: a.ContainerID, ifname: a.IfName})
 	if err == nil {
 		if err := s.inspectGuestLink(a); err != nil {
-			return &assess.Check{Part: assess.PartInterface, Error: err.Error()}
+			return &evidence.Check{Part: evidence.PartInterface, Error: err.Error()}
 		}
-		return &assess.Check{}
+		return &evidence.Check{}
 	}
 	if m, ok := errors.AsType[mismatchError](err); ok {
-		return &assess.Check{Part: m.part, Error: m.Error()}
+		return &evidence.Check{Part: m.part, Error: m.Error()}
 	}
-	return &assess.Check{Error: err.Error()}
+	return &evidence.Check{Error: err.Error()}
 }
 
 // liveAttachment returns the attachment of a call. It fails unless the attachment's ADD has succeeded.
@@ -113,7 +113,7 @@ func (c *attachmentChecker) findMismatch(ctx context.Context, a state.Attachment
 		return cnierr.Expect("lease of interface "+a.IfName, "one")
 	}
 	if err := cmp.Or(podif.CheckOnNode(a), podif.CheckTrunk(a)); err != nil {
-		return mismatchError{err, assess.PartInterface}
+		return mismatchError{err, evidence.PartInterface}
 	}
 	if !a.IsVM() {
 		if err := podif.CheckInPod(a, lease); err != nil {
@@ -121,18 +121,18 @@ func (c *attachmentChecker) findMismatch(ctx context.Context, a state.Attachment
 		}
 	}
 	if err := c.interfaces.CheckDriver(ctx, a); err != nil {
-		return mismatchError{err, assess.PartInterface}
+		return mismatchError{err, evidence.PartInterface}
 	}
 	if err := c.vswitch.CheckPort(ctx, a, lease); err != nil {
-		return mismatchError{err, assess.PartPort}
+		return mismatchError{err, evidence.PartPort}
 	}
 	if err := c.vswitch.CheckInstalled(ctx, a); err != nil {
-		return mismatchError{err, assess.PartBinding}
+		return mismatchError{err, evidence.PartBinding}
 	}
 	return c.compareAnnotation(ctx, a)
 }
 
-// mismatchError is a difference that a CHECK has found, with the affected part of the attachment (assess.Check.Part).
+// mismatchError is a difference that a CHECK has found, with the affected part of the attachment (evidence.Check.Part).
 type mismatchError struct {
 	error
 	part string
@@ -140,12 +140,12 @@ type mismatchError struct {
 
 func (m mismatchError) Unwrap() error { return m.error }
 
-// tracePartOfPodError returns the part of an attachment (assess.Check.Part) that an error of podif.CheckInPod is about.
+// tracePartOfPodError returns the part of an attachment (evidence.Check.Part) that an error of podif.CheckInPod is about.
 func tracePartOfPodError(a state.Attachment, err error) string {
 	if _, missing := errors.AsType[podif.MissingAddressError](err); missing && a.AddressKind() != state.PodExternalDHCP {
-		return assess.PartAddress
+		return evidence.PartAddress
 	}
-	return assess.PartInterface
+	return evidence.PartInterface
 }
 
 // compareAnnotation returns an error if the attachment's entry in the pod's annotation is not as expected. It

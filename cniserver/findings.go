@@ -12,6 +12,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/leaserules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/metrics/bynetwork"
 )
@@ -41,7 +42,7 @@ func (s *Server) listFindings() []finding.Finding {
 	if err := cmp.Or(checkPrivilege(s.missing), s.checkNetnsVisible()); err != nil {
 		all = append(all, assess.OfUnreadyDaemon(s.cfg.NodeName, err))
 	}
-	return append(all, assess.OfFailedStarts(s.starts.List())...)
+	return append(all, leaserules.OfFailedStarts(s.starts.List())...)
 }
 
 // countUnleased counts the workloads on a segment that can't start or work for lack of a lease.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/leaserules"
 )
 
 // verdictGap is the least time between two writes of measured results. A fault of a segment or of its DHCP server changes the entries
@@ -54,5 +54,5 @@ func (f findings) measuredProblems() []entryproblem.Problem {
 }
 
 func (f findings) leaseProblems() []entryproblem.Problem {
-	return slices.DeleteFunc(slices.Clone(f.problems), func(p entryproblem.Problem) bool { return !assess.IsAboutDHCPClient(p) })
+	return slices.DeleteFunc(slices.Clone(f.problems), func(p entryproblem.Problem) bool { return !leaserules.IsAboutDHCPClient(p) })
 }

@@ -12,7 +12,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/simnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -126,7 +126,7 @@ func (s *simulation) keepSending(d time.Duration, hosts ...*simnet.Host) {
 
 func namesMACInUse(pod *corev1.Pod) bool {
 	problems := entryproblem.Node.Read(pod.Annotations[podnet.Annotation])[simNADKey].Problems
-	return slices.ContainsFunc(problems, func(p entryproblem.Problem) bool { return p.Causes == assess.MACInUse.Name })
+	return slices.ContainsFunc(problems, func(p entryproblem.Problem) bool { return p.Causes == finding.MACInUse.Name })
 }
 
 // TestLiveDoubleIsReported switches the original of an imported workload on again.

@@ -14,7 +14,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -160,7 +160,7 @@ func TestPromisedVerdictOnFabric(t *testing.T) {
 				time.Sleep(10 * time.Second) // The reply to an ADD is the leaf's, so the node must have heard the gateway itself.
 				s.Gateway.SetPaused(true)
 				s.awaitInAllEntries("the dead gateway", func(_ sitereport.Report, problems []entryproblem.Problem) bool {
-					return len(problems) == 1 && !problems[0].Advisory && strings.HasPrefix(problems[0].Causes, assess.GatewayDown.Name)
+					return len(problems) == 1 && !problems[0].Advisory && strings.HasPrefix(problems[0].Causes, finding.GatewayDown.Name)
 				})
 				s.Gateway.SetPaused(false)
 				s.awaitInAllEntries("the recovery", func(r sitereport.Report, problems []entryproblem.Problem) bool {

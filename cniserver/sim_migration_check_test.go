@@ -20,7 +20,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitesurvey"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -48,9 +48,9 @@ func TestOnlyADifferenceRefusesMigration(t *testing.T) {
 		"a leaf swallows broadcast probes":   {targetDrops: isBroadcastProbe},
 		"the source is worse":                {sourceDrops: anyFrame, targetDrops: isLarge},
 		"the source's daemon is down":        {targetDrops: anyFrame, isSourceDown: true},
-		"the target is cut off":              {targetDrops: anyFrame, refusal: assess.SwitchPort.Text},
-		"the target is worse":                {sourceDrops: isLarge, targetDrops: anyFrame, refusal: assess.SwitchPort.Text},
-		"an empty target loses large frames": {targetDrops: isLarge, refusal: assess.SwitchMTU.Text},
+		"the target is cut off":              {targetDrops: anyFrame, refusal: finding.SwitchPort.Text},
+		"the target is worse":                {sourceDrops: isLarge, targetDrops: anyFrame, refusal: finding.SwitchPort.Text},
+		"an empty target loses large frames": {targetDrops: isLarge, refusal: finding.SwitchMTU.Text},
 	} {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, 3, usualNoise, func(s *simulation) {

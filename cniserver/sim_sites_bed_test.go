@@ -15,7 +15,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/siterules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/status"
@@ -126,8 +126,8 @@ func (b *simBed) pods() (pods []*corev1.Pod) {
 	return append(pods, bystander)
 }
 
-func (b *simBed) siteViews() assess.SiteViews {
-	views := assess.NewSiteViews(time.Now(), func(string) *podnet.NetConf { return nil })
+func (b *simBed) siteViews() siterules.Views {
+	views := siterules.NewViews(time.Now(), func(string) *podnet.NetConf { return nil })
 	for _, pod := range b.pods() {
 		views.Add(pod)
 	}
@@ -229,7 +229,7 @@ func (b *simBed) Status() oracle.Findings {
 			b.listed[key] = status.Of(key.pod, func(string) bool { return true }, reported)[0]
 		}
 		listed := oracle.FindingsOf(b.listed[key].At(time.Now()))
-		found[b.site.Workloads[i].Name] = assess.Narrowed(pod, simNADKey, listed, b.siteViews)
+		found[b.site.Workloads[i].Name] = siterules.Narrowed(pod, simNADKey, listed, b.siteViews)
 	}
 	return found
 }

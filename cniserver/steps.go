@@ -29,7 +29,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/static"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 )
 
 // attacher runs the steps that attach a pod to a network, and undoes them. Each step is implemented by one of its
@@ -76,25 +76,25 @@ func (s *attacher) steps(netns *podif.Netns) []addStep {
 		// ADD fails before it acquires a lease.
 		{"open record", s.createRecord, s.leases.ReleaseUnlessRetrying},
 		{"announce MAC", s.pods.PublishMAC, s.withdrawMAC},
-		{assess.StepAwaitGrant, s.ovn.unlessPortRejected(s.static.AwaitGrant), nil},
+		{evidence.StepAwaitGrant, s.ovn.unlessPortRejected(s.static.AwaitGrant), nil},
 		{"plug", inPod(s.plug), s.unplug},
 		{"install guard", inPod(s.filters.Install), s.filters.Remove},
 		{"join trunk", func(_ context.Context, a *state.Add) error { return podif.JoinTrunk(a.Attachment) }, nil},
 		{"join OVS", s.vswitch.AddPort, s.vswitch.RemovePort},
-		{assess.StepAwaitOVN, s.ovn.unlessPortRejected(s.ovn.awaitPort), nil},
-		{assess.StepCheckSite, s.site.CheckMigration, nil},
-		{assess.StepClaimStatic, s.static.Claim, nil},
-		{assess.StepAcquireLease, s.acquireLease, s.leases.Release},
+		{evidence.StepAwaitOVN, s.ovn.unlessPortRejected(s.ovn.awaitPort), nil},
+		{evidence.StepCheckSite, s.site.CheckMigration, nil},
+		{evidence.StepClaimStatic, s.static.Claim, nil},
+		{evidence.StepAcquireLease, s.acquireLease, s.leases.Release},
 		{"check virtual IPs", s.static.CheckVirtualIPs, nil},
-		{assess.StepCheckMAC, s.macChecker.Check, nil}, // now that the lease names the gateway and the servers
+		{evidence.StepCheckMAC, s.macChecker.Check, nil}, // now that the lease names the gateway and the servers
 		{"probe guest address", s.leases.ProbeGuestAddress, nil},
 		{"watch guest", s.guests.Track, s.guests.Forget},
 		{"configure", inPod(s.applyLease), nil},
-		{assess.StepAcquireIPv6, inPod(s.ipv6.Acquire), nil}, // the undo of "acquire lease" releases it
+		{evidence.StepAcquireIPv6, inPod(s.ipv6.Acquire), nil}, // the undo of "acquire lease" releases it
 		{"publish address", s.publishAddress, nil},
-		{assess.StepAwaitAddress, inPod(s.ovn.awaitAddressUsable), s.announcer.Forget},
+		{evidence.StepAwaitAddress, inPod(s.ovn.awaitAddressUsable), s.announcer.Forget},
 		{"follow IPv6 addresses", inPod(s.ipv6.Track), s.ipv6.Forget},
-		{assess.StepLast, s.markRecordLive, s.auditor.Forget},
+		{evidence.StepLast, s.markRecordLive, s.auditor.Forget},
 	}
 }
 

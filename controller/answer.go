@@ -15,7 +15,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/daemondump"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/tracesocket"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
@@ -51,7 +51,7 @@ func (c *Controller) serveQuestions(ctx context.Context) error {
 }
 
 // answer returns what is known about an attachment of a pod.
-func (c *Controller) answer(ctx context.Context, q assess.Question) assess.Controller {
+func (c *Controller) answer(ctx context.Context, q evidence.Question) evidence.Controller {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
 	var northbound, southbound string
@@ -69,7 +69,7 @@ func (c *Controller) answer(ctx context.Context, q assess.Question) assess.Contr
 	if c.sb != nil {
 		reach(&southbound, c.sb.Reach)
 	}
-	var uplink *assess.Uplink
+	var uplink *evidence.Uplink
 	databases.Go(func() { uplink = c.uplink(ctx, q) })
 	out := c.ask(ctx, q)
 	databases.Wait()
@@ -79,11 +79,11 @@ func (c *Controller) answer(ctx context.Context, q assess.Question) assess.Contr
 }
 
 // ask has the loop answer between two rounds. It returns Busy if the loop doesn't answer until ctx ends.
-func (c *Controller) ask(ctx context.Context, q assess.Question) assess.Controller {
-	answer := make(chan assess.Controller, 1)
+func (c *Controller) ask(ctx context.Context, q evidence.Question) evidence.Controller {
+	answer := make(chan evidence.Controller, 1)
 	c.pending.call(func(db Database) {
 		if !c.loop.inStep.Load() {
-			answer <- assess.Controller{Busy: true} // it doesn't know all objects yet
+			answer <- evidence.Controller{Busy: true} // it doesn't know all objects yet
 			return
 		}
 		answer <- c.loop.answer(db, q)
@@ -92,16 +92,16 @@ func (c *Controller) ask(ctx context.Context, q assess.Question) assess.Controll
 	case out := <-answer:
 		return out
 	case <-ctx.Done():
-		return assess.Controller{Busy: true}
+		return evidence.Controller{Busy: true}
 	}
 }
 
-func (l *loop) answer(db Database, q assess.Question) assess.Controller {
+func (l *loop) answer(db Database, q evidence.Question) evidence.Controller {
 	if q.Audit != nil {
-		return assess.Controller{Audit: l.state.ReviewRequests(q.Audit.Requests)}
+		return evidence.Controller{Audit: l.state.ReviewRequests(q.Audit.Requests)}
 	}
 	k := rowgroup.Port(q.NADKey, q.Namespace, q.Pod)
-	out := assess.Controller{Problems: map[string]string{}, Advisories: map[string]string{}, Policies: l.state.Policies(k)}
+	out := evidence.Controller{Problems: map[string]string{}, Advisories: map[string]string{}, Policies: l.state.Policies(k)}
 	out.PodUnseen = q.Network == nil && l.source.Pod(q.Namespace, q.Pod) == nil
 	out.PluginType = l.state.PluginType()
 	out.OtherWorkloads, out.SegmentUnused = l.state.OtherWorkloads(k)
@@ -144,7 +144,7 @@ func (l *loop) answer(db Database, q assess.Question) assess.Controller {
 			continue
 		}
 		disabled := p.Enabled != nil && !*p.Enabled || nbrows.IsOnStandby(p)
-		port := &assess.Port{Name: name, Addresses: nbrows.AddressesOf(p), PortSecurity: nbrows.PortSecurityOf(p), Disabled: disabled, Bound: l.bound(k)}
+		port := &evidence.Port{Name: name, Addresses: nbrows.AddressesOf(p), PortSecurity: nbrows.PortSecurityOf(p), Disabled: disabled, Bound: l.bound(k)}
 		port.Audited = nbrows.IsAudited(p)
 		port.Standby = nbrows.IsOnStandby(p)
 		if l.learning.sb != nil {

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 )
 
 func TestAnswerNamesUndeclaredPorts(t *testing.T) {
@@ -26,7 +26,7 @@ spec:
 	pod := strings.Replace(fixture.Pod("p1", mac1, "192.0.2.1/24"), "nodeName: n1", "nodeName: n1, containers: [{ports: [{name: http, containerPort: 80}]}]", 1)
 	startBench(t, func(b *bench) {
 		b.stop()
-		got := b.loop.answer(b.db, assess.Question{Namespace: "ns", Pod: "p1", NADKey: "ns/net"}).UndeclaredPorts["ns/web"]
+		got := b.loop.answer(b.db, evidence.Question{Namespace: "ns", Pod: "p1", NADKey: "ns/net"}).UndeclaredPorts["ns/web"]
 		want := []string{"Egress udp/http", "Ingress tcp/htpp"}
 		if !slices.Equal(got, want) {
 			t.Errorf("undeclared ports = %q, want %q", got, want)

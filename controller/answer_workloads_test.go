@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 )
 
 func TestAnswerSamplesOtherWorkloads(t *testing.T) {
@@ -23,7 +23,7 @@ func TestAnswerSamplesOtherWorkloads(t *testing.T) {
 		}
 		startBench(t, func(b *bench) {
 			b.stop()
-			answer := b.loop.answer(b.db, assess.Question{Namespace: "ns", Pod: "vm0", NADKey: "ns/net"})
+			answer := b.loop.answer(b.db, evidence.Question{Namespace: "ns", Pod: "vm0", NADKey: "ns/net"})
 			if answer.SegmentUnused != (vms == 1) {
 				t.Errorf("with %d VMs: the segment counts as unused: %t", vms, answer.SegmentUnused)
 			}

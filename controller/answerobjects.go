@@ -9,7 +9,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 )
 
@@ -17,7 +17,7 @@ import (
 const maxObjectProblems = 10
 
 // objectProblems returns the problems of the policies and grants that may be meant for a port.
-func (l *loop) objectProblems(k rowgroup.Key) []assess.ObjectProblem {
+func (l *loop) objectProblems(k rowgroup.Key) []evidence.ObjectProblem {
 	pod := l.source.Pod(k.Namespace(), k.Pod())
 	if pod == nil { // A pod whose ADD has failed may lack a grant.
 		return l.describeProblems(l.state.GrantProblemsFor(k, nil))
@@ -37,7 +37,7 @@ func (l *loop) policyProblems(k rowgroup.Key, podLabels map[string]string) (prob
 	return problems
 }
 
-func (l *loop) describeProblems(problems []problem.Problem) (described []assess.ObjectProblem) {
+func (l *loop) describeProblems(problems []problem.Problem) (described []evidence.ObjectProblem) {
 	slices.SortStableFunc(problems, func(a, b problem.Problem) int {
 		return cmp.Or(a.Object.Compare(b.Object), cmp.Compare(a.Reason, b.Reason))
 	})

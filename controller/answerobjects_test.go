@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 )
 
 func TestAnswerNamesBrokenObjects(t *testing.T) {
@@ -42,7 +42,7 @@ spec: {podSelector: {}, policyTypes: [Ingress]}
 			startBench(t, func(b *bench) {
 				b.stop()
 				var got []string
-				for _, p := range b.loop.answer(b.db, assess.Question{Namespace: "ns", Pod: "p1", NADKey: "ns/net"}).ObjectProblems {
+				for _, p := range b.loop.answer(b.db, evidence.Question{Namespace: "ns", Pod: "p1", NADKey: "ns/net"}).ObjectProblems {
 					got = append(got, p.Name, p.Reason, p.Network)
 				}
 				if strings.Join(got, " ") != c.want {
@@ -64,7 +64,7 @@ spec: {podSelector: {}, policyTypes: [Ingress]}
 	startBench(t, func(b *bench) {
 		b.change(edited(policy, ": net", ": nte"))
 		b.stop()
-		got := b.loop.answer(b.db, assess.Question{Namespace: "ns", Pod: "p1", NADKey: "ns/net"})
+		got := b.loop.answer(b.db, evidence.Question{Namespace: "ns", Pod: "p1", NADKey: "ns/net"})
 		if len(got.Policies) != 1 || len(got.ObjectProblems) != 1 || got.ObjectProblems[0].Network != "ns/nte" {
 			t.Errorf("got the policies %+v with the problems %+v, want one in force that names ns/nte", got.Policies, got.ObjectProblems)
 		}

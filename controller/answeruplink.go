@@ -8,35 +8,35 @@ import (
 	"context"
 	"slices"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/sbdb"
 )
 
 // uplink returns what the southbound database has about the uplink that a question names; nil if it names none.
-func (c *Controller) uplink(ctx context.Context, q assess.Question) *assess.Uplink {
+func (c *Controller) uplink(ctx context.Context, q evidence.Question) *evidence.Uplink {
 	if q.Overlay == nil || c.sb == nil {
 		return nil
 	}
 	port := topology.Layer2(q.Overlay.Network).RouterToUplink()
 	gateways, err := c.sb.Gateways(ctx, port)
 	if err != nil {
-		return &assess.Uplink{Error: err.Error()}
+		return &evidence.Uplink{Error: err.Error()}
 	}
 	mac, err := c.sb.Neighbor(ctx, port, q.Overlay.Hop)
 	if err != nil {
-		return &assess.Uplink{Error: err.Error()}
+		return &evidence.Uplink{Error: err.Error()}
 	}
-	return &assess.Uplink{HopMAC: mac, Gateways: gatewayNodes(gateways)}
+	return &evidence.Uplink{HopMAC: mac, Gateways: gatewayNodes(gateways)}
 }
 
 // gatewayNodes returns the nodes of gateway chassis, in their order. A node that was reinstalled has two chassis until
 // somebody deletes the previous one. Its active chassis stands for it, or else its first.
-func gatewayNodes(gateways []sbdb.Gateway) []assess.GatewayNode {
-	var nodes []assess.GatewayNode
+func gatewayNodes(gateways []sbdb.Gateway) []evidence.GatewayNode {
+	var nodes []evidence.GatewayNode
 	for _, g := range gateways {
-		node := assess.GatewayNode{Name: cmp.Or(g.Hostname, g.Chassis), Active: g.Active, PhysicalNetworks: g.PhysicalNetworks}
-		i := slices.IndexFunc(nodes, func(other assess.GatewayNode) bool { return other.Name == node.Name })
+		node := evidence.GatewayNode{Name: cmp.Or(g.Hostname, g.Chassis), Active: g.Active, PhysicalNetworks: g.PhysicalNetworks}
+		i := slices.IndexFunc(nodes, func(other evidence.GatewayNode) bool { return other.Name == node.Name })
 		if i < 0 {
 			nodes = append(nodes, node)
 		} else if node.Active {
@@ -47,7 +47,7 @@ func gatewayNodes(gateways []sbdb.Gateway) []assess.GatewayNode {
 }
 
 // withZones adds the gateway nodes of other zones, which the southbound database doesn't list. Both arguments may be nil.
-func withZones(uplink *assess.Uplink, zones *assess.Zones) *assess.Uplink {
+func withZones(uplink *evidence.Uplink, zones *evidence.Zones) *evidence.Uplink {
 	if uplink == nil || zones == nil {
 		return uplink
 	}

@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/sbdb"
 )
 
@@ -82,7 +82,7 @@ func TestReinstalledGatewayIsListedOnce(t *testing.T) {
 		{Chassis: "new2", Hostname: "n2"},
 		{Chassis: "three"},
 	})
-	if want := []assess.GatewayNode{{Name: "n1", Active: true}, {Name: "n2"}, {Name: "three"}}; !reflect.DeepEqual(got, want) {
+	if want := []evidence.GatewayNode{{Name: "n1", Active: true}, {Name: "n2"}, {Name: "three"}}; !reflect.DeepEqual(got, want) {
 		t.Errorf("trace gets %v, want %v", got, want)
 	}
 }

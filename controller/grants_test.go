@@ -16,7 +16,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1alpha1"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/staticrange"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
@@ -169,7 +169,7 @@ func TestRangesMoveIntoGrantsWithoutChangeOfPorts(t *testing.T) {
 // proposalFor returns the grant that the controller proposes to trace for a pod's request, as JSON.
 func (b *grantBench) proposalFor(pod string) (grant string, ok bool) {
 	request := adopter{b: &b.bench, namespace: "ns", name: pod}.entry().Static.Request()
-	proposal := b.loop.answer(b.db, assess.Question{Namespace: "ns", Pod: pod, NADKey: "ns/net", Request: request}).Proposal
+	proposal := b.loop.answer(b.db, evidence.Question{Namespace: "ns", Pod: pod, NADKey: "ns/net", Request: request}).Proposal
 	if proposal == nil {
 		return "", false
 	}

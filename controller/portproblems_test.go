@@ -17,7 +17,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/sbdb"
@@ -104,7 +104,7 @@ func TestProblemsAreOfOneAttachment(t *testing.T) {
 		b.wantRecorded("while its address is contested", "p1", "")
 		b.stop()
 		for key, want := range map[string]int{"ns/net": 1, "ns/net/1": 0} {
-			if got := b.loop.answer(b.db, assess.Question{Namespace: "ns", Pod: "p2", NADKey: key}).Problems; len(got) != want {
+			if got := b.loop.answer(b.db, evidence.Question{Namespace: "ns", Pod: "p2", NADKey: key}).Problems; len(got) != want {
 				t.Errorf("trace gets %v for %s, want %d problems", got, key, want)
 			}
 		}

@@ -14,7 +14,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/policy"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -221,8 +221,8 @@ func TestNoProposalFromOthersRangeOnSegment(t *testing.T) {
 			ranges := "[{network: second, range: 192.0.2.10-192.0.2.19, subnet: 192.0.2.0/24, namespaces: [" + c.owner + "]}]"
 			withRanges(t, ranges, func(b *bench) {
 				synctest.Wait()
-				request := assess.GrantRequest{Namespace: "ns", Pod: "p1", NADKey: "ns/net", Static: podnet.Static{Virtual: []netip.Addr{hostAddr(10)}}}
-				review := b.loop.state.ReviewRequests([]assess.GrantRequest{request})[0]
+				request := evidence.GrantRequest{Namespace: "ns", Pod: "p1", NADKey: "ns/net", Static: podnet.Static{Virtual: []netip.Addr{hostAddr(10)}}}
+				review := b.loop.state.ReviewRequests([]evidence.GrantRequest{request})[0]
 				if (*review.Refusal == "") != c.isProposed || review.LacksGrant != c.isProposed {
 					b.t.Errorf("the refusal is %q, and LacksGrant is %t", *review.Refusal, review.LacksGrant)
 				}

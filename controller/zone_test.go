@@ -15,7 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 )
 
 // recording returns a file that was recorded from OVN-Kubernetes.
@@ -78,7 +78,7 @@ func TestZoneWithoutNode(t *testing.T) {
 		if got := log.String(); strings.Count(got, "\n") != 1 || !strings.Contains(got, reason) {
 			t.Errorf("log: %s", got)
 		}
-		if got := c.ask(b.t.Context(), assess.Question{Namespace: "ns", Pod: "p1", NADKey: "ns/net"}); !strings.Contains(got.ZoneError, reason) {
+		if got := c.ask(b.t.Context(), evidence.Question{Namespace: "ns", Pod: "p1", NADKey: "ns/net"}); !strings.Contains(got.ZoneError, reason) {
 			t.Errorf("answer to trace: %+v", got)
 		}
 		b.wantProblem("without a node", "MultiNetworkPolicy ns/peers: "+ReasonNetworkUnusable)

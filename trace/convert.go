@@ -6,7 +6,7 @@ package trace
 import (
 	"encoding/json"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/tracerow"
 )
 
@@ -20,13 +20,13 @@ func convert[To any](from any) (to To) {
 	return to
 }
 
-func (e Evidence) facts() assess.Evidence {
-	return assess.Evidence{
-		Question: convert[assess.Question](e.Question), Subject: e.Subject, PluginType: e.PluginType,
+func (e Evidence) facts() evidence.Evidence {
+	return evidence.Evidence{
+		Question: convert[evidence.Question](e.Question), Subject: e.Subject, PluginType: e.PluginType,
 		NADConfig: e.NADConfig, NADError: e.NADError, NADOwner: e.NADOwner,
 		Events: e.Events, EventFacts: e.EventFacts,
-		Node: convert[*assess.Node](e.Node), NodeError: e.NodeError,
-		Controller: convert[*assess.Controller](e.Controller), ControllerError: e.ControllerError,
+		Node: convert[*evidence.Node](e.Node), NodeError: e.NodeError,
+		Controller: convert[*evidence.Controller](e.Controller), ControllerError: e.ControllerError,
 		WorkingNode: e.WorkingNode,
 	}
 }

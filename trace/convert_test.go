@@ -11,12 +11,12 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 func TestNoFieldIsLostInConversion(t *testing.T) {
-	checkFields(t, reflect.TypeFor[Evidence](), reflect.TypeFor[assess.Evidence]())
+	checkFields(t, reflect.TypeFor[Evidence](), reflect.TypeFor[evidence.Evidence]())
 }
 
 // checkFields checks that a type of package assess has all fields of a released one, with the same JSON.

@@ -7,7 +7,8 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/droprules"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -59,8 +60,8 @@ type Forwarded struct {
 
 // Reviewed returns the Drop with a remedy that fits the controller's answer about its Request. c may be nil.
 func (d Drop) Reviewed(c *Controller) Drop {
-	d.Remedy = convert[assess.Drop](d).Reviewed(convert[*assess.Controller](c)).Remedy
+	d.Remedy = droprules.Reviewed(convert[evidence.Drop](d), convert[*evidence.Controller](c)).Remedy
 	return d
 }
 
-func (f Frame) String() string { return convert[assess.Frame](f).String() }
+func (f Frame) String() string { return convert[evidence.Frame](f).String() }

@@ -7,6 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 )
 
 // Evidence is everything that was found out about one attachment.
@@ -37,17 +38,21 @@ type Evidence struct {
 }
 
 // ChangeNetwork returns the remedy for a wrong key of the network's configuration; setting is "" if the key is unknown.
-func (e Evidence) ChangeNetwork(setting string) string { return e.facts().ChangeNetwork(setting) }
+func (e Evidence) ChangeNetwork(setting string) string {
+	return assess.ChangeNetwork(e.facts(), setting)
+}
 
 // At runs one row of Diagnose's table, if that needs no pod. node is the name that the daemon should have.
-func (e Evidence) At(placeName, node string) Finding { return findingOf(e.facts().At(placeName, node)) }
+func (e Evidence) At(placeName, node string) Finding {
+	return findingOf(assess.CheckAt(e.facts(), placeName, node))
+}
 
 // GatewayNodes checks that a gateway node has the uplink of a layer2 network. Other networks pass.
-func (e Evidence) GatewayNodes() Finding { return findingOf(e.facts().GatewayNodes()) }
+func (e Evidence) GatewayNodes() Finding { return findingOf(assess.CheckGatewayNodes(e.facts())) }
 
 // OfferMismatch says how a server's offer contradicts the subnet or router of a layer2 network; "" if it doesn't.
 func (e Evidence) OfferMismatch(s Server) string {
-	return e.facts().OfferMismatch(convert[assess.Server](s))
+	return assess.OfferMismatch(e.facts(), convert[evidence.Server](s))
 }
 
 // InboundFindings returns what keeps packets from outside hosts away from an attachment before they reach OVN.

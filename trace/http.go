@@ -8,7 +8,7 @@ import (
 	"encoding/json"
 	"net/http"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/tracesocket"
 )
 
@@ -17,10 +17,10 @@ const Path = tracesocket.Path
 
 // Handler returns an HTTP handler that answers questions.
 func Handler[A Node | Controller](answer func(context.Context, Question) A) http.Handler {
-	return tracesocket.Handler(func(ctx context.Context, q assess.Question) A { return answer(ctx, convert[Question](q)) })
+	return tracesocket.Handler(func(ctx context.Context, q evidence.Question) A { return answer(ctx, convert[Question](q)) })
 }
 
 // Ask asks the daemon that listens on a unix socket. It returns the answer without decoding it.
 func Ask(ctx context.Context, socket string, q Question) (json.RawMessage, error) {
-	return tracesocket.Ask(ctx, socket, convert[assess.Question](q))
+	return tracesocket.Ask(ctx, socket, convert[evidence.Question](q))
 }

@@ -9,7 +9,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 )
 
 // Node is what the daemon of the pod's node knows. Its errors are texts, "" for none.
@@ -263,21 +263,21 @@ type Cause struct {
 
 // These are the values of Check.Part.
 const (
-	PartInterface = assess.PartInterface
-	PartAddress   = assess.PartAddress
-	PartPort      = assess.PartPort
-	PartBinding   = assess.PartBinding
+	PartInterface = evidence.PartInterface
+	PartAddress   = evidence.PartAddress
+	PartPort      = evidence.PartPort
+	PartBinding   = evidence.PartBinding
 )
 
 // These are the steps of an ADD that a diagnosis depends on.
 const (
-	StepCheckSite    = assess.StepCheckSite
-	StepAwaitGrant   = assess.StepAwaitGrant
-	StepClaimStatic  = assess.StepClaimStatic
-	StepAwaitOVN     = assess.StepAwaitOVN
-	StepAcquireLease = assess.StepAcquireLease
-	StepCheckMAC     = assess.StepCheckMAC
-	StepAcquireIPv6  = assess.StepAcquireIPv6
-	StepAwaitAddress = assess.StepAwaitAddress
-	StepLast         = assess.StepLast
+	StepCheckSite    = evidence.StepCheckSite
+	StepAwaitGrant   = evidence.StepAwaitGrant
+	StepClaimStatic  = evidence.StepClaimStatic
+	StepAwaitOVN     = evidence.StepAwaitOVN
+	StepAcquireLease = evidence.StepAcquireLease
+	StepCheckMAC     = evidence.StepCheckMAC
+	StepAcquireIPv6  = evidence.StepAcquireIPv6
+	StepAwaitAddress = evidence.StepAwaitAddress
+	StepLast         = evidence.StepLast
 )

@@ -5,6 +5,7 @@ package trace
 
 import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 )
 
 // PortUsage says how close a VLAN is to the number of ports that a broadcast can reach on one node.
@@ -27,13 +28,15 @@ type SmallBacklog struct {
 }
 
 // BacklogSysctl is the sysctl that SmallBacklog is about.
-const BacklogSysctl = assess.BacklogSysctl
+const BacklogSysctl = evidence.BacklogSysctl
 
 // Finding compares the number of ports with the limit.
-func (u PortUsage) Finding() Finding { return findingOf(convert[assess.PortUsage](u).Finding()) }
+func (u PortUsage) Finding() Finding {
+	return findingOf(assess.CheckPortUsage(convert[evidence.PortUsage](u)))
+}
 
 // Problem describes the value and its effect.
-func (b SmallBacklog) Problem() string { return convert[assess.SmallBacklog](b).Problem() }
+func (b SmallBacklog) Problem() string { return convert[evidence.SmallBacklog](b).Problem() }
 
 // Remedy names the value to set.
-func (b SmallBacklog) Remedy() string { return convert[assess.SmallBacklog](b).Remedy() }
+func (b SmallBacklog) Remedy() string { return convert[evidence.SmallBacklog](b).Remedy() }

@@ -6,7 +6,7 @@ package trace
 import (
 	"net/netip"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -66,11 +66,11 @@ type NetworkQuestion struct {
 }
 
 // NoPod is the Pod of a Question about a whole network.
-const NoPod = assess.NoPod
+const NoPod = evidence.NoPod
 
 // Locate sets the fields that say where the network is.
 func (q *Question) Locate(conf *podnet.NetConf) {
-	located := convert[assess.Question](q)
+	located := convert[evidence.Question](q)
 	located.Locate(conf)
 	q.IPv6Only = located.IPv6Only
 	q.StaticOnly = located.StaticOnly
@@ -80,7 +80,7 @@ func (q *Question) Locate(conf *podnet.NetConf) {
 }
 
 // ExpectsServer reports whether the network should have a DHCPv4 server.
-func (q Question) ExpectsServer() bool { return convert[assess.Question](q).ExpectsServer() }
+func (q Question) ExpectsServer() bool { return convert[evidence.Question](q).ExpectsServer() }
 
 // Check returns an error if the question is not valid.
-func (q Question) Check() error { return convert[assess.Question](q).Check() }
+func (q Question) Check() error { return convert[evidence.Question](q).Check() }

@@ -6,6 +6,7 @@ package assess
 import (
 	"slices"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -20,9 +21,9 @@ func lookAtAddress(a *attachment) Result {
 		return failed(a.worstReason(contested), "%s", list(contested)).advise(remedy)
 	}
 	switch {
-	case a.stuckAt(StepAwaitAddress):
+	case a.stuckAt(evidence.StepAwaitAddress):
 		return failed(podevent.NotAttached, "%s", a.add.Error).advise(remedy)
-	case a.stuckAt(StepCheckMAC):
+	case a.stuckAt(evidence.StepCheckMAC):
 		return failed(podevent.MACAddressInUse, "%s", a.add.Error).advise("remove the MAC address from the workload's manifest, or choose a free one; then " + a.recreate())
 	case a.guestIsElsewhere():
 		return skipped(guestElsewhere)

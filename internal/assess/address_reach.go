@@ -29,7 +29,7 @@ func AttachmentVerdict(measured sitereport.Verdict, use PortUse, findings []find
 	switch {
 	case use == PortDisabled:
 		return sitereport.Unknown
-	case use == PortStripped, slices.ContainsFunc(findings, cutsOff):
+	case use == PortStripped, slices.ContainsFunc(findings, CutsOff):
 		return sitereport.Unreachable
 	case measured != sitereport.Reachable, use != PortPinned, hasReason(findings, podevent.PortNotBound):
 		return sitereport.Unknown

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/tracerow"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -20,7 +21,7 @@ const (
 )
 
 // adoptingGuest changes evidence to that of a VM whose entry has a state and further fields.
-func adoptingGuest(e *Evidence, state, fields string) *Evidence {
+func adoptingGuest(e *evidence.Evidence, state, fields string) *evidence.Evidence {
 	e.Subject.Labels = map[string]string{"vm.kubevirt.io/name": "db"}
 	e.Subject.Annotations[podnet.Annotation] = `{"default/lan":{"mac_address":"7e:c9:bb:84:00:55","ipam_mode":"dhcp","dhcp":{"state":"` + state + `"},` + fields + `}}`
 	e.Node.Address = netip.Prefix{}
@@ -36,18 +37,18 @@ func TestAdoption(t *testing.T) {
 		rejected = `"rejected":[{"address":"10.1.192.30","message":"VM web has it"}]`
 		recorded = `"node_problems":{"problems":[{"reason":"AddressNotAdopted","message":"a host has it"}]},`
 	)
-	noServer := func(e *Evidence) { e.Node.Servers = Servers{} }
-	staticOnly := func(e *Evidence) {
+	noServer := func(e *evidence.Evidence) { e.Node.Servers = evidence.Servers{} }
+	staticOnly := func(e *evidence.Evidence) {
 		noServer(e)
 		e.NADConfig = strings.Replace(lan, `"type":"dhcp"`, `"type":"dhcp","ipv4":"static"`, 1)
 	}
-	cutOff := func(e *Evidence) {
+	cutOff := func(e *evidence.Evidence) {
 		noServer(e)
-		e.Node.Site = &Reply{Error: "silence"}
+		e.Node.Site = &evidence.Reply{Error: "silence"}
 	}
 	for name, test := range map[string]struct {
 		state, fields string
-		change        func(*Evidence)
+		change        func(*evidence.Evidence)
 		// place is where it stops, or "" for nowhere. text is a part of the output.
 		place, text string
 	}{
@@ -68,7 +69,7 @@ func TestAdoption(t *testing.T) {
 		"further one rejected":   {"bound", strings.Replace(recorded, `"reason"`, `"advisory":true,"reason"`, 1) + `"adoption":{` + granted + `}`, nil, "", "a host has it"},
 	} {
 		e := adoptingGuest(healthy(), test.state, test.fields)
-		e.Node.Site = &Reply{}
+		e.Node.Site = &evidence.Reply{}
 		if test.change != nil {
 			test.change(e)
 		}
@@ -85,7 +86,7 @@ func TestAdoption(t *testing.T) {
 
 // TestPacketsFromAdoptedAddress checks that both topologies follow packets from an adopted address, and no DHCP.
 func TestPacketsFromAdoptedAddress(t *testing.T) {
-	for _, e := range []*Evidence{healthy(), healthyOverlay()} {
+	for _, e := range []*evidence.Evidence{healthy(), healthyOverlay()} {
 		var names []string
 		for _, p := range Packets(*adoptingGuest(e, "bound", `"adoption":{`+granted+`}`)) {
 			names = append(names, p.Name)

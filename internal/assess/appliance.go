@@ -8,29 +8,21 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
-	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/droprules"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// Forwarded says that port security drops packets that an attachment forwards, or that it is expected to forward.
-type Forwarded struct {
-	// Source is the address that the attachment has sent a packet from. It is the zero Addr if the dropped packets were on
-	// their way to the attachment, and then their address isn't known.
-	Source netip.Addr `json:"source,omitzero"`
-	// Time is when that was last noticed.
-	Time time.Time `json:"time"`
-}
-
 // droppedForwarding is the finding about packets that an attachment may not forward.
-func (a *attachment) droppedForwarding(dropped *Forwarded, port *Port) Result {
+func (a *attachment) droppedForwarding(dropped *evidence.Forwarded, port *evidence.Port) Result {
 	if dropped.Source.IsValid() {
 		return warning(podevent.CheckWarned, "it sent packets from %s at %s, which port security drops; %s", dropped.Source, localTime(dropped.Time), a.allowedSources(port)).
-			advise(grantUnknownPrefix)
+			advise(droprules.GrantUnknownPrefix)
 	}
 	return warning(podevent.CheckWarned, "packets for other addresses than its own are sent to it, which port security drops; %s", a.allowedSources(port)).
-		advise(grantUnknownPrefix)
+		advise(droprules.GrantUnknownPrefix)
 }
 
 // isApplianceWithoutPrivileges reports whether the attachment has asked for privileges, and the pod has got none on any
@@ -60,7 +52,7 @@ func (a *attachment) grantAdvice() string {
 }
 
 // allowedSources describes a port's port security, and the privileges of an appliance.
-func (a *attachment) allowedSources(port *Port) string {
+func (a *attachment) allowedSources(port *evidence.Port) string {
 	return fmt.Sprintf("the port may send from %s%s", a.describeSecurity(port), clause(a.privileges()))
 }
 

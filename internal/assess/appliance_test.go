@@ -8,33 +8,34 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/tracerow"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 func TestDiagnoseAppliance(t *testing.T) {
-	type change func(*Evidence)
+	type change func(*evidence.Evidence)
 	withFields := func(fields string) change {
-		return func(e *Evidence) {
+		return func(e *evidence.Evidence) {
 			e.Subject.Annotations[podnet.Annotation] = strings.Replace(e.Subject.Annotations[podnet.Annotation], `"ipam_mode"`, fields+`,"ipam_mode"`, 1)
 		}
 	}
 	granted := func(privileges string) change {
 		return withFields(`"static":{"appliance":{"all":true},"grant":{"appliance":{` + privileges + `}}}`)
 	}
-	asks := func(e *Evidence) { e.Subject.Annotations[selection.ApplianceAnnotation] = "true" }
-	grantedOnWAN := func(e *Evidence) {
+	asks := func(e *evidence.Evidence) { e.Subject.Annotations[selection.ApplianceAnnotation] = "true" }
+	grantedOnWAN := func(e *evidence.Evidence) {
 		e.Subject.Annotations[podnet.Annotation] = `{"default/wan":{"mac_address":"7e:c9:bb:84:00:56","ipam_mode":"dhcp",` +
 			`"static":{"appliance":{"all":true},"grant":{"appliance":{"stations":2}}}},` + e.Subject.Annotations[podnet.Annotation][1:]
 	}
-	event := func(text string) change { return func(e *Evidence) { e.Events = append(e.Events, text) } }
-	withFacts := func(facts string) change { return func(e *Evidence) { e.EventFacts = []string{facts} } }
-	rejected := func(e *Evidence) {
-		failing(e, StepAwaitGrant, "namespace default may not route 10.8.0.0/16")
+	event := func(text string) change { return func(e *evidence.Evidence) { e.Events = append(e.Events, text) } }
+	withFacts := func(facts string) change { return func(e *evidence.Evidence) { e.EventFacts = []string{facts} } }
+	rejected := func(e *evidence.Evidence) {
+		failing(e, evidence.StepAwaitGrant, "namespace default may not route 10.8.0.0/16")
 		e.Subject.Annotations = map[string]string{}
 	}
-	unseen := func(e *Evidence) { e.Node.StationsUnseen = true }
+	unseen := func(e *evidence.Evidence) { e.Node.StationsUnseen = true }
 	const station = "02:57:00:00:00:01"
 	listed := withFields(`"stations":[{"mac":"` + station + `","state":"open"}]`)
 	for name, test := range map[string]struct {

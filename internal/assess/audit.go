@@ -9,6 +9,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/audit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/leaserules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
@@ -26,13 +27,13 @@ func AuditReadiness(r Record) string { return r.attachment().auditReadiness() }
 
 // AuditReadinessAmid corrects a readiness by the findings of Around. A port that no daemon watches is not known to be ready.
 func AuditReadinessAmid(readiness string, around []finding.Finding) string {
-	if readiness == AuditReady && lacksNodeDaemon(around) {
+	if readiness == AuditReady && LacksNodeDaemon(around) {
 		return AuditWatching
 	}
 	return readiness
 }
 
-func lacksNodeDaemon(around []finding.Finding) bool {
+func LacksNodeDaemon(around []finding.Finding) bool {
 	return hasReason(around, podevent.NodeDaemonNotReady)
 }
 
@@ -47,7 +48,7 @@ func (a *attachment) auditReadiness() string {
 	case a.hasConfirmedAddress():
 		return AuditReady
 	}
-	if use := a.otherUse(); use == "" || use == UseOfIPv6 { // A guest configures IPv6 unasked, and may have a quiet static address too.
+	if use := a.otherUse(); use == "" || use == leaserules.UseOfIPv6 { // A guest configures IPv6 unasked, and may have a quiet static address too.
 		return AuditWatching
 	}
 	return AuditReady

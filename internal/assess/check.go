@@ -3,10 +3,13 @@
 
 package assess
 
-import "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+import (
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+)
 
 // check returns the result of the node's CNI CHECK. If there is none, it returns nil and a finding that says why.
-func (a *attachment) check() (*Check, Result) {
+func (a *attachment) check() (*evidence.Check, Result) {
 	switch {
 	case a.Node == nil:
 		return nil, unknown(notAsked)
@@ -27,19 +30,19 @@ func lookAtInterface(a *attachment) Result {
 		return why
 	}
 	switch check.Part {
-	case PartAddress:
+	case evidence.PartAddress:
 		if lease := a.Node.Lease; lease != nil && !lease.Renews.IsZero() {
 			return failed(podevent.InterfaceBroken, "%s", check.Error).
 				advise("wait for the lease's renewal, due at " + localTime(lease.Renews) + ", which restores the address; or " + a.recreate())
 		}
 		return failed(podevent.InterfaceBroken, "%s", check.Error).advise(a.recreate())
-	case PartInterface:
+	case evidence.PartInterface:
 		return failed(podevent.InterfaceBroken, "%s", check.Error).advise("undo the change to the interface, or " + a.recreate())
-	case PartPort:
+	case evidence.PartPort:
 		return failed(podevent.InterfaceBroken, "the Open vSwitch port was deleted or changed: %s", check.Error).
 			advise("the node daemon restores it within 10 seconds, unless another port has its iface-id; otherwise " + a.recreate())
 	}
-	if check.Error != "" && check.Part != PartBinding {
+	if check.Error != "" && check.Part != evidence.PartBinding {
 		return pending("not checked, because CNI CHECK stops at another fault")
 	}
 	if a.Node.LacksSubnetRoute {

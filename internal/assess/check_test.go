@@ -8,27 +8,28 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/tracerow"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 func TestInOrderOnlyIfCheckPasses(t *testing.T) {
 	for part, place := range map[string]string{
-		PartInterface: "interface", PartAddress: "interface", PartPort: "interface", PartBinding: "binding",
+		evidence.PartInterface: "interface", evidence.PartAddress: "interface", evidence.PartPort: "interface", evidence.PartBinding: "binding",
 		"": "CNI CHECK", "of a newer daemon": "CNI CHECK",
 	} {
 		e := healthy()
-		e.Node.Check = &Check{Part: part, Error: "differs"}
+		e.Node.Check = &evidence.Check{Part: part, Error: "differs"}
 		if stop := tracerow.Stop(Diagnose(now, *e)); stop == nil || stop.Place != place || !strings.Contains(stop.Evidence, "differs") {
 			t.Errorf("part %q: stops at %+v, want %s", part, stop, place)
 		}
 	}
-	for name, change := range map[string]func(*Node){
-		"older daemon": func(n *Node) { n.Check = nil },
-		"no plugin":    func(n *Node) { n.PluginError = "no such file" },
-		"ADD under way": func(n *Node) {
+	for name, change := range map[string]func(*evidence.Node){
+		"older daemon": func(n *evidence.Node) { n.Check = nil },
+		"no plugin":    func(n *evidence.Node) { n.PluginError = "no such file" },
+		"ADD under way": func(n *evidence.Node) {
 			n.Attached = false
-			n.Add = &Add{Began: now}
+			n.Add = &evidence.Add{Began: now}
 		},
 	} {
 		e := healthy()
@@ -41,7 +42,7 @@ func TestInOrderOnlyIfCheckPasses(t *testing.T) {
 
 func TestLeaseEnd(t *testing.T) {
 	end := now.Add(time.Minute)
-	for want, lease := range map[string]*Lease{", end unknown": nil, ", until " + localTime(end): {Expires: end}} {
+	for want, lease := range map[string]*evidence.Lease{", end unknown": nil, ", until " + localTime(end): {Expires: end}} {
 		e := healthy()
 		e.Subject.Annotations[podnet.Annotation] = strings.Replace(bound, `"state"`, `"expires":"2026-01-01T00:00:00Z","state"`, 1)
 		e.Node.Lease = lease
@@ -70,10 +71,10 @@ func TestSaysHowVFIsUsed(t *testing.T) {
 	const exchange = "the virtual function is not borrowed"
 	attached, failed := healthy(), healthy()
 	attached.Node.VF = exchange
-	failing(failed, StepAcquireLease, "no lease")
+	failing(failed, evidence.StepAcquireLease, "no lease")
 	failed.Node.Add.VF = exchange
 	failed.Node.Servers.Servers = nil
-	for _, e := range []*Evidence{attached, failed} {
+	for _, e := range []*evidence.Evidence{attached, failed} {
 		if text := tracerow.Text(Diagnose(now, *e)); !strings.Contains(text, exchange) {
 			t.Errorf("want %q:\n%s", exchange, text)
 		}

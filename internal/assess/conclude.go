@@ -9,13 +9,14 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/tracerow"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
 // Trace checks an attachment at every place. Where the daemons' answers say nothing newer, it has the same findings as Recorded.
-func Trace(now time.Time, e Evidence) Results {
+func Trace(now time.Time, e evidence.Evidence) Results {
 	a := attachmentOf(now, e)
 	results := a.complete(a.checkPlaces())
 	if e.Subject == nil {
@@ -30,10 +31,10 @@ func Trace(now time.Time, e Evidence) Results {
 }
 
 // Diagnose returns a Trace in its released form.
-func Diagnose(now time.Time, e Evidence) []tracerow.Finding { return Trace(now, e).Rows() }
+func Diagnose(now time.Time, e evidence.Evidence) []tracerow.Finding { return Trace(now, e).Rows() }
 
 // Complete makes findings of the results of further checks of an attachment, such as those of its packets.
-func Complete(now time.Time, e Evidence, results Results) Results {
+func Complete(now time.Time, e evidence.Evidence, results Results) Results {
 	return attachmentOf(now, e).complete(results)
 }
 
@@ -148,7 +149,7 @@ func (a *attachment) withUnexplainedFailure(results Results) Results {
 }
 
 // sandboxEvents returns the kubelet's newest report of a failed ADD, if the evidence has one.
-func (e Evidence) sandboxEvents() []Event {
+func sandboxEvents(e evidence.Evidence) []Event {
 	for _, line := range slices.Backward(e.Events) {
 		if p := podevent.ParseProblem(line); p.Reason == podevent.FailedCreatePodSandBox {
 			return []Event{{Reason: p.Reason, Message: sandboxError(p.Message), origin: fromNode}}

@@ -15,13 +15,14 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // withoutExec changes the evidence to that of a user who may not ask the daemons.
-func withoutExec(e *Evidence) {
+func withoutExec(e *evidence.Evidence) {
 	e.Node = nil
 	e.Controller = nil
 	e.NodeError = apierrors.NewForbidden(schema.GroupResource{}, "", nil)
@@ -57,20 +58,20 @@ func TestTraceAgreesWithStatusOnTheSameFacts(t *testing.T) {
 }
 
 func TestImpactFollowsTheWorkload(t *testing.T) {
-	noDaemon := func(e *Evidence) { e.Node, e.NodeError = nil, errors.New("no socket") }
-	starting := func(e *Evidence) { failing(e, StepAwaitOVN, "timeout") }
-	noDatabase := func(e *Evidence) { e.Controller.NorthboundError = "refused" }
-	controllerSays := func(reason string) func(*Evidence) {
-		return func(e *Evidence) { e.Controller.Problems = map[string]string{reason: "x"} }
+	noDaemon := func(e *evidence.Evidence) { e.Node, e.NodeError = nil, errors.New("no socket") }
+	starting := func(e *evidence.Evidence) { failing(e, evidence.StepAwaitOVN, "timeout") }
+	noDatabase := func(e *evidence.Evidence) { e.Controller.NorthboundError = "refused" }
+	controllerSays := func(reason string) func(*evidence.Evidence) {
+		return func(e *evidence.Evidence) { e.Controller.Problems = map[string]string{reason: "x"} }
 	}
-	for want, changes := range map[string][]func(*Evidence){
+	for want, changes := range map[string][]func(*evidence.Evidence){
 		"":                              nil,
 		"at-risk NodeDaemonNotReady":    {noDaemon},
 		"outage NodeDaemonNotReady":     {starting, noDaemon},
 		"at-risk NorthboundUnavailable": {noDatabase},
 		"outage NorthboundUnavailable":  {starting, noDatabase},
 		"at-risk NetworkUnusable":       {controllerSays(podevent.NetworkUnusable)},
-		"advice TraceMisdirected":       {func(e *Evidence) { e.Node = &Node{Name: "node2"} }},
+		"advice TraceMisdirected":       {func(e *evidence.Evidence) { e.Node = &evidence.Node{Name: "node2"} }},
 		"outage MACAddressInUse, at-risk NodeDaemonNotReady": {noDaemon, controllerSays(podevent.MACAddressInUse)},
 	} {
 		e := healthy()
@@ -89,8 +90,8 @@ func TestMistypedFlagIsNoOutage(t *testing.T) {
 		e.Subject.Annotations[podnet.SelectionAnnotation] = selection
 		e.NADKey = e.Subject.Namespace + "/lna"
 		e.NADError = errors.New("not found")
-		e.Node = &Node{Name: e.Node.Name}
-		e.Controller = &Controller{}
+		e.Node = &evidence.Node{Name: e.Node.Name}
+		e.Controller = &evidence.Controller{}
 		if got := impactsOf(Trace(now, *e).Findings()); got != want {
 			t.Errorf("with the selection %s: got %q, want %q", selection, got, want)
 		}
@@ -99,7 +100,7 @@ func TestMistypedFlagIsNoOutage(t *testing.T) {
 
 // Multus stops at the first plugin that fails, and then never calls ours.
 func TestTraceShowsTheKubeletsError(t *testing.T) {
-	for name, change := range map[string]func(*Evidence){"without exec": withoutExec, "never called": func(e *Evidence) { e.Node.Add = nil }} {
+	for name, change := range map[string]func(*evidence.Evidence){"without exec": withoutExec, "never called": func(e *evidence.Evidence) { e.Node.Add = nil }} {
 		e := healthy()
 		failing(e, "", "")
 		change(e)
@@ -118,7 +119,7 @@ func TestMovedNetworkIsNoUnknownKey(t *testing.T) {
 	e := healthy()
 	e.Node.PhysicalNetwork = "former"
 	e.Node.FollowsEdit = true
-	e.Node.Servers = Servers{}
+	e.Node.Servers = evidence.Servers{}
 	if got := impactsOf(Trace(now, *e).Findings()); !strings.Contains(got, "advice NetworkMoved") {
 		t.Errorf("after an edit of the VLAN: got %q, want the advice NetworkMoved", got)
 	}
@@ -126,7 +127,7 @@ func TestMovedNetworkIsNoUnknownKey(t *testing.T) {
 
 func TestGatewayThatAnswersOnlyARP(t *testing.T) {
 	e := healthy()
-	e.Node.Reachability = &Reachability{Verdict: "reachable", Peer: netip.MustParseAddr("192.0.2.1"), IsOwn: true, LosesPings: true}
+	e.Node.Reachability = &evidence.Reachability{Verdict: "reachable", Peer: netip.MustParseAddr("192.0.2.1"), IsOwn: true, LosesPings: true}
 	results := Trace(now, *e)
 	gateway := results[slices.IndexFunc(results, func(r Result) bool { return r.Place == finding.PlaceGateway })]
 	if gateway.Verdict != OK || !strings.Contains(gateway.Message(), "not its pings") {

@@ -14,10 +14,10 @@ import (
 
 // OfUnreadyDaemon returns the finding of a node daemon that runs, but knows why it can't serve the node's workloads.
 func OfUnreadyDaemon(node string, why error) finding.Finding {
-	return riskOf(finding.Subject{Kind: finding.Node, Name: node, Node: node}, podevent.NodeDaemonNotReady, why.Error())
+	return RiskOf(finding.Subject{Kind: finding.Node, Name: node, Node: node}, podevent.NodeDaemonNotReady, why.Error())
 }
 
-func riskOf(subject finding.Subject, reason, observation string) finding.Finding {
+func RiskOf(subject finding.Subject, reason, observation string) finding.Finding {
 	return finding.Finding{Subject: subject, Reason: reason, Impact: finding.AtRisk, Observations: []finding.Observation{{Text: observation}}}
 }
 

@@ -43,8 +43,8 @@ func (d *Daemons) MayServe(node string) bool {
 	return d == nil || noneReady(d.Nodes[node], podevent.NodeComponent, node) == ""
 }
 
-// eachProblem calls add for each daemon that doesn't serve a node.
-func (d *Daemons) eachProblem(node string, add func(reason, observation string)) {
+// EachProblem calls add for each daemon that doesn't serve a node.
+func (d *Daemons) EachProblem(node string, add func(reason, observation string)) {
 	if why := noneReady(d.Nodes[node], podevent.NodeComponent, node); why != "" {
 		add(podevent.NodeDaemonNotReady, why+", so leases may not be renewed")
 	}
@@ -53,13 +53,13 @@ func (d *Daemons) eachProblem(node string, add func(reason, observation string))
 	}
 }
 
-// hasEmbeddedController reports whether the installation has no controller of its own.
-func (d *Daemons) hasEmbeddedController() bool {
+// HasEmbeddedController reports whether the installation has no controller of its own.
+func (d *Daemons) HasEmbeddedController() bool {
 	return len(d.Controllers) == 0 && !d.IsDeployed && !d.HasZones
 }
 
 func (d *Daemons) controllerProblem(node string) string {
-	if d.hasEmbeddedController() {
+	if d.HasEmbeddedController() {
 		return ""
 	}
 	pods, ownZone := d.Controllers[node]

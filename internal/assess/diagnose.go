@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -52,7 +53,7 @@ var placesWithoutPod = []string{finding.PlaceDaemon, finding.PlaceVSwitch, findi
 
 // attachment is the evidence, with what is read from it more than once.
 type attachment struct {
-	*Evidence
+	*evidence.Evidence
 	now    time.Time
 	layout layout
 	// node is the name of the node whose daemon should have answered.
@@ -66,16 +67,16 @@ type attachment struct {
 	// silentNodes counts the other nodes that the same peer doesn't answer.
 	silentNodes int
 	// add is the last ADD of this pod, unless the pod is attached.
-	add *Add
+	add *evidence.Add
 }
 
-func attachmentOf(now time.Time, e Evidence) *attachment {
+func attachmentOf(now time.Time, e evidence.Evidence) *attachment {
 	a := &attachment{Evidence: &e, now: now, layout: layoutOf(&e)}
 	if e.Subject != nil {
 		a.node = e.Subject.Spec.NodeName
 		a.entry, a.hasEntry, a.entryErr = podnet.AnnotationKeyOf(e.Subject).Entry(e.Subject, e.NADKey)
 		a.record = RecordOf(e.Subject, e.NADKey, a.entry)
-		a.record.Events = e.sandboxEvents()
+		a.record.Events = sandboxEvents(e)
 	}
 	if n := e.Node; n != nil && n.Add != nil && e.Subject != nil && !n.Attached && (n.Add.UID == "" || n.Add.UID == podnet.UID(e.Subject)) {
 		a.add = n.Add

@@ -7,21 +7,22 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/tracerow"
 )
 
 func TestDroppedFrames(t *testing.T) {
-	tagged := Drop{Frames: 3, Cause: "tags are dropped", Remedy: "remove the tag", Samples: []Frame{{Protocol: "ARP", Tagged: true, VLAN: 20}}}
+	tagged := evidence.Drop{Frames: 3, Cause: "tags are dropped", Remedy: "remove the tag", Samples: []evidence.Frame{{Protocol: "ARP", Tagged: true, VLAN: 20}}}
 	for name, test := range map[string]struct {
-		drops        []Drop
+		drops        []evidence.Drop
 		vswitchError string
 		want         string
 	}{
 		"an older node":     {nil, "", "an Event says"},
-		"the Event is over": {[]Drop{}, "", "all in order"},
-		"ended":             {[]Drop{{Ended: true}}, "", "all in order"},
-		"present":           {[]Drop{tagged}, "", "remove the tag\nnothing has failed"},
-		"beside a failure":  {[]Drop{tagged}, "it is down", "on VLAN 20"},
+		"the Event is over": {[]evidence.Drop{}, "", "all in order"},
+		"ended":             {[]evidence.Drop{{Ended: true}}, "", "all in order"},
+		"present":           {[]evidence.Drop{tagged}, "", "remove the tag\nnothing has failed"},
+		"beside a failure":  {[]evidence.Drop{tagged}, "it is down", "on VLAN 20"},
 	} {
 		e := healthy()
 		e.Events = []string{"ForeignMACDropped: network lan: grant stations"}
@@ -35,7 +36,7 @@ func TestDroppedFrames(t *testing.T) {
 
 func TestDropsAreUnknownWithoutSampler(t *testing.T) {
 	e := healthy()
-	e.Node.Drops = []Drop{}
+	e.Node.Drops = []evidence.Drop{}
 	e.Node.SamplingError = "too many open files"
 	if text := tracerow.Text(Diagnose(now, *e)); !strings.Contains(text, "unknown: too many open files") || strings.Contains(text, "none by port security") {
 		t.Errorf("want the drops to be unknown:\n%s", text)

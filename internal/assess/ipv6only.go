@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -41,7 +42,7 @@ const checkIPv6Source = "check that a router on the network advertises a prefix 
 // ipv6Lease is lookAtLease for an attachment that isIPv6Only.
 func (a *attachment) ipv6Lease() Result {
 	switch {
-	case a.stuckAt(StepAcquireIPv6):
+	case a.stuckAt(evidence.StepAcquireIPv6):
 		return failed(podevent.NotAttached, "%s", cmp.Or(a.add.Error, "the ADD is waiting for a router or a DHCPv6 server")).advise(checkIPv6Source)
 	case a.entry.DHCP.State == "":
 		return pending("there is no address yet")

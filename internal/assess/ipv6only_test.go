@@ -8,29 +8,30 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/tracerow"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 func TestDiagnoseIPv6Only(t *testing.T) {
-	entry := func(addrs string) func(*Evidence) {
-		return func(e *Evidence) {
+	entry := func(addrs string) func(*evidence.Evidence) {
+		return func(e *evidence.Evidence) {
 			e.Subject.Annotations[podnet.Annotation] = `{"default/lan":{"ip_addresses":[` + addrs +
 				`],"mac_address":"7e:c9:bb:84:00:55","ipam_mode":"dhcp","dhcp":{"state":"bound","ipv6":true,"ipv6_only":true}}}`
 		}
 	}
 	for name, test := range map[string]struct {
-		change      func(*Evidence)
+		change      func(*evidence.Evidence)
 		place, text string // where it stops; "" for nowhere
 	}{
 		"healthy":       {entry(`"2001:db8::5/64"`), "", ""},
 		"no address":    {entry(""), "lease", "has lost its IPv6 addresses"},
 		"port is stale": {entry(`"2001:db8::6/64"`), "port security", "the annotation has 2001:db8::6"},
-		"ADD fails":     {func(e *Evidence) { failing(e, StepAcquireIPv6, "no router") }, "lease", "no router"},
+		"ADD fails":     {func(e *evidence.Evidence) { failing(e, evidence.StepAcquireIPv6, "no router") }, "lease", "no router"},
 	} {
 		e := healthy()
 		e.NADConfig = strings.Replace(lan, `"type":"dhcp"`, `"type":"dhcp","ipv4":"off","ipv6":"auto"`, 1)
-		e.Node.Address, e.Node.Servers = netip.Prefix{}, Servers{}
+		e.Node.Address, e.Node.Servers = netip.Prefix{}, evidence.Servers{}
 		e.Controller.Port.Addresses = []string{"7e:c9:bb:84:00:55 2001:db8::5"}
 		test.change(e)
 		var stop tracerow.Finding

@@ -13,6 +13,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/tracerow"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -20,39 +21,41 @@ import (
 
 // TestFailsExactlyIfBroken has attachments that work in spite of something, and broken ones that few places notice.
 func TestFailsExactlyIfBroken(t *testing.T) {
-	type change = func(*Evidence)
-	guest := func(e *Evidence) {
+	type change = func(*evidence.Evidence)
+	guest := func(e *evidence.Evidence) {
 		e.Subject.Labels = map[string]string{"vm.kubevirt.io/name": "db"}
 		e.Node.Gateway = nil
 	}
-	target := func(e *Evidence) { e.Controller.Port.Disabled = true }
-	noLease := func(e *Evidence) {
+	target := func(e *evidence.Evidence) { e.Controller.Port.Disabled = true }
+	noLease := func(e *evidence.Evidence) {
 		e.Subject.Annotations[podnet.Annotation] = strings.Replace(lost, "lost", "open", 1)
 		e.Node.Address = netip.Prefix{}
 	}
-	overlay := func(e *Evidence) { *e = *healthyOverlay() }
-	site := func(reply Reply) change {
-		return func(e *Evidence) {
+	overlay := func(e *evidence.Evidence) { *e = *healthyOverlay() }
+	site := func(reply evidence.Reply) change {
+		return func(e *evidence.Evidence) {
 			e.Node.Servers.Servers = nil
 			e.Node.Site = &reply
 		}
 	}
-	cutOff := site(Reply{Error: "silence"})
+	cutOff := site(evidence.Reply{Error: "silence"})
 	problem := func(reason string) change {
-		return func(e *Evidence) { e.Controller.Problems = map[string]string{reason: "x"} }
+		return func(e *evidence.Evidence) { e.Controller.Problems = map[string]string{reason: "x"} }
 	}
-	advisory := func(e *Evidence) { e.Controller.Advisories = map[string]string{"AddressRefused": "x"} }
-	noIngress := func(e *Evidence) {
-		e.Controller.Policies = []Policy{{Name: "default/deny", Isolates: []string{"Ingress"}}}
+	advisory := func(e *evidence.Evidence) { e.Controller.Advisories = map[string]string{"AddressRefused": "x"} }
+	noIngress := func(e *evidence.Evidence) {
+		e.Controller.Policies = []evidence.Policy{{Name: "default/deny", Isolates: []string{"Ingress"}}}
 	}
-	mistakenKey := func(e *Evidence) { e.NADConfig = strings.Replace(lan, `"vlanID"`, `"mut":1400,"vlanID"`, 1) }
-	notAdded := func(e *Evidence) { failing(e, "", "") }
-	mayNotAsk := func(e *Evidence) {
+	mistakenKey := func(e *evidence.Evidence) { e.NADConfig = strings.Replace(lan, `"vlanID"`, `"mut":1400,"vlanID"`, 1) }
+	notAdded := func(e *evidence.Evidence) { failing(e, "", "") }
+	mayNotAsk := func(e *evidence.Evidence) {
 		e.Node = nil
 		e.NodeError = apierrors.NewForbidden(schema.GroupResource{}, "", nil)
 	}
-	oldEvent := func(e *Evidence) { e.Events = []string{`X: failed to find plugin "ovn-k8s-cni-overlay" in path [/x]`} }
-	hanging := func(e *Evidence) { e.Node.Add = &Add{Began: now.Add(-time.Minute), Step: "plug"} }
+	oldEvent := func(e *evidence.Evidence) {
+		e.Events = []string{`X: failed to find plugin "ovn-k8s-cni-overlay" in path [/x]`}
+	}
+	hanging := func(e *evidence.Evidence) { e.Node.Add = &evidence.Add{Began: now.Add(-time.Minute), Step: "plug"} }
 	for name, test := range map[string]struct {
 		changes []change
 		place   string // where it stops; "" for nowhere
@@ -69,10 +72,10 @@ func TestFailsExactlyIfBroken(t *testing.T) {
 		"ADD hangs":                    {[]change{notAdded, hanging}, finding.PlaceCall},
 		"guest without a lease":        {[]change{guest, noLease, asksInVain}, "lease"},
 		"target without a lease":       {[]change{guest, noLease, target}, ""},
-		"guest while server is down":   {[]change{guest, site(Reply{})}, ""},
+		"guest while server is down":   {[]change{guest, site(evidence.Reply{})}, ""},
 		"guest is cut off":             {[]change{guest, cutOff}, finding.PlaceGateway},
 		"source's node is cut off":     {[]change{guest, target, cutOff}, ""},
-		"overlay while server is down": {[]change{overlay, site(Reply{})}, ""},
+		"overlay while server is down": {[]change{overlay, site(evidence.Reply{})}, ""},
 		"overlay is cut off":           {[]change{overlay, cutOff}, finding.PlaceGateway},
 		"policy may stop the test":     {[]change{overlay, cutOff, noIngress}, ""},
 	} {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
@@ -22,18 +23,20 @@ type layer2 struct {
 	router topology.Router
 }
 
-func (l layer2) uplink() string { return segment(l.conf.PhysicalNetworkName, l.conf.VLANID) }
+func (l layer2) uplink() string {
+	return evidence.SegmentName(l.conf.PhysicalNetworkName, l.conf.VLANID)
+}
 
 func (l layer2) describe(*podnet.NetConf) string {
 	return fmt.Sprintf("layer2 overlay %s, with its uplink on %s", l.router.Subnet(), l.uplink())
 }
 
 // moved ignores the uplink, since a change of that leaves the pods where they are.
-func (l layer2) moved(conf *podnet.NetConf, n *Node) string {
+func (l layer2) moved(conf *podnet.NetConf, n *evidence.Node) string {
 	if n.Topology != "" || n.PhysicalNetwork == "" {
 		return ""
 	}
-	return n.movedTo(l.describe(conf))
+	return describeMove(n, l.describe(conf))
 }
 
 func (layer2) onNode() []place { return nil }
@@ -69,7 +72,7 @@ func (l layer2) needs() []string {
 }
 
 // uplinkOf returns what the controller knows about the uplink. If nothing, it returns nil and a finding that says why.
-func uplinkOf(a *attachment) (*Uplink, Result) {
+func uplinkOf(a *attachment) (*evidence.Uplink, Result) {
 	switch {
 	case a.Controller == nil:
 		return nil, unknown(controllerNotAsked)
@@ -81,25 +84,6 @@ func uplinkOf(a *attachment) (*Uplink, Result) {
 	return a.Controller.Uplink, Result{}
 }
 
-// active returns the gateway node that has the uplink's port; nil for none.
-func (u *Uplink) active() *GatewayNode {
-	i := slices.IndexFunc(u.Gateways, func(g GatewayNode) bool { return g.Active })
-	if i < 0 {
-		return nil
-	}
-	return &u.Gateways[i]
-}
-
-// gatewayNodes returns the names of the gateway nodes that meet a condition.
-func (u *Uplink) gatewayNodes(meets func(GatewayNode) bool) (names []string) {
-	for _, g := range u.Gateways {
-		if meets(g) {
-			names = append(names, g.Name)
-		}
-	}
-	return names
-}
-
 func (l layer2) lookAtGatewayNode(a *attachment) Result {
 	uplink, why := uplinkOf(a)
 	if uplink == nil {
@@ -108,11 +92,11 @@ func (l layer2) lookAtGatewayNode(a *attachment) Result {
 	return withZoneFaults(l.gatewayNode(a, uplink), a.Controller.Zones)
 }
 
-func (l layer2) gatewayNode(a *attachment, uplink *Uplink) Result {
+func (l layer2) gatewayNode(a *attachment, uplink *evidence.Uplink) Result {
 	nodes := l.conf.DHCP.Relay.Nodes
 	unknownChassis := fmt.Sprintf("check that ovn-controller is running on %s. If a name is wrong, %s", strings.Join(nodes, ", "), a.changeNetwork("ipam.relay.nodes"))
-	standby := uplink.gatewayNodes(func(g GatewayNode) bool { return !g.Active })
-	active := uplink.active()
+	standby := uplink.GatewayNodes(func(g evidence.GatewayNode) bool { return !g.Active })
+	active := uplink.Active()
 	switch {
 	case len(uplink.Gateways) == 0:
 		return failed(podevent.NoGatewayNode, "no gateway node has the uplink's port: OVN has no chassis for it").advise(unknownChassis)
@@ -140,9 +124,9 @@ func (l layer2) lookAtMapping(a *attachment) Result {
 		return why
 	}
 	name := l.conf.PhysicalNetworkName
-	lacks := func(g GatewayNode) bool { return !slices.Contains(g.PhysicalNetworks, name) }
-	lacking := strings.Join(uplink.gatewayNodes(lacks), ", ")
-	switch active := uplink.active(); {
+	lacks := func(g evidence.GatewayNode) bool { return !slices.Contains(g.PhysicalNetworks, name) }
+	lacking := strings.Join(uplink.GatewayNodes(lacks), ", ")
+	switch active := uplink.Active(); {
 	case len(uplink.Gateways) == 0:
 		return pending("there is no gateway node")
 	case active != nil && lacks(*active):
@@ -172,7 +156,7 @@ func (l layer2) lookAtNextHop(a *attachment) Result {
 		return unknown("not checked: the controller on %s, which has the router, doesn't answer", uplink.RouterNode)
 	case uplink.HopMAC != "":
 		return ok("the router has learned that %s is at %s; that may have been earlier", hop, uplink.HopMAC)
-	case !a.surveyed() && !a.stuckAt(StepAcquireLease):
+	case !a.surveyed() && !a.stuckAt(evidence.StepAcquireLease):
 		return unknown("the router has no MAC address for %s, but may not have asked for it", hop)
 	case a.siteAnswers() && hop == l.router.NextHop:
 		return ok("%s answers the node's probes", hop)
@@ -182,27 +166,27 @@ func (l layer2) lookAtNextHop(a *attachment) Result {
 	}
 	remedy := fmt.Sprintf("check that the active gateway node's bridge exists and reaches %s, that its switch port has the VLAN, and that its ovn-controller is running. If a setting is wrong, %s",
 		hop, a.changeNetwork("ipam.relay or vlanID"))
-	causes := []Cause{{GatewayUplink.Name, GatewayUplink.Text, remedy}, {GatewayDown.Name, "that host is down", "check whether others can reach " + hop.String()}}
-	if active := uplink.active(); active != nil && active.Name != a.node { // The router asks only if a request gets to it.
-		causes = append(causes, Tunnel)
+	causes := []finding.Candidate{{Name: finding.GatewayUplink.Name, Text: finding.GatewayUplink.Text, Remedy: remedy}, {Name: finding.GatewayDown.Name, Text: "that host is down", Remedy: "check whether others can reach " + hop.String()}}
+	if active := uplink.Active(); active != nil && active.Name != a.node { // The router asks only if a request gets to it.
+		causes = append(causes, finding.Tunnel)
 	}
 	return failed(podevent.NextHopSilent, "the router has got no answer to ARP from %s on %s", hop, l.uplink()).causedBy(causes...)
 }
 
 // surveyed reports whether the node has sent requests to find the DHCP servers.
 func (a *attachment) surveyed() bool {
-	return a.Node != nil && a.Node.hasSurveyed()
+	return a.Node != nil && a.Node.HasSurveyed()
 }
 
 // answer returns how the relay's server has answered the node's survey. OVN relays no other server's replies.
-func (l layer2) answer(a *attachment) (s Server, answers bool) {
+func (l layer2) answer(a *attachment) (s evidence.Server, answers bool) {
 	if a.Node == nil {
-		return Server{}, false
+		return evidence.Server{}, false
 	}
 	servers := a.Node.Servers.Servers
-	i := slices.IndexFunc(servers, func(s Server) bool { return s.Address == l.router.Server })
+	i := slices.IndexFunc(servers, func(s evidence.Server) bool { return s.Address == l.router.Server })
 	if i < 0 {
-		return Server{}, false
+		return evidence.Server{}, false
 	}
 	return servers[i], true
 }

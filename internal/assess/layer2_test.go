@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/tracerow"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -20,16 +21,16 @@ const (
 )
 
 // healthyOverlay returns the evidence of an attachment that works, on a node that is no gateway.
-func healthyOverlay() *Evidence {
+func healthyOverlay() *evidence.Evidence {
 	e := healthy()
 	e.NADConfig = overlayNAD
 	e.Subject.Annotations[podnet.Annotation] = overlayEntry
 	e.Node.Bridge, e.Node.Topology, e.Node.Address = "", podnet.TopologyLayer2, netip.MustParsePrefix("10.50.0.142/24")
 	offer := server("10.2.0.2", "10.50.0.150/24")
 	offer.Gateway = netip.MustParseAddr("10.50.0.1")
-	e.Node.Servers.Servers = []Server{offer}
+	e.Node.Servers.Servers = []evidence.Server{offer}
 	e.Controller.Port.Addresses = []string{"7e:c9:bb:84:00:55 10.50.0.142"}
-	e.Controller.Uplink = &Uplink{HopMAC: "02:00:00:00:00:aa", Gateways: []GatewayNode{
+	e.Controller.Uplink = &evidence.Uplink{HopMAC: "02:00:00:00:00:aa", Gateways: []evidence.GatewayNode{
 		{Name: "gw1", Active: true, PhysicalNetworks: []string{"other", "physnet"}},
 		{Name: "gw2", PhysicalNetworks: []string{"physnet"}},
 	}}
@@ -37,23 +38,23 @@ func healthyOverlay() *Evidence {
 }
 
 func TestDiagnoseLayer2(t *testing.T) {
-	type change = func(*Evidence)
-	noLease := func(e *Evidence) { failing(e, StepAcquireLease, "no lease") }
-	silent := func(e *Evidence) { e.Node.Servers.Servers = nil }
-	noHop := func(e *Evidence) { e.Controller.Uplink.HopMAC = "" }
-	noSurvey := func(e *Evidence) { e.Node.Servers = Servers{Error: "no port"} }
+	type change = func(*evidence.Evidence)
+	noLease := func(e *evidence.Evidence) { failing(e, evidence.StepAcquireLease, "no lease") }
+	silent := func(e *evidence.Evidence) { e.Node.Servers.Servers = nil }
+	noHop := func(e *evidence.Evidence) { e.Controller.Uplink.HopMAC = "" }
+	noSurvey := func(e *evidence.Evidence) { e.Node.Servers = evidence.Servers{Error: "no port"} }
 	offering := func(address, gateway string) change {
-		return func(e *Evidence) {
+		return func(e *evidence.Evidence) {
 			e.Node.Servers.Servers[0] = server("10.2.0.2", address)
 			e.Node.Servers.Servers[0].Gateway, _ = netip.ParseAddr(gateway)
 		}
 	}
 	leased := func(from, to string) change {
-		return func(e *Evidence) {
+		return func(e *evidence.Evidence) {
 			e.Subject.Annotations[podnet.Annotation] = strings.Replace(overlayEntry, from, to, 1)
 		}
 	}
-	configured := func(config string) change { return func(e *Evidence) { e.NADConfig = config } }
+	configured := func(config string) change { return func(e *evidence.Evidence) { e.NADConfig = config } }
 	for name, test := range map[string]struct {
 		changes []change
 		place   string
@@ -61,18 +62,18 @@ func TestDiagnoseLayer2(t *testing.T) {
 		text    string
 	}{
 		"in order": {nil, "gateway node", OK, "gw1 is active; standby: gw2"},
-		"refused": {[]change{func(e *Evidence) {
+		"refused": {[]change{func(e *evidence.Evidence) {
 			e.Controller.NADProblems = map[string]string{"InvalidNetworkConfig": "needs OVN 24.09"}
 		}}, "network", Failed, "24.09"},
-		"was localnet":             {[]change{func(e *Evidence) { e.Node.Topology, e.Node.PhysicalNetwork = "", "physnet" }}, "network", Failed, "has moved to layer2 overlay 10.50.0.0/24"},
+		"was localnet":             {[]change{func(e *evidence.Evidence) { e.Node.Topology, e.Node.PhysicalNetwork = "", "physnet" }}, "network", Failed, "has moved to layer2 overlay 10.50.0.0/24"},
 		"is localnet now":          {[]change{configured(lan)}, "network", Failed, "attached to topology layer2"},
-		"no chassis":               {[]change{func(e *Evidence) { e.Controller.Uplink.Gateways = nil }}, "gateway node", Failed, "has no chassis"},
-		"port not claimed":         {[]change{func(e *Evidence) { e.Controller.Uplink.Gateways[0].Active = false }}, "gateway node", Failed, "not claimed by gw1 or gw2"},
-		"standby is gone":          {[]change{func(e *Evidence) { e.Controller.Uplink.Gateways = e.Controller.Uplink.Gateways[:1] }}, "gateway node", Warning, "only 1 of the 2"},
-		"no southbound database":   {[]change{func(e *Evidence) { e.Controller.Uplink = nil }}, "gateway node", Unknown, "--sb"},
-		"active isn't mapped":      {[]change{func(e *Evidence) { e.Controller.Uplink.Gateways[0].PhysicalNetworks = nil }}, "bridge mapping", Failed, "gw1, has no bridge mapping"},
-		"standby isn't mapped":     {[]change{func(e *Evidence) { e.Controller.Uplink.Gateways[1].PhysicalNetworks = nil }}, "bridge mapping", Warning, "failover to gw2"},
-		"node is passed over":      {[]change{func(e *Evidence) { e.Controller.UnmappedGateways = []string{"gw3"} }}, "bridge mapping", Warning, "passes over gw3"},
+		"no chassis":               {[]change{func(e *evidence.Evidence) { e.Controller.Uplink.Gateways = nil }}, "gateway node", Failed, "has no chassis"},
+		"port not claimed":         {[]change{func(e *evidence.Evidence) { e.Controller.Uplink.Gateways[0].Active = false }}, "gateway node", Failed, "not claimed by gw1 or gw2"},
+		"standby is gone":          {[]change{func(e *evidence.Evidence) { e.Controller.Uplink.Gateways = e.Controller.Uplink.Gateways[:1] }}, "gateway node", Warning, "only 1 of the 2"},
+		"no southbound database":   {[]change{func(e *evidence.Evidence) { e.Controller.Uplink = nil }}, "gateway node", Unknown, "--sb"},
+		"active isn't mapped":      {[]change{func(e *evidence.Evidence) { e.Controller.Uplink.Gateways[0].PhysicalNetworks = nil }}, "bridge mapping", Failed, "gw1, has no bridge mapping"},
+		"standby isn't mapped":     {[]change{func(e *evidence.Evidence) { e.Controller.Uplink.Gateways[1].PhysicalNetworks = nil }}, "bridge mapping", Warning, "failover to gw2"},
+		"node is passed over":      {[]change{func(e *evidence.Evidence) { e.Controller.UnmappedGateways = []string{"gw3"} }}, "bridge mapping", Warning, "passes over gw3"},
 		"next hop is silent":       {[]change{silent, noHop}, "next hop", Failed, "no answer to ARP from 10.1.192.1"},
 		"server on the uplink":     {[]change{silent, noHop, configured(strings.Replace(overlayNAD, "10.2.0.2", "10.1.192.2", 1))}, "next hop", Failed, "from 10.1.192.2"},
 		"next hop wasn't asked":    {[]change{noSurvey, noHop}, "next hop", Unknown, "may not have asked"},

@@ -6,6 +6,8 @@ package assess
 import (
 	"fmt"
 	"net/netip"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 )
 
 // packets returns those that the router answers, and those that pass it to and from the DHCP server. The latter are
@@ -14,7 +16,7 @@ func (l layer2) packets(a *attachment) []Packet {
 	r, names := l.router, l.names
 	own, router := a.ipv4().Addr(), r.Gateway.Addr()
 	pod, routerMAC := a.portName(), r.GatewayMAC().String()
-	var arp, echo *Reply
+	var arp, echo *evidence.Reply
 	if a.Node != nil {
 		arp, echo = a.Node.Gateway, a.Node.Echo
 	}

@@ -7,24 +7,13 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
-// Zones says how one zone sees the others on a layer2 network.
-type Zones struct {
-	// Own is the zone's node.
-	Own string `json:"own"`
-	// RouterMAC is the MAC address that the router has on the uplink while it is in this zone. Older controllers leave it out.
-	RouterMAC string `json:"routerMAC,omitempty"`
-	// Gateways are the gateway nodes, as their Node objects describe them.
-	Gateways []GatewayNode `json:"gateways,omitempty"`
-	// Faults say why some nodes can't be reached.
-	Faults []string `json:"faults,omitempty"`
-}
-
 // withZoneFaults adds the faults of the tunnels between zones to the finding about the gateway node.
-func withZoneFaults(f Result, zones *Zones) Result {
+func withZoneFaults(f Result, zones *evidence.Zones) Result {
 	if zones == nil || len(zones.Faults) == 0 {
 		return f
 	}
@@ -42,7 +31,7 @@ func (a *attachment) isRouterElsewhere() bool {
 		return false
 	}
 	zones := a.Controller.Zones
-	return !slices.ContainsFunc(zones.Gateways, func(g GatewayNode) bool { return g.Active && g.Name == zones.Own })
+	return !slices.ContainsFunc(zones.Gateways, func(g evidence.GatewayNode) bool { return g.Active && g.Name == zones.Own })
 }
 
 // uplinkMAC returns the MAC address on the physical network of the router in the pod's zone.

@@ -4,6 +4,7 @@
 package assess
 
 import (
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
@@ -15,7 +16,7 @@ type layout interface {
 	// describe says where the network is.
 	describe(conf *podnet.NetConf) string
 	// moved says how the network differs from the one that the pod was attached to; "" if it doesn't.
-	moved(conf *podnet.NetConf, n *Node) string
+	moved(conf *podnet.NetConf, n *evidence.Node) string
 	// onNode returns the places that the pod's node needs for the network.
 	onNode() []place
 	// toServer returns the places from the logical switch to the DHCP server.
@@ -37,7 +38,7 @@ type hints struct {
 }
 
 // layoutOf chooses the layout. A network whose configuration can't be read counts as localnet.
-func layoutOf(e *Evidence) layout {
+func layoutOf(e *evidence.Evidence) layout {
 	conf := nadconfig.Read(podnet.NADName(e.NADKey), e.NADConfig, e.PluginType).Conf
 	if conf == nil {
 		return localnet{}
@@ -49,20 +50,20 @@ func layoutOf(e *Evidence) layout {
 }
 
 // Needs returns what the site must provide for an attachment's network, as far as its configuration says.
-func Needs(e Evidence) []string { return layoutOf(&e).needs() }
+func Needs(e evidence.Evidence) []string { return layoutOf(&e).needs() }
 
 // localnet is the layout of a network whose physical network is on every node.
 type localnet struct{}
 
 func (localnet) describe(conf *podnet.NetConf) string {
-	return segment(conf.PhysicalNetworkName, conf.VLANID)
+	return evidence.SegmentName(conf.PhysicalNetworkName, conf.VLANID)
 }
 
-func (l localnet) moved(conf *podnet.NetConf, n *Node) string {
+func (l localnet) moved(conf *podnet.NetConf, n *evidence.Node) string {
 	if n.Topology == "" && (n.PhysicalNetwork == "" || n.PhysicalNetwork == conf.PhysicalNetworkName && n.VLAN == conf.VLANID) {
 		return ""
 	}
-	return n.movedTo(l.describe(conf))
+	return describeMove(n, l.describe(conf))
 }
 
 func (localnet) onNode() []place { return []place{{finding.PlaceMapping, lookAtMapping}} }
@@ -79,9 +80,9 @@ func (localnet) hints() hints {
 
 func (localnet) needs() []string { return nil }
 
-// movedTo says that a pod's network is no longer where it was at the ADD.
-func (n *Node) movedTo(now string) string {
-	was := segment(n.PhysicalNetwork, n.VLAN)
+// describeMove says that a pod's network is no longer where it was at the ADD.
+func describeMove(n *evidence.Node, now string) string {
+	was := evidence.SegmentName(n.PhysicalNetwork, n.VLAN)
 	if n.Topology != "" {
 		was = "topology " + n.Topology
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/leaseend"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -70,7 +71,7 @@ func (a *attachment) leaseOfKind() Result {
 		return a.ipv6Lease()
 	case a.isStaticOnly():
 		return a.chosenLease()
-	case a.stuckAt(StepAcquireLease):
+	case a.stuckAt(evidence.StepAcquireLease):
 		return a.leaseOfAdd()
 	case a.hasAddress():
 		return a.presentLease()

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/leaserules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -63,49 +64,51 @@ func (a *attachment) serverAnswersNow(p entryproblem.Problem) bool {
 	return slices.Contains(a.answeringServers(), p.DHCP.Server)
 }
 
-func (a *attachment) leaseCauses(p entryproblem.Problem) []Cause {
+func (a *attachment) leaseCauses(p entryproblem.Problem) []finding.Candidate {
 	switch {
 	case a.entry.DHCP.StaticOnly && !p.DHCP.Address.Is6():
-		return []Cause{{"static-network", "ipam.ipv4 is static, so no DHCP server is expected", "configure a static address in the guest, or turn off its DHCP client on this NIC"}}
+		return []finding.Candidate{{Name: "static-network", Text: "ipam.ipv4 is static, so no DHCP server is expected",
+			Remedy: "configure a static address in the guest, or turn off its DHCP client on this NIC"}}
 	case p.DHCP.Refusal.Server.IsValid() && p.DHCP.Refusal.Server == p.DHCP.Server:
-		return []Cause{a.endingCause(p)}
+		return []finding.Candidate{a.endingCause(p)}
 	case p.DHCP.Address.Is6():
-		return []Cause{unknownCause("check the DHCPv6 server and the way to it")}
+		return []finding.Candidate{finding.NoCandidate("check the DHCPv6 server and the way to it")}
 	case p.DHCP.ServerTest == entryproblem.ServerAnswers && p.Fact.MAC == "" && a.entry.DHCP.Renewal.Ending == podnet.EndingSilence:
-		return []Cause{a.endingCause(p)}
+		return []finding.Candidate{a.endingCause(p)}
 	case p.DHCP.ServerTest == entryproblem.ServerAnswers:
-		return []Cause{a.unservedClient(p), dhcpFilter}
+		return []finding.Candidate{a.unservedClient(p), dhcpFilter}
 	case a.serverAnswersNow(p):
-		return []Cause{unknownCause("if the server was just repaired, wait for the client's next request; otherwise " + a.checkServerLog(p))}
+		return []finding.Candidate{finding.NoCandidate("if the server was just repaired, wait for the client's next request; otherwise " + a.checkServerLog(p))}
 	case p.DHCP.Refusal.Server.IsValid():
 		remedy := fmt.Sprintf("if %s has replaced %s, reserve %s for %s there, or restart the guest's DHCP client; otherwise %s",
-			p.DHCP.Refusal.Server, p.DHCP.Server, p.DHCP.Address, a.clientText(p), ServerDown.Remedy)
-		return []Cause{{ServerDown.Name, "the lease's DHCP server is down or was replaced, and the one that answers refuses the address", remedy}}
+			p.DHCP.Refusal.Server, p.DHCP.Server, p.DHCP.Address, a.clientText(p), finding.ServerDown.Remedy)
+		return []finding.Candidate{{Name: finding.ServerDown.Name, Text: "the lease's DHCP server is down or was replaced, and the one that answers refuses the address", Remedy: remedy}}
 	}
 	return a.causesOfSilence(p)
 }
 
 // causesOfSilence handles a server that is not known to answer anybody. Some always ignore the node's test.
-func (a *attachment) causesOfSilence(p entryproblem.Problem) []Cause {
-	causes := []Cause{{ServerDown.Name, "the DHCP server or its relay is down, or DHCP doesn't pass between it and this node", ServerDown.Remedy}}
+func (a *attachment) causesOfSilence(p entryproblem.Problem) []finding.Candidate {
+	causes := []finding.Candidate{{Name: finding.ServerDown.Name, Text: "the DHCP server or its relay is down, or DHCP doesn't pass between it and this node", Remedy: finding.ServerDown.Remedy}}
 	if p.DHCP.ServerTest != entryproblem.ServerFellSilent {
 		causes = append(causes, a.unservedClient(p))
 	}
 	if sitereport.ReportIn(podnet.AnnotationKeyOf(a.Subject).Value(a.Subject), a.NADKey).Verdict != sitereport.Reachable {
-		causes = append(causes, Cause{"cut-off", "the node doesn't reach the site on this network", "compare the nodes with trace network"})
+		causes = append(causes, finding.Candidate{Name: "cut-off", Text: "the node doesn't reach the site on this network", Remedy: "compare the nodes with trace network"})
 	}
 	return causes
 }
 
-func (a *attachment) unservedClient(p entryproblem.Problem) Cause {
-	return Cause{NoAddress.Name, "the DHCP server's pool is full, or it has no reservation for this client", a.checkServerLog(p) + ", and check its reservation and the pool"}
+func (a *attachment) unservedClient(p entryproblem.Problem) finding.Candidate {
+	return finding.Candidate{Name: finding.NoAddress.Name, Text: "the DHCP server's pool is full, or it has no reservation for this client",
+		Remedy: a.checkServerLog(p) + ", and check its reservation and the pool"}
 }
 
 // originOf returns a recorded fault that also keeps the client's requests from the server.
 func (a *attachment) originOf(f finding.Finding) (finding.Finding, bool) {
 	var faults []finding.Finding
 	for _, p := range slices.Concat(a.record.NodeProblems, a.record.PortProblems) {
-		if !IsAboutDHCPClient(p) {
+		if !leaserules.IsAboutDHCPClient(p) {
 			faults = append(faults, a.problemFinding(p))
 		}
 	}
@@ -113,14 +116,14 @@ func (a *attachment) originOf(f finding.Finding) (finding.Finding, bool) {
 }
 
 // endingCause is the cause for a server that runs, but won't renew a lease.
-func (a *attachment) endingCause(p entryproblem.Problem) Cause {
+func (a *attachment) endingCause(p entryproblem.Problem) finding.Candidate {
 	reserve := fmt.Sprintf("reserve %s for %s on the DHCP server", p.DHCP.Address, a.clientText(p))
 	if offered := p.DHCP.Refusal.Offered; offered.IsValid() {
 		remedy := fmt.Sprintf("to move the guest to %s, restart its DHCP client or change its static configuration; otherwise %s", offered, reserve)
-		return Cause{"other-address", "the DHCP server has another address for this client, as after a change of a reservation or pool", remedy}
+		return finding.Candidate{Name: "other-address", Text: "the DHCP server has another address for this client, as after a change of a reservation or pool", Remedy: remedy}
 	}
 	remedy := reserve + "; if it is reserved, " + a.checkServerLog(p)
-	return Cause{NoAddress.Name, "the DHCP server no longer serves this client, or doesn't get its requests", remedy}
+	return finding.Candidate{Name: finding.NoAddress.Name, Text: "the DHCP server no longer serves this client, or doesn't get its requests", Remedy: remedy}
 }
 
 func (a *attachment) checkServerLog(p entryproblem.Problem) string {

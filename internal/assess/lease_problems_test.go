@@ -12,6 +12,9 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/leaserules"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -19,42 +22,42 @@ import (
 func TestLeaseProblems(t *testing.T) {
 	const unanswered, noLease, leaseLost = podevent.DHCPRenewalUnanswered, podevent.DHCPNoLease, podevent.DHCPLeaseLost
 	const tagged = "the guest uses the NIC's tagged VLANs"
-	often := Series{Count: 4, Since: now.Add(-time.Minute), Last: now.Add(-10 * time.Second)}
-	longAgo := Series{Count: 4, Since: now.Add(-time.Hour), Last: now.Add(-time.Hour)}
+	often := leaserules.Series{Count: 4, Since: now.Add(-time.Minute), Last: now.Add(-10 * time.Second)}
+	longAgo := leaserules.Series{Count: 4, Since: now.Add(-time.Hour), Last: now.Add(-time.Hour)}
 	silent := entryproblem.DHCPHistory{Address: netip.MustParseAddr("10.1.192.9"), ServerTest: entryproblem.ServerSilent}
 	answers := entryproblem.DHCPHistory{Address: silent.Address, ServerTest: entryproblem.ServerAnswers}
 	ipv6 := entryproblem.DHCPHistory{Address: netip.MustParseAddr("2001:db8::9")}
 	for name, test := range map[string]struct {
-		client DHCPClient
+		client leaserules.DHCPClient
 		want   string
 	}{
-		"server answers":                   {DHCPClient{Standing: Leased, History: answers, Renewals: often}, "note:" + unanswered},
-		"server is silent":                 {DHCPClient{Standing: Leased, History: silent, Renewals: often}, unanswered},
-		"server ignores the client":        {DHCPClient{Standing: Leased, History: answers, Rebindings: often, IsIgnored: true}, podevent.DHCPRenewalEnded},
-		"always rebinds":                   {DHCPClient{Standing: Leased, History: answers, Renewals: often, WasRebound: true, Rebindings: Series{Count: 1}}, ""},
-		"always rebinds, server stops":     {DHCPClient{Standing: Leased, History: entryproblem.DHCPHistory{ServerTest: entryproblem.ServerFellSilent}, Renewals: often, WasRebound: true}, unanswered},
-		"DHCPv6":                           {DHCPClient{Standing: Leased, History: ipv6, Renewals: often}, unanswered},
-		"refused":                          {DHCPClient{Standing: Leased, IsRefused: true}, podevent.DHCPRenewalEnded},
-		"reboots during an outage":         {DHCPClient{Standing: Leased, HasUsedLease: true, Requests: often}, noLease},
-		"monitors the server":              {DHCPClient{Standing: Leased, HasUsedLease: true, Requests: often, LastUse: now}, ""},
-		"firmware has given up":            {DHCPClient{Requests: longAgo}, "note:" + noLease},
-		"uses only IPv6":                   {DHCPClient{Requests: often, OtherUse: UseOfIPv6}, "note:" + noLease},
-		"has only IPv6 left":               {DHCPClient{Standing: Lost, History: silent, Requests: longAgo, IsAbandoned: true, OtherUse: UseOfIPv6}, leaseLost},
-		"has become static":                {DHCPClient{Standing: Lost, History: silent, IsAbandoned: true, Claims: often}, "note:" + leaseLost + " " + podevent.PortSecurityDropped},
-		"dhclient rests":                   {DHCPClient{Requests: Series{4, longAgo.Since, now.Add(-450 * time.Second)}}, noLease},
-		"had a lease before its restart":   {DHCPClient{Requests: longAgo, HasUsedLease: true, OtherUse: UseOfIPv6}, noLease},
-		"has moved to a VLAN":              {DHCPClient{Standing: Lost, History: silent, Renewals: longAgo, OtherUse: tagged}, "note:" + leaseLost},
-		"has a VLAN, and still asks":       {DHCPClient{Standing: Lost, History: silent, Requests: often, OtherUse: tagged}, leaseLost},
-		"has a VLAN, and uses the address": {DHCPClient{Standing: Lost, History: silent, LastUse: often.Last, OtherUse: tagged}, leaseLost},
-		"has a VLAN, and a new loss":       {DHCPClient{Standing: Lost, History: silent, LastHeld: often.Last, OtherUse: tagged}, leaseLost},
-		"has moved after its restart":      {DHCPClient{Requests: longAgo, HasUsedLease: true, OtherUse: tagged}, "note:" + noLease},
-		"asks after its restart":           {DHCPClient{Requests: often, HasUsedLease: true, OtherUse: tagged}, noLease},
-		"one stray ARP":                    {DHCPClient{Claims: Series{}.With(often.Since)}, "note:" + podevent.PortSecurityDropped},
-		"static, and asks too":             {DHCPClient{Claims: often, Requests: often.With(now)}, noLease + " " + podevent.PortSecurityDropped},
-		"static in audit mode":             {DHCPClient{Claims: often, IsAudited: true}, ""},
+		"server answers":                   {leaserules.DHCPClient{Standing: leaserules.Leased, History: answers, Renewals: often}, "note:" + unanswered},
+		"server is silent":                 {leaserules.DHCPClient{Standing: leaserules.Leased, History: silent, Renewals: often}, unanswered},
+		"server ignores the client":        {leaserules.DHCPClient{Standing: leaserules.Leased, History: answers, Rebindings: often, IsIgnored: true}, podevent.DHCPRenewalEnded},
+		"always rebinds":                   {leaserules.DHCPClient{Standing: leaserules.Leased, History: answers, Renewals: often, WasRebound: true, Rebindings: leaserules.Series{Count: 1}}, ""},
+		"always rebinds, server stops":     {leaserules.DHCPClient{Standing: leaserules.Leased, History: entryproblem.DHCPHistory{ServerTest: entryproblem.ServerFellSilent}, Renewals: often, WasRebound: true}, unanswered},
+		"DHCPv6":                           {leaserules.DHCPClient{Standing: leaserules.Leased, History: ipv6, Renewals: often}, unanswered},
+		"refused":                          {leaserules.DHCPClient{Standing: leaserules.Leased, IsRefused: true}, podevent.DHCPRenewalEnded},
+		"reboots during an outage":         {leaserules.DHCPClient{Standing: leaserules.Leased, HasUsedLease: true, Requests: often}, noLease},
+		"monitors the server":              {leaserules.DHCPClient{Standing: leaserules.Leased, HasUsedLease: true, Requests: often, LastUse: now}, ""},
+		"firmware has given up":            {leaserules.DHCPClient{Requests: longAgo}, "note:" + noLease},
+		"uses only IPv6":                   {leaserules.DHCPClient{Requests: often, OtherUse: leaserules.UseOfIPv6}, "note:" + noLease},
+		"has only IPv6 left":               {leaserules.DHCPClient{Standing: leaserules.Lost, History: silent, Requests: longAgo, IsAbandoned: true, OtherUse: leaserules.UseOfIPv6}, leaseLost},
+		"has become static":                {leaserules.DHCPClient{Standing: leaserules.Lost, History: silent, IsAbandoned: true, Claims: often}, "note:" + leaseLost + " " + podevent.PortSecurityDropped},
+		"dhclient rests":                   {leaserules.DHCPClient{Requests: leaserules.Series{Count: 4, Since: longAgo.Since, Last: now.Add(-450 * time.Second)}}, noLease},
+		"had a lease before its restart":   {leaserules.DHCPClient{Requests: longAgo, HasUsedLease: true, OtherUse: leaserules.UseOfIPv6}, noLease},
+		"has moved to a VLAN":              {leaserules.DHCPClient{Standing: leaserules.Lost, History: silent, Renewals: longAgo, OtherUse: tagged}, "note:" + leaseLost},
+		"has a VLAN, and still asks":       {leaserules.DHCPClient{Standing: leaserules.Lost, History: silent, Requests: often, OtherUse: tagged}, leaseLost},
+		"has a VLAN, and uses the address": {leaserules.DHCPClient{Standing: leaserules.Lost, History: silent, LastUse: often.Last, OtherUse: tagged}, leaseLost},
+		"has a VLAN, and a new loss":       {leaserules.DHCPClient{Standing: leaserules.Lost, History: silent, LastHeld: often.Last, OtherUse: tagged}, leaseLost},
+		"has moved after its restart":      {leaserules.DHCPClient{Requests: longAgo, HasUsedLease: true, OtherUse: tagged}, "note:" + noLease},
+		"asks after its restart":           {leaserules.DHCPClient{Requests: often, HasUsedLease: true, OtherUse: tagged}, noLease},
+		"one stray ARP":                    {leaserules.DHCPClient{Claims: leaserules.Series{}.With(often.Since)}, "note:" + podevent.PortSecurityDropped},
+		"static, and asks too":             {leaserules.DHCPClient{Claims: often, Requests: often.With(now)}, noLease + " " + podevent.PortSecurityDropped},
+		"static in audit mode":             {leaserules.DHCPClient{Claims: often, IsAudited: true}, ""},
 	} {
 		var got []string
-		for _, p := range LeaseProblems(now, "default/lan", []DHCPClient{test.client}) {
+		for _, p := range leaserules.LeaseProblems(now, "default/lan", []leaserules.DHCPClient{test.client}) {
 			got = append(got, map[bool]string{true: "note:"}[p.Advisory]+p.Reason)
 		}
 		if strings.Join(got, " ") != test.want {
@@ -65,14 +68,14 @@ func TestLeaseProblems(t *testing.T) {
 
 func TestOnlyTheTrunksOwnNICWorksByItsVLANs(t *testing.T) {
 	const entry = `{"mac_address":"7e:c9:bb:84:00:55","ipam_mode":"dhcp","ip_addresses":["10.1.192.9/24"],"dhcp":{"state":%q},"nic":{"interface":%q}}`
-	uses := OtherUses(fmt.Sprintf(`{"a/lan":`+entry+`,"a/used":`+entry+`,"a/unused":`+entry+`,"a/other":`+entry+`}`,
+	uses := leaserules.OtherUses(fmt.Sprintf(`{"a/lan":`+entry+`,"a/used":`+entry+`,"a/unused":`+entry+`,"a/other":`+entry+`}`,
 		"open", "pod0123456789a", "bound", "0123456789a-t00", "open", "0123456789a-t01", "open", "net2"))
 	if !strings.Contains(uses["a/lan"], "tagged VLANs") || uses["a/unused"]+uses["a/other"] != "" {
 		t.Errorf("got %q", uses)
 	}
 }
 
-func asksInVain(e *Evidence) {
+func asksInVain(e *evidence.Evidence) {
 	const problem = `"node_problems":{"problems":[{"reason":"DHCPNoLease","message":"x","dhcp":{"since":"2026-01-02T03:00:00Z"}}]},`
 	e.Subject.Annotations[podnet.Annotation] = strings.Replace(e.Subject.Annotations[podnet.Annotation], `"dhcp":`, problem+`"dhcp":`, 1)
 }
@@ -84,7 +87,7 @@ func TestServerThatMayIgnoreTheTestIsNotCalledDown(t *testing.T) {
 		t.Fatal(err)
 	}
 	pod.Annotations[podnet.Annotation] = annotation
-	for test, want := range map[entryproblem.ServerTest]string{entryproblem.ServerSilent: "server-down no-address", entryproblem.ServerFellSilent: ServerDown.Name} {
+	for test, want := range map[entryproblem.ServerTest]string{entryproblem.ServerSilent: "server-down no-address", entryproblem.ServerFellSilent: finding.ServerDown.Name} {
 		p := entryproblem.Problem{Reason: podevent.DHCPRenewalUnanswered, DHCP: entryproblem.DHCPHistory{Since: now, ServerTest: test}}
 		if got := causeNamesOf(Recorded(Record{Pod: pod, NADKey: "default/lan", NodeProblems: []entryproblem.Problem{p}})[0]); got != want {
 			t.Errorf("%s: got the cause %s, want %s", test, got, want)

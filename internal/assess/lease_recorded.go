@@ -9,6 +9,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/audit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/leaserules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -92,7 +93,7 @@ func (a *attachment) isOutdated(p entryproblem.Problem) bool {
 		return p.Fact.MAC == "" && HasLostLease(a.entry)
 	}
 	isAboutLack := p.Reason == podevent.DHCPLeaseLost || p.Reason == podevent.DHCPNoLease || p.Reason == podevent.PortSecurityDropped
-	return isAboutLack && IsAboutDHCPClient(p) && p.Fact.MAC == "" && !p.DHCP.Address.Is6() && a.hasConfirmedAddress()
+	return isAboutLack && leaserules.IsAboutDHCPClient(p) && p.Fact.MAC == "" && !p.DHCP.Address.Is6() && a.hasConfirmedAddress()
 }
 
 // dhcpClientFinding returns the finding for a result of LeaseProblems.
@@ -116,7 +117,7 @@ func (a *attachment) dhcpClientFinding(p entryproblem.Problem) finding.Finding {
 		return f
 	case p.Reason == podevent.DHCPRenewalEnded:
 		f.Remedies = nil
-		return withCauses(f, a.endingCause(p))
+		return finding.WithCauses(f, a.endingCause(p))
 	}
 	for _, e := range a.record.Events { // The Event of a loss also says what has ended the lease.
 		if e.Reason == p.Reason && e.isAbout(a.NADKey) && p.Fact.MAC == "" && !p.DHCP.Address.Is6() {
@@ -138,7 +139,7 @@ func (a *attachment) serverObservations(p entryproblem.Problem) (all []finding.O
 	text := fmt.Sprintf("DHCP server %s has served this client before", h.Server)
 	switch {
 	case h.Refusal.Server == h.Server:
-		text += ", but its latest answer refuses the address" + describeOffer(h.Refusal)
+		text += ", but its latest answer refuses the address" + leaserules.DescribeOffer(h.Refusal)
 	case a.serverAnswersNow(p):
 		text += ", and answers the node now"
 	case h.ServerTest == entryproblem.ServerAnswers:
@@ -149,7 +150,7 @@ func (a *attachment) serverObservations(p entryproblem.Problem) (all []finding.O
 		text += ", and doesn't answer a test from the node"
 	}
 	if other := h.Refusal.Server; other.IsValid() && other != h.Server {
-		text += fmt.Sprintf("; another server, %s, refuses %s%s", other, h.Address, describeOffer(h.Refusal))
+		text += fmt.Sprintf("; another server, %s, refuses %s%s", other, h.Address, leaserules.DescribeOffer(h.Refusal))
 	}
 	return append(all, finding.Observation{Text: text})
 }
@@ -170,4 +171,23 @@ func (a *attachment) leaseResult() Result {
 // showsDrops reports whether a trace has an outage among its dropped frames, whose remedies are more exact than the entry's.
 func (a *attachment) showsDrops() bool {
 	return slices.ContainsFunc(a.dropFindings(), func(r Result) bool { return r.Impact == finding.Outage })
+}
+
+func (a *attachment) hasGuest() bool { return podnet.VMName(a.Subject) != "" }
+
+// otherUse returns the attachment's item of OtherUses.
+func (a *attachment) otherUse() string {
+	if !a.hasGuest() {
+		return ""
+	}
+	return leaserules.OtherUses(podnet.AnnotationKeyOf(a.Subject).Value(a.Subject))[a.NADKey]
+}
+
+// withoutAddress is the result for a guest that was seen neither to have an address nor to miss one. It may be booting, or not
+// need the NIC.
+func (a *attachment) withoutAddress(remedy, format string, args ...any) Result {
+	if use := a.otherUse(); use != "" {
+		return ok("none is in use, but %s", use)
+	}
+	return warning(podevent.NoAddressSeen, format, args...).advise("nothing if the guest doesn't use this NIC; otherwise " + remedy)
 }

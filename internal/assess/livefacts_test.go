@@ -12,12 +12,13 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/uplink"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-func withNodeProblem(t *testing.T, annotation string, p entryproblem.Problem) *Evidence {
+func withNodeProblem(t *testing.T, annotation string, p entryproblem.Problem) *evidence.Evidence {
 	t.Helper()
 	e := healthy()
 	annotation, err := entryproblem.Node.Write(annotation, e.NADKey, entryproblem.Report{Problems: []entryproblem.Problem{p}})
@@ -38,16 +39,16 @@ func TestTraceNamesEditOfVLAN(t *testing.T) {
 			n.FollowsEdit = vlanAtAdd != e.VLAN
 			n.MovedFrom = &uplink.Settings{PhysicalNetwork: "physnet"}
 			n.Servers.Servers = nil
-			n.Elsewhere = map[int]Servers{0: {Servers: []Server{server("10.9.0.1", untaggedOffer)}}}
-			n.Reachability = &Reachability{
-				Verdict: "unreachable", Reason: podevent.SiteUnreachable, Peer: netip.MustParseAddr("10.1.192.1"), Silent: true, Causes: []Cause{SwitchPort, GatewayDown},
+			n.Elsewhere = map[int]evidence.Servers{0: {Servers: []evidence.Server{server("10.9.0.1", untaggedOffer)}}}
+			n.Reachability = &evidence.Reachability{
+				Verdict: "unreachable", Reason: podevent.SiteUnreachable, Peer: netip.MustParseAddr("10.1.192.1"), Silent: true, Causes: []finding.Candidate{finding.SwitchPort, finding.GatewayDown},
 			}
 			f := Trace(now, *e).Findings()[0]
 			if causeNamesOf(f) != want || !strings.Contains(f.Message(), "from physical network physnet, untagged") {
 				t.Errorf("ADD on VLAN %d: got %q, want the edit and the cause %s", vlanAtAdd, f.Message(), want)
 			}
 			e.WorkingNode = "node2"
-			if f := Trace(now, *e).Findings()[0]; causeNamesOf(f) != SwitchPort.Name {
+			if f := Trace(now, *e).Findings()[0]; causeNamesOf(f) != finding.SwitchPort.Name {
 				t.Errorf("the new VLAN works on another node, but got %q", f.Message())
 			}
 		}
@@ -57,17 +58,17 @@ func TestTraceNamesEditOfVLAN(t *testing.T) {
 func TestImpactOfInvalidPolicy(t *testing.T) {
 	ingress := []string{"Ingress"}
 	for name, test := range map[string]struct {
-		policies []Policy
+		policies []evidence.Policy
 		want     finding.Impact
 	}{
-		"blocks ingress":        {[]Policy{{"default/bad", ingress, nil}}, finding.Outage},
-		"is not in force":       {[]Policy{{"default/deny", ingress, nil}}, finding.AtRisk},
-		"another policy allows": {[]Policy{{"default/bad", ingress, nil}, {"default/all", ingress, ingress}}, finding.AtRisk},
-		"lacks only some rules": {[]Policy{{"default/bad", []string{"Ingress", "Egress"}, ingress}}, finding.AtRisk},
+		"blocks ingress":        {[]evidence.Policy{{Name: "default/bad", Isolates: ingress}}, finding.Outage},
+		"is not in force":       {[]evidence.Policy{{Name: "default/deny", Isolates: ingress}}, finding.AtRisk},
+		"another policy allows": {[]evidence.Policy{{Name: "default/bad", Isolates: ingress}, {Name: "default/all", Isolates: ingress, Allows: ingress}}, finding.AtRisk},
+		"lacks only some rules": {[]evidence.Policy{{Name: "default/bad", Isolates: []string{"Ingress", "Egress"}, Allows: ingress}}, finding.AtRisk},
 	} {
 		e := healthy()
 		e.Controller.Policies = test.policies
-		e.Controller.ObjectProblems = []ObjectProblem{{Kind: "MultiNetworkPolicy", Namespace: "default", Name: "bad", Reason: podevent.InvalidPolicy}}
+		e.Controller.ObjectProblems = []evidence.ObjectProblem{{Kind: "MultiNetworkPolicy", Namespace: "default", Name: "bad", Reason: podevent.InvalidPolicy}}
 		if f := Trace(now, *e).Findings()[0]; f.Reason != podevent.InvalidPolicy || f.Impact != test.want {
 			t.Errorf("%s: got %s %s, want %s", name, f.Impact, f.Reason, test.want)
 		}
@@ -87,7 +88,7 @@ func TestSurveyRefinesRecordedLeaseProblem(t *testing.T) {
 	history := entryproblem.DHCPHistory{Since: now, Address: netip.MustParseAddr("10.1.192.142"), Server: gateway, ServerTest: entryproblem.ServerSilent}
 	for reason, annotation := range map[string]string{podevent.DHCPRenewalUnanswered: bound, podevent.DHCPLeaseLost: lost} {
 		e := withNodeProblem(t, annotation, entryproblem.Problem{Reason: reason, Message: "x", DHCP: history})
-		e.Node.Reachability = &Reachability{Verdict: "reachable", Peer: gateway, Passes: 1500}
+		e.Node.Reachability = &evidence.Reachability{Verdict: "reachable", Peer: gateway, Passes: 1500}
 		if r := tracedAt(e, finding.PlaceLease); !strings.Contains(r.Message(), "answers the node now") {
 			t.Errorf("%s, repaired server: got %q", reason, r.Message())
 		}
@@ -95,7 +96,7 @@ func TestSurveyRefinesRecordedLeaseProblem(t *testing.T) {
 		if r := tracedAt(e, finding.PlaceLease); causeNamesOf(r.Finding) != "server-down dhcp-filter" {
 			t.Errorf("%s, silent server: got %q", reason, r.Message())
 		}
-		e.Node.LeaseHolder = &Reply{From: []netip.Addr{gateway}}
+		e.Node.LeaseHolder = &evidence.Reply{From: []netip.Addr{gateway}}
 		if r := tracedAt(e, finding.PlaceLease); causeNamesOf(r.Finding) != "unknown" {
 			t.Errorf("%s, server for known clients: got %q", reason, r.Message())
 		}
@@ -106,8 +107,8 @@ func TestTraceDoesNotReferToItself(t *testing.T) {
 	dropping := withNodeProblem(t, bound, entryproblem.Problem{Reason: podevent.PortSecurityDropped, Message: "x; trace shows what to do"})
 	withoutExec(dropping)
 	refused := healthy()
-	failing(refused, StepAwaitGrant, "x; trace shows whether it can be granted")
-	for _, e := range []*Evidence{dropping, refused} {
+	failing(refused, evidence.StepAwaitGrant, "x; trace shows whether it can be granted")
+	for _, e := range []*evidence.Evidence{dropping, refused} {
 		if got := Trace(now, *e).Findings()[0].Message(); got != "x" {
 			t.Errorf("got %q, want only the observation", got)
 		}

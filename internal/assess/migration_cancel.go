@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/propose"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podend"
@@ -40,12 +41,12 @@ func (a *attachment) cancelRemedies() []finding.Remedy {
 	cancel := fmt.Sprintf(`run "virtctl migrate-cancel -n %s %s", so that other migrations don't wait for this one; the VM keeps running`, a.Namespace, vm)
 	switch {
 	case !repeatedMigration.MatchString(a.Subject.Annotations["kubevirt.io/migrationJobName"]):
-		return []finding.Remedy{manualStep(cancel)}
+		return []finding.Remedy{propose.Step(cancel)}
 	case a.Subject.Spec.NodeName == "": // The next target would find no node either.
 		return nil
 	}
 	const cordon = `if another node can take the VM, run "kubectl cordon %s", because KubeVirt repeats this migration; then %s`
-	return []finding.Remedy{manualStep(fmt.Sprintf(cordon, plaintext.Argument(a.Subject.Spec.NodeName, "NODE"), cancel))}
+	return []finding.Remedy{propose.Step(fmt.Sprintf(cordon, plaintext.Argument(a.Subject.Spec.NodeName, "NODE"), cancel))}
 }
 
 // repeatedMigration matches the names of the migrations for a drain or an update. KubeVirt replaces one that is cancelled.

@@ -9,6 +9,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/tracerow"
 )
 
@@ -16,25 +17,25 @@ import (
 func TestWaitingForMigrationIsNoFailure(t *testing.T) {
 	const waits = "waits for the migration"
 	for name, test := range map[string]struct {
-		change func(*Evidence)
+		change func(*evidence.Evidence)
 		want   string
 		fails  bool
 	}{
-		"hotplugged NIC": {want: waits, change: func(e *Evidence) {
+		"hotplugged NIC": {want: waits, change: func(e *evidence.Evidence) {
 			failing(e, "", "")
 			e.Node.Add = nil
 		}},
-		"unplugged and plugged again": {want: waits, change: func(e *Evidence) { failing(e, StepLast, "") }},
-		"target's port": {want: "when the guest has migrated", change: func(e *Evidence) {
+		"unplugged and plugged again": {want: waits, change: func(e *evidence.Evidence) { failing(e, evidence.StepLast, "") }},
+		"target's port": {want: "when the guest has migrated", change: func(e *evidence.Evidence) {
 			e.Controller.Port.Disabled = true
 			e.Controller.Port.Addresses = nil
 		}},
-		"port on standby": {want: "is on standby", change: func(e *Evidence) {
+		"port on standby": {want: "is on standby", change: func(e *evidence.Evidence) {
 			e.Controller.Port.Disabled = true
 			e.Controller.Port.Standby = true
 		}},
-		"failed hotplug": {want: "no memory", fails: true, change: func(e *Evidence) { failing(e, "plug", "no memory") }},
-		"pod that doesn't start": {want: "has not called", fails: true, change: func(e *Evidence) {
+		"failed hotplug": {want: "no memory", fails: true, change: func(e *evidence.Evidence) { failing(e, "plug", "no memory") }},
+		"pod that doesn't start": {want: "has not called", fails: true, change: func(e *evidence.Evidence) {
 			failing(e, "", "")
 			e.Node.Add = nil
 			e.Subject.Status.Phase = corev1.PodPending

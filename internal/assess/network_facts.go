@@ -7,13 +7,14 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // NetworkFacts is what is known about a network before its nodes are asked.
 type NetworkFacts struct {
 	// Evidence has the NAD and the controller's answer. Its Question is the one for the controller.
-	Evidence
+	evidence.Evidence
 	// Source names the object that Conf is from.
 	Source string
 	Conf   *podnet.NetConf
@@ -36,18 +37,20 @@ type CheckedNode struct {
 	// ZoneProblem says what is wrong with the controller of the node's own zone; "" for nothing.
 	ZoneProblem string
 	// Answer is nil if the daemon was not asked or has not answered. Err says why.
-	Answer *Node
+	Answer *evidence.Node
 	Err    error
 }
 
 // Rejected reports whether the controller rejects the network, or serves another type.
 // No frame is sent for such a network, since its NAD may name a VLAN that its pods would never reach.
 func (n *NetworkFacts) Rejected() bool {
-	return n.Controller != nil && len(n.Controller.NADProblems) > 0 || n.otherType() != ""
+	return n.Controller != nil && len(n.Controller.NADProblems) > 0 || otherType(n.Evidence) != ""
 }
 
 // vlan names the VLAN of a localnet network, or that of a layer2 network's uplink.
-func (n *NetworkFacts) vlan() string { return segment(n.Conf.PhysicalNetworkName, n.Conf.VLANID) }
+func (n *NetworkFacts) vlan() string {
+	return evidence.SegmentName(n.Conf.PhysicalNetworkName, n.Conf.VLANID)
+}
 
 func (n *NetworkFacts) isLayer2() bool { return n.Overlay != nil }
 
@@ -56,7 +59,7 @@ func (n *NetworkFacts) isGatewayNode(node string) bool {
 }
 
 // fromController returns the controller's description of the network; nil if it has given none.
-func (n *NetworkFacts) fromController() *ControllerNetwork {
+func (n *NetworkFacts) fromController() *evidence.ControllerNetwork {
 	if n.Controller == nil {
 		return nil
 	}
@@ -90,9 +93,9 @@ func (n *NetworkFacts) neighbor() netip.Addr {
 }
 
 // QuestionFor returns the question for a node.
-func (n *NetworkFacts) QuestionFor(node string) Question {
+func (n *NetworkFacts) QuestionFor(node string) evidence.Question {
 	q := n.Question
-	q.Network = &NetworkQuestion{Name: n.Conf.Name, NoNodePort: n.lacksNodePort(node), Neighbor: n.neighbor(), MTU: n.Conf.MTU}
+	q.Network = &evidence.NetworkQuestion{Name: n.Conf.Name, NoNodePort: n.lacksNodePort(node), Neighbor: n.neighbor(), MTU: n.Conf.MTU}
 	if n.isGatewayNode(node) {
 		q.PhysicalNetwork = n.Conf.PhysicalNetworkName
 		q.VLAN = n.Conf.VLANID
@@ -101,7 +104,7 @@ func (n *NetworkFacts) QuestionFor(node string) Question {
 }
 
 // servers returns the DHCP servers that have answered the node.
-func (n CheckedNode) servers() []Server {
+func (n CheckedNode) servers() []evidence.Server {
 	if n.Answer == nil {
 		return nil
 	}
@@ -111,9 +114,9 @@ func (n CheckedNode) servers() []Server {
 func (n CheckedNode) hasOffer() bool { return len(offersOf(n.servers())) > 0 }
 
 // found returns the part of the node's answer that daemons of previous releases lack; the zero value if there is none.
-func (n CheckedNode) found() NodeNetwork {
+func (n CheckedNode) found() evidence.NodeNetwork {
 	if n.Answer == nil || n.Answer.Network == nil {
-		return NodeNetwork{}
+		return evidence.NodeNetwork{}
 	}
 	return *n.Answer.Network
 }
@@ -122,9 +125,9 @@ func (n CheckedNode) found() NodeNetwork {
 func (n CheckedNode) neighbors() []netip.Addr { return n.found().Neighbors }
 
 // site returns the result of the node's test of the way to the site; the zero value if there is none.
-func (n CheckedNode) site() Reachability {
+func (n CheckedNode) site() evidence.Reachability {
 	if n.Answer == nil || n.Answer.Reachability == nil {
-		return Reachability{}
+		return evidence.Reachability{}
 	}
 	return *n.Answer.Reachability
 }

@@ -7,6 +7,9 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/siterules"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
@@ -16,7 +19,7 @@ func (n networkNode) checkUplink() NetworkCheck {
 	if found == nil {
 		return why
 	}
-	up := slices.DeleteFunc(slices.Clone(found.Uplinks), func(u Device) bool { return u.Down })
+	up := slices.DeleteFunc(slices.Clone(found.Uplinks), func(u evidence.Device) bool { return u.Down })
 	// Replies prove that there is a way out, such as a tunnel or a DHCP server on the node itself.
 	hasReplies := len(n.neighbors()) > 0 || !n.network.isLayer2() && len(n.servers()) > 0 || n.pod.siteAnswers()
 	switch {
@@ -25,12 +28,12 @@ func (n networkNode) checkUplink() NetworkCheck {
 	case len(up) == 0 && hasReplies:
 		return unknown("bridge %s has no port with a network device that is up", n.Answer.Bridge).showing("")
 	case len(found.Uplinks) == 0:
-		return failed(podevent.SiteUnreachable, "bridge %s has no uplink", n.Answer.Bridge).causedBy(NoUplink).showing("none")
+		return failed(podevent.SiteUnreachable, "bridge %s has no uplink", n.Answer.Bridge).causedBy(finding.NoUplink).showing("none")
 	case len(up) == 0:
-		evidence, cause := explainMissingLink(found.Uplinks[0].Name, found.Uplinks[0].MTU)
-		return failed(podevent.SiteUnreachable, "%s", evidence).causedBy(cause).showing("down")
+		seen, cause := siterules.ExplainMissingLink(found.Uplinks[0].Name, found.Uplinks[0].MTU)
+		return failed(podevent.SiteUnreachable, "%s", seen).causedBy(cause).showing("down")
 	}
-	byMTU := func(a, b Device) int { return a.MTU - b.MTU }
+	byMTU := func(a, b evidence.Device) int { return a.MTU - b.MTU }
 	least, greatest := slices.MinFunc(up, byMTU), slices.MaxFunc(up, byMTU)
 	switch mtu := n.network.Conf.MTU; {
 	case least.MTU == 0:
@@ -59,17 +62,17 @@ func (n networkNode) checkTunnel() NetworkCheck {
 
 // compareMTU checks that the network's packets fit through a device. A smaller MTU from the DHCP server takes precedence over the
 // network's, but only for addresses that the server leases.
-func (n networkNode) compareMTU(device Device, overhead int) Result {
+func (n networkNode) compareMTU(device evidence.Device, overhead int) Result {
 	fits := device.MTU - overhead
 	if fits >= n.network.Conf.MTU {
 		return ok("%s has MTU %d, enough for packets of %d bytes", device.Name, device.MTU, fits)
 	}
-	r := n.pod.judgeBottleneck(Bottleneck{device, overhead, n.network.Conf.MTU})
+	r := n.pod.judgeBottleneck(evidence.Bottleneck{Device: device, Overhead: overhead, MTU: n.network.Conf.MTU})
 	offers := offersOf(n.servers())
 	if len(offers) == 0 {
 		offers = n.network.usual
 	}
-	if len(offers) == 0 || slices.ContainsFunc(offers, func(s Server) bool { return s.MTU == 0 || s.MTU > fits }) {
+	if len(offers) == 0 || slices.ContainsFunc(offers, func(s evidence.Server) bool { return s.MTU == 0 || s.MTU > fits }) {
 		return r
 	}
 	r.Verdict = Warning

@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/propose"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
@@ -68,13 +69,13 @@ func (n networkNode) explainSilentNeighbor() Result {
 		return warning(podevent.HostSilent, "%s, but the site answers the node's other test", silence).advise("nothing if it ignores the node's probes; otherwise " + checkHost)
 	case network.connected > 0:
 		r := failed(podevent.SiteUnreachable, "%s, although there is an answer on %s", silence, plaintext.Count(network.connected, "other node"))
-		return r.causedBy(missingVLAN(network.Conf.VLANID), MACFilter)
+		return r.causedBy(missingVLAN(network.Conf.VLANID), finding.MACFilter)
 	case network.IPv6Only && network.hasStaticRanges():
 		return unknown("no router or DHCPv6 server answers on any checked node, so only static addresses can work")
 	case network.isLayer2() && network.served > 0:
-		return unknown("%s answers no ARP probe on any checked node, but the DHCP server is reached through the active gateway node", network.neighbor()).withRemedies(manualStep(nameAnotherHost))
+		return unknown("%s answers no ARP probe on any checked node, but the DHCP server is reached through the active gateway node", network.neighbor()).withRemedies(propose.Step(nameAnotherHost))
 	}
-	r := failed(podevent.NextHopSilent, "%s, on any checked node", silence).causedBy(Cause{HostDown.Name, "that host is down, or has another address", checkHost}, noVLAN)
+	r := failed(podevent.NextHopSilent, "%s, on any checked node", silence).causedBy(finding.Candidate{Name: finding.HostDown.Name, Text: "that host is down, or has another address", Remedy: checkHost}, noVLAN)
 	return r.withImpact(finding.AtRisk)
 }
 
@@ -82,7 +83,7 @@ func (n networkNode) explainSilentNeighbor() Result {
 // with the other nodes does.
 func (n networkNode) hasOwnFault() bool {
 	site := n.site()
-	mayLackVLAN := slices.ContainsFunc(site.Causes, func(c Cause) bool { return c.Name == SwitchPort.Name })
+	mayLackVLAN := slices.ContainsFunc(site.Causes, func(c finding.Candidate) bool { return c.Name == finding.SwitchPort.Name })
 	isComparisonBetter := mayLackVLAN && n.network.served+n.network.connected > 0
 	return n.checkUplink().Reason == podevent.SiteUnreachable || site.Reason == podevent.SiteUnreachable && !isComparisonBetter
 }

@@ -7,6 +7,9 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/propose"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/siterules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
@@ -22,7 +25,7 @@ type networkNode struct {
 func (c *comparedNetwork) on(node CheckedNode) networkNode {
 	e := c.Evidence
 	e.Node, e.NodeError = node.Answer, node.Err
-	if best := c.reaching[node.site().Peer]; best.site().Passes >= node.site().Passes+SizeMargin {
+	if best := c.reaching[node.site().Peer]; best.site().Passes >= node.site().Passes+siterules.SizeMargin {
 		e.WorkingNode = best.Name
 	}
 	pod := *c.whole
@@ -83,7 +86,7 @@ func coversMissingPeer(c NetworkCheck) bool {
 // isStandby reports whether another gateway node is known to have the uplink of a layer2 network.
 func (n networkNode) isStandby() bool {
 	uplink, _ := uplinkOf(n.pod)
-	return n.network.isLayer2() && uplink != nil && uplink.active() != nil && uplink.active().Name != n.Name
+	return n.network.isLayer2() && uplink != nil && uplink.Active() != nil && uplink.Active().Name != n.Name
 }
 
 func (n networkNode) checkDaemon() Result {
@@ -112,7 +115,7 @@ func (n networkNode) checkMapping() NetworkCheck {
 	case n.needsNoVLAN():
 		return notGatewayNode()
 	case n.Answer.MappingError != "":
-		return lookAtMapping(n.pod).withRemedies(manualStep("leave the node out with --selector, if it isn't meant to have the network")).showing("none")
+		return lookAtMapping(n.pod).withRemedies(propose.Step("leave the node out with --selector, if it isn't meant to have the network")).showing("none")
 	case n.Answer.Bridge == "":
 		return olderDaemon()
 	}
@@ -159,7 +162,7 @@ func (n networkNode) needsNoVLAN() bool {
 }
 
 // onVLAN returns what the node has found on the network's VLAN. If it hasn't looked, it returns nil and a result that says why.
-func (n networkNode) onVLAN() (*NodeNetwork, NetworkCheck) {
+func (n networkNode) onVLAN() (*evidence.NodeNetwork, NetworkCheck) {
 	switch {
 	case n.needsNoVLAN():
 		return nil, notGatewayNode()

@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/propose"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
@@ -51,15 +53,15 @@ func (n networkNode) serverFacts() serverFacts {
 	f.ignoresHolder = n.network.ignoresHolder()
 	f.cutOff = nil // That has a column of its own.
 	f.others = n.network.nodesSummary
-	if len(n.servers()) == 0 && n.Answer.hasSurveyed() {
+	if len(n.servers()) == 0 && n.Answer.HasSurveyed() {
 		f.others.unserved--
 	}
 	if n.network.isLayer2() {
 		return f
 	}
-	f.siteAnswers = f.siteAnswers || n.Answer.hasNeighbor()
+	f.siteAnswers = f.siteAnswers || n.Answer.HasNeighbor()
 	f.neighbor = n.network.neighbor()
-	f.lacksNeighbor = f.neighbor.IsValid() && n.Answer.lacksNeighbor()
+	f.lacksNeighbor = f.neighbor.IsValid() && n.Answer.LacksNeighbor()
 	if len(f.elsewhere) == 0 && f.others.served == 0 { // Only the first nodes search other VLANs.
 		f.elsewhere = n.network.elsewhere
 	}
@@ -77,7 +79,7 @@ func (n networkNode) checkOffers() Result {
 	}
 	if offers := offersOf(n.servers()); !sharesServerOrSubnet(offers, n.network.usual) {
 		const remedy = "unless the site routes to each rack, check that the node's switch port is on the same VLAN as those of the other nodes"
-		return warning(podevent.DHCPServersDiffer, "%s, but on most nodes %s", describeOffers(offers), describeOffers(n.network.usual)).advise(remedy)
+		return warning(podevent.DHCPServersDiffer, "%s, but on most nodes %s", evidence.DescribeOffers(offers), evidence.DescribeOffers(n.network.usual)).advise(remedy)
 	}
 	return r
 }
@@ -105,7 +107,7 @@ func (n networkNode) checkSilence() Result {
 	case mayHaveNoServer, f.others.holder != nil:
 		return unknown("not checked: no DHCP server answers unknown clients, and the node knows no other host on the VLAN").advise(nameAHost)
 	}
-	return n.network.weigh(r).withRemedies(manualStep("if the server ignores unknown clients, name a host on the VLAN with --gateway"))
+	return n.network.weigh(r).withRemedies(propose.Step("if the server ignores unknown clients, name a host on the VLAN with --gateway"))
 }
 
 func (c *comparedNetwork) ignoresHolder() bool { return c.silentServer.IsValid() && c.holder == nil }
@@ -122,7 +124,7 @@ func (c *comparedNetwork) weigh(r Result) Result {
 }
 
 // usualServers returns the offers of the set of servers that has answered the most nodes.
-func usualServers(nodes []CheckedNode) (usual []Server) {
+func usualServers(nodes []CheckedNode) (usual []evidence.Server) {
 	counts := map[string]int{}
 	most := 0
 	for _, node := range nodes {
@@ -138,8 +140,8 @@ func usualServers(nodes []CheckedNode) (usual []Server) {
 }
 
 // sharesServerOrSubnet reports whether two nodes seem to be on one VLAN. One server can have several subnets there.
-func sharesServerOrSubnet(these, those []Server) bool {
-	return slices.ContainsFunc(these, func(a Server) bool {
-		return slices.ContainsFunc(those, func(b Server) bool { return a.Address == b.Address || a.Offer.Masked() == b.Offer.Masked() })
+func sharesServerOrSubnet(these, those []evidence.Server) bool {
+	return slices.ContainsFunc(these, func(a evidence.Server) bool {
+		return slices.ContainsFunc(those, func(b evidence.Server) bool { return a.Address == b.Address || a.Offer.Masked() == b.Offer.Masked() })
 	})
 }

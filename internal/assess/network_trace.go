@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/uplink"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
@@ -98,9 +99,9 @@ type comparedNetwork struct {
 	// movedFrom is that of any node.
 	movedFrom *uplink.Settings
 	// usual is the answer of the servers that most nodes have got an offer from.
-	usual []Server
+	usual []evidence.Server
 	// elsewhere has the servers that one node has found on other VLANs.
-	elsewhere map[int]Servers
+	elsewhere map[int]evidence.Servers
 }
 
 // TraceNetwork draws the conclusions from the nodes' answers.
@@ -169,7 +170,7 @@ func (c *comparedNetwork) checkWhole(nodes []CheckedNode) []NetworkCheck {
 	if !c.isLayer2() || c.Rejected() {
 		return checks
 	}
-	checks = append(checks, a.placed(finding.PlaceGatewayNode, c.gatewayNodes().showing("")))
+	checks = append(checks, a.placed(finding.PlaceGatewayNode, checkGatewayNodes(c.Evidence).showing("")))
 	if !slices.ContainsFunc(nodes, func(node CheckedNode) bool { return !c.lacksNodePort(node.Name) }) {
 		r := unknown("not checked: a node can only ask the server once it has had a pod on the network").advise("start a pod on the network, and run this check again")
 		checks = append(checks, a.placed(finding.PlaceServer, r.showing("")))

@@ -4,13 +4,13 @@
 package assess
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/podnic"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/trunk"
@@ -52,8 +52,8 @@ func lookAtNetwork(a *attachment) Result {
 		return failed(podevent.NetworkNotFound, "%v", a.NADError).
 			advise("create the NetworkAttachmentDefinition, include its namespace in a ClusterUserDefinedNetwork's namespaceSelector, or correct the pod's annotation " + annotation)
 	}
-	if a.otherType() != "" {
-		return a.wrongType()
+	if otherType(*a.Evidence) != "" {
+		return wrongType(*a.Evidence)
 	}
 	config := nadconfig.Read(nad, a.NADConfig, a.PluginType)
 	if !config.Ours {
@@ -104,20 +104,12 @@ func (a *attachment) isUnselected() bool {
 	return len(selections) > 0
 }
 
-// segment names a network outside the nodes.
-func segment(physicalNetwork string, vlan int) string {
-	if vlan == 0 {
-		return fmt.Sprintf("physical network %s, untagged", physicalNetwork)
-	}
-	return fmt.Sprintf("physical network %s, VLAN %d", physicalNetwork, vlan)
-}
-
 func lookAtDaemon(a *attachment) Result {
 	const otherNode = "the daemon that answers is that of node %s, and not that of %s"
 	switch node := a.node; {
 	case apierrors.IsForbidden(a.NodeError):
 		return unknown("not asked: %v", a.NodeError)
-	case a.Node == nil && a.otherType() != "":
+	case a.Node == nil && otherType(*a.Evidence) != "":
 		return unknown("not asked: the network's type names no daemon of this installation")
 	case a.Node == nil:
 		return failed(podevent.NodeDaemonNotReady, "the daemon of node %s does not answer: %v", node, a.NodeError).advise(a.reachDaemon())
@@ -189,7 +181,7 @@ func lookAtCall(a *attachment) Result {
 			advise("see the pod's Events; check that Multus is installed, and that the pod names the network in annotation " + podnet.SelectionAnnotation + "; if the pod is already running, " + a.recreate())
 	case a.add.Ended.IsZero():
 		return ok("under way for %v, at step %q%s", a.now.Sub(a.add.Began).Round(time.Second/10), a.add.Step, clause(a.add.VF))
-	case a.stuckAt(StepCheckSite):
+	case a.stuckAt(evidence.StepCheckSite):
 		return failed(podevent.NotAttached, "%s", a.add.Error).advise("repair this node's connection to the network; the migration then goes on by itself")
 	case a.add.Error == "":
 		return failed(podevent.NotAttached, "it succeeded, but a DEL has undone it").advise("see the pod's Events for why its sandbox was removed")

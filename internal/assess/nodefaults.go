@@ -6,18 +6,11 @@ package assess
 import (
 	"fmt"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
-
-// Bottleneck is a device of the node that is too small for an attachment's packets.
-type Bottleneck struct {
-	Device Device `json:"device"`
-	// Overhead is the number of bytes that a tunnel adds, and MTU is the attachment's.
-	Overhead int `json:"overhead,omitempty"`
-	MTU      int `json:"mtu"`
-}
 
 // nodeFaultPlaces returns the places that are listed only if the node has found a fault there. They come last, because
 // the attachment gets its address in spite of them.
@@ -49,7 +42,7 @@ func lookAtUnenforcedLimit(a *attachment) Result {
 
 func lookAtBottleneck(a *attachment) Result { return a.judgeBottleneck(*a.Node.Bottleneck) }
 
-func (a *attachment) judgeBottleneck(b Bottleneck) Result {
+func (a *attachment) judgeBottleneck(b evidence.Bottleneck) Result {
 	fits := b.Device.MTU - b.Overhead
 	remedy := fmt.Sprintf("raise the MTU of %s and of the network behind it to %d; or, for an MTU of %d, %s",
 		b.Device.Name, b.MTU+b.Overhead, fits, a.changeNetwork("mtu"))

@@ -7,35 +7,23 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// NodePorts lists the ports, such as "30080/TCP", whose packets from the physical network never reach a localnet network,
-// because another program's flows on the bridge take them. OVN-Kubernetes does that for the node ports of Services.
-//
-// In its local gateway mode, it does so only for Services with externalTrafficPolicy Local and a host-network endpoint on
-// the node.
-type NodePorts struct {
-	Diverted []string `json:"diverted,omitempty"`
-	// Listening are those of them on which the pod listens. The node can't see the sockets of a guest.
-	Listening []string `json:"listening,omitempty"`
-	// Error says why the flows or the sockets can't be read.
-	Error string `json:"error,omitempty"`
-}
-
 // CheckInbound checks whether packets from outside hosts are taken away before they reach OVN.
-func CheckInbound(e Evidence) Results {
+func CheckInbound(e evidence.Evidence) Results {
 	if e.Subject == nil || e.Node == nil || e.Node.NodePorts == nil {
 		return nil
 	}
-	f := e.Node.NodePorts.finding(e.Node.Bridge, podnet.VMName(e.Subject) != "")
+	f := judgeNodePorts(*e.Node.NodePorts, e.Node.Bridge, podnet.VMName(e.Subject) != "")
 	f.Place = finding.PlaceNodePorts
 	return []Result{f}
 }
 
-func (p NodePorts) finding(bridge string, isGuest bool) Result {
+func judgeNodePorts(p evidence.NodePorts, bridge string, isGuest bool) Result {
 	const remedy = "use another port, change the Service's nodePort, or map the network to another bridge: see docs/reference/limits.md#node-ports"
 	lost := func(ports []string) string {
 		return fmt.Sprintf("outside hosts can't reach %s: a flow on bridge %s takes these packets, as OVN-Kubernetes does for a NodePort Service", shortList(ports), bridge)

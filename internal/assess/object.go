@@ -7,50 +7,25 @@ import (
 	"path"
 	"strings"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// ObjectProblem is what the controller has found wrong with an object that is no pod.
-type ObjectProblem struct {
-	// Kind is the object's kind in the Kubernetes API.
-	Kind      string `json:"kind"`
-	Namespace string `json:"namespace,omitempty"`
-	Name      string `json:"name"`
-	// Reason and Message are those of the object's Event.
-	Reason  string `json:"reason"`
-	Message string `json:"message"`
-	// Network is the key of a NAD that the object is meant for, and Segment is that NAD's. Each is "" if it is unknown.
-	Network string `json:"network,omitempty"`
-	Segment string `json:"segment,omitempty"`
-}
-
 // OfObject returns the finding about an object's problem. It is never an outage, because a mistake in an object doesn't show
 // that traffic is lost. A workload that can't start because of it has a finding of its own.
-func OfObject(p ObjectProblem) finding.Finding {
-	subject := finding.Subject{Kind: p.subjectKind(), Namespace: p.Namespace, Name: p.Name, Network: p.Network, Segment: p.Segment}
+func OfObject(p evidence.ObjectProblem) finding.Finding {
+	subject := finding.Subject{Kind: p.SubjectKind(), Namespace: p.Namespace, Name: p.Name, Network: p.Network, Segment: p.Segment}
 	if subject.Kind == finding.Node {
 		subject.Node = p.Name
 	}
 	seen := finding.Observation{Text: p.Kind + " " + path.Join(p.Namespace, p.Name) + ": " + p.Message}
-	return finding.Finding{Subject: subject, Reason: p.Reason, Impact: p.impact(), Observations: []finding.Observation{seen}}
+	return finding.Finding{Subject: subject, Reason: p.Reason, Impact: objectImpact(p), Observations: []finding.Observation{seen}}
 }
 
-func (p ObjectProblem) subjectKind() finding.Kind {
-	switch {
-	case p.Kind == "NetworkGrant", finding.RowOf(p.Reason).Subject == finding.Grant:
-		return finding.Grant // The annotation of a user-defined network grants ranges too.
-	case p.Kind == "MultiNetworkPolicy", p.Kind == "NetworkQoS", p.Kind == "Namespace":
-		return finding.Policy // A namespace configures only the logging of its policies.
-	case p.Kind == "Node":
-		return finding.Node
-	}
-	return finding.Network
-}
-
-// impact is Advice if the object does its job in spite of the problem.
-func (p ObjectProblem) impact() finding.Impact {
+// objectImpact is Advice if the object does its job in spite of the problem.
+func objectImpact(p evidence.ObjectProblem) finding.Impact {
 	if finding.RowOf(p.Reason).Impact == finding.Advice {
 		return finding.Advice
 	}
@@ -63,11 +38,11 @@ func (a *attachment) objectResults() (results []Result) {
 		return nil
 	}
 	for _, p := range a.Controller.ObjectProblems {
-		r := Result{Place: string(p.subjectKind()), Verdict: Warning, Finding: OfObject(p)}
+		r := Result{Place: string(p.SubjectKind()), Verdict: Warning, Finding: OfObject(p)}
 		if closed := directionsClosedBy(p, a.Controller.Policies); len(closed) > 0 {
 			r = r.withImpact(finding.Outage).alsoSeen("it selects this pod, and no other policy allows any %s", strings.Join(closed, " or "))
 		}
-		results = append(results, r.withRemedies(finding.Remedy{Text: p.remedyFor(podnet.NADName(a.NADKey))}))
+		results = append(results, r.withRemedies(finding.Remedy{Text: objectRemedy(p, podnet.NADName(a.NADKey))}))
 	}
 	return results
 }
@@ -77,9 +52,9 @@ func (r Result) isAboutObject() bool {
 	return r.Subject.Kind == finding.Policy || r.Subject.Kind == finding.Grant
 }
 
-// remedyFor returns a step for a person, and no patch: only the author knows which network is meant, and a policy that comes
+// objectRemedy returns a step for a person, and no patch: only the author knows which network is meant, and a policy that comes
 // into force on the wrong one cuts workloads off.
-func (p ObjectProblem) remedyFor(nad string) string {
+func objectRemedy(p evidence.ObjectProblem, nad string) string {
 	switch {
 	case p.Reason == podevent.NetworkUnusable, p.Reason == podevent.InvalidPolicy && p.Network == "":
 		return "if the policy is meant for this network, name " + nad + " in its annotation k8s.v1.cni.cncf.io/policy-for"

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
@@ -27,7 +28,7 @@ func TestOfObject(t *testing.T) {
 		{"NetworkAttachmentDefinition", podevent.UnknownNetworkConfigKey, finding.Network, finding.Advice},
 		{"Node", podevent.InternalError, finding.Node, finding.AtRisk},
 	} {
-		if got := OfObject(ObjectProblem{Kind: c.kind, Reason: c.reason}); got.Subject.Kind != c.subject || got.Impact != c.impact {
+		if got := OfObject(evidence.ObjectProblem{Kind: c.kind, Reason: c.reason}); got.Subject.Kind != c.subject || got.Impact != c.impact {
 			t.Errorf("%+v: got %+v", c, got)
 		}
 	}
@@ -35,7 +36,7 @@ func TestOfObject(t *testing.T) {
 
 func TestTraceNamesPolicyThatIsNotInForce(t *testing.T) {
 	e := healthy()
-	e.Controller.ObjectProblems = []ObjectProblem{{Kind: "MultiNetworkPolicy", Namespace: "default", Name: "deny", Reason: podevent.NetworkUnusable, Network: "default/lna"}}
+	e.Controller.ObjectProblems = []evidence.ObjectProblem{{Kind: "MultiNetworkPolicy", Namespace: "default", Name: "deny", Reason: podevent.NetworkUnusable, Network: "default/lna"}}
 	results := Trace(now, *e)
 	want := finding.Subject{Kind: finding.Policy, Namespace: "default", Name: "deny", Network: "default/lna"}
 	if !slices.ContainsFunc(results, func(r Result) bool { return r.Subject == want && r.Verdict == Warning && r.Impact == finding.AtRisk }) {
@@ -49,7 +50,7 @@ func TestTraceNamesPolicyThatIsNotInForce(t *testing.T) {
 func TestDefaultDenyIsOnlyAdvice(t *testing.T) {
 	for _, directions := range [][]string{{"Ingress"}, {"Egress"}, {"Ingress", "Egress"}} {
 		e := healthy()
-		e.Controller.Policies = []Policy{{Name: "default/deny", Isolates: directions}}
+		e.Controller.Policies = []evidence.Policy{{Name: "default/deny", Isolates: directions}}
 		found := slices.DeleteFunc(Trace(now, *e), func(r Result) bool { return r.Verdict != Failed && r.Verdict != Warning })
 		if len(found) != 1 || found[0].Impact != finding.Advice {
 			t.Errorf("%v: got %+v, want one piece of advice", directions, found)

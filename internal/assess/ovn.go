@@ -15,6 +15,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -107,7 +108,7 @@ func list(problems map[string]string) string {
 }
 
 // quotesProblems reports whether the ADD's error quotes problems that the controller has reported.
-func (a *Add) quotesProblems() bool {
+func quotesProblems(a *evidence.Add) bool {
 	if a.ReportedOnPod != nil {
 		return *a.ReportedOnPod
 	}
@@ -125,7 +126,7 @@ func lookAtPort(a *attachment) Result {
 	switch {
 	case len(refused) > 0:
 		return failed(a.worstReason(refused), "%s", list(refused)).advise(remedy)
-	case a.stuckAt(StepAwaitOVN) && a.add.quotesProblems():
+	case a.stuckAt(evidence.StepAwaitOVN) && quotesProblems(a.add):
 		return failed(podevent.NotAttached, "%s", a.add.Error).advise(remedy)
 	case a.Controller == nil || a.Controller.Busy || a.Controller.NorthboundError != "":
 		return unknown("no information from the controller")
@@ -136,7 +137,7 @@ func lookAtPort(a *attachment) Result {
 			advise("nothing: it is enabled once the guest has migrated to this pod")
 	case a.Controller.Port != nil:
 		return ok("%s exists", name)
-	case a.Controller.PodUnseen && a.stuckAt(StepAwaitOVN): // a failed ADD has removed its entry
+	case a.Controller.PodUnseen && a.stuckAt(evidence.StepAwaitOVN): // a failed ADD has removed its entry
 		return failed(podevent.PortOutOfDate, "the controller has not created %s, because it has not seen the pod's attachment", name).
 			advise("see in the controller's log whether it can watch pods; if this persists after the next ADD, restart the controller")
 	case a.hasEntry:
@@ -152,16 +153,16 @@ func lookAtBinding(a *attachment) Result {
 	if check == nil && a.address().IsValid() {
 		remedy = "if the pod's port is missing from br-int (ovs-vsctl show), " + a.recreate() + "; otherwise " + remedy
 	}
-	if check != nil && check.Part == PartPort {
+	if check != nil && check.Part == evidence.PartPort {
 		return pending("OVN needs the pod's Open vSwitch port")
 	}
 	if refused := a.problems(func(reason string) bool { return reason == podevent.PortNotBound }); len(refused) > 0 {
 		return failed(podevent.PortNotBound, "%s", list(refused)).advise(remedy)
 	}
-	if check != nil && check.Part == PartBinding {
+	if check != nil && check.Part == evidence.PartBinding {
 		return failed(podevent.PortNotBound, "%s", check.Error).advise(remedy)
 	}
-	if a.stuckAt(StepAwaitOVN) {
+	if a.stuckAt(evidence.StepAwaitOVN) {
 		return failed(podevent.PortNotBound, "%s", cmp.Or(a.add.Error, "the ADD is waiting for OVN to install the port on the node")).advise(remedy)
 	}
 	switch c := a.Controller; {
@@ -195,7 +196,7 @@ func lookAtPortSecurity(a *attachment) Result {
 }
 
 // lookAtFurtherAddresses is the finding about a port that has its first address.
-func (a *attachment) lookAtFurtherAddresses(port *Port) Result {
+func (a *attachment) lookAtFurtherAddresses(port *evidence.Port) Result {
 	missing := a.missingAddresses(port)
 	isOlderNode := a.Node != nil && !a.nodeReportsDrops()
 	droppedMAC := a.lastEventAboutMAC(podevent.ForeignMACDropped, podevent.VirtualMACDropped)
@@ -221,7 +222,7 @@ func (a *attachment) lookAtFurtherAddresses(port *Port) Result {
 
 // missingAddresses returns the confirmed addresses that a port lacks, although the controller has not rejected them. Only
 // the column port_security lists virtual IPs and the addresses of stations.
-func (a *attachment) missingAddresses(port *Port) portaddr.List {
+func (a *attachment) missingAddresses(port *evidence.Port) portaddr.List {
 	reported := entryproblem.Controller.Read(podnet.AnnotationKeyOf(a.Subject).Value(a.Subject))[a.NADKey]
 	allowed := portaddr.Allowed(a.entry, podnet.VMName(a.Subject) != "", reported.Problems)
 	return allowed.Where(func(address portaddr.Address) bool {
@@ -234,7 +235,7 @@ func (a *attachment) missingAddresses(port *Port) portaddr.List {
 
 // droppedAddresses is the finding about a port that lacks further addresses. That is a failure only if the controller has
 // granted one of them, because a workload doesn't depend on its stations, or on each IPv6 address that it has formed.
-func (a *attachment) droppedAddresses(port *Port, missing portaddr.List) Result {
+func (a *attachment) droppedAddresses(port *evidence.Port, missing portaddr.List) Result {
 	f := warning(podevent.PortOutOfDate, "the annotation has %s, but the port still has %q; %s", strings.Join(podnet.Texts(missing.Addrs()), ", "), port.Addresses, a.allowedSources(port)).advise(portBehindRemedy)
 	if slices.ContainsFunc(missing, portaddr.Address.HasGrant) {
 		f.Verdict = Failed

@@ -3,9 +3,7 @@
 
 package assess
 
-import (
-	"slices"
-)
+import "slices"
 
 // An ovnFault is a fault of OVN or Open vSwitch that the daemons avoid, but that another program can still cause.
 type ovnFault struct {

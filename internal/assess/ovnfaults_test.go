@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/tracerow"
 )
 
@@ -22,7 +23,7 @@ func TestOVNFaults(t *testing.T) {
 	} {
 		e := healthy()
 		e.Node.OVNVersion = version
-		e.Controller.Policies = []Policy{{Name: "default/p"}}
+		e.Controller.Policies = []evidence.Policy{{Name: "default/p"}}
 		var places []string
 		for _, f := range Diagnose(now, *e) {
 			if strings.Contains(f.Evidence, ", OVN "+version) && f.Verdict == OK {
@@ -39,7 +40,7 @@ func TestFaultOfUserspaceDatapath(t *testing.T) {
 	for version, want := range map[string]bool{"": false, "3.1.0": true, "3.1.3": false} {
 		e := healthy()
 		e.Node.UserspaceOVSVersion = version
-		e.Controller.Policies = []Policy{{Name: "default/p"}}
+		e.Controller.Policies = []evidence.Policy{{Name: "default/p"}}
 		got := slices.ContainsFunc(Diagnose(now, *e), func(f tracerow.Finding) bool { return strings.Contains(f.Evidence, version+" can abort") })
 		if got != want {
 			t.Errorf("whether version %q is named is %v, want %v", version, got, want)

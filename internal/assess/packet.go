@@ -10,7 +10,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/tracerow"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -24,7 +26,7 @@ type Packet struct {
 	// Followed is the output of the command, "" if it could not be run.
 	Followed string
 
-	reply  *Reply // nil if it was not sent
+	reply  *evidence.Reply // nil if it was not sent
 	to     string
 	course course
 	// isLinkSound says that another packet of the same trace was answered.
@@ -66,7 +68,7 @@ const (
 
 // Packets returns the packets that test an attachment: an ARP request, an ICMP echo request, and DHCP.
 // Of these, policies can stop only the echo request. Without an address or a network there are none.
-func Packets(e Evidence) []Packet {
+func Packets(e evidence.Evidence) []Packet {
 	if e.Subject == nil {
 		return nil
 	}
@@ -84,13 +86,13 @@ func Packets(e Evidence) []Packet {
 }
 
 func (localnet) packets(a *attachment) []Packet {
-	var inform, arp, echo *Reply
+	var inform, arp, echo *evidence.Reply
 	if a.Node != nil {
 		inform, arp, echo = a.Node.Inform, a.Node.Gateway, a.Node.Echo
 	}
 	own := a.ipv4().Addr()
 	hop, hopMAC := a.askedHop()
-	packet := func(name, to, toMAC string, reply *Reply, match string) Packet {
+	packet := func(name, to, toMAC string, reply *evidence.Reply, match string) Packet {
 		return Packet{
 			Name: name, to: to, reply: reply, course: leaving(podnet.LocalnetPortName(a.conf.Name)),
 			Command: followCommand(podnet.SwitchName(a.conf.Name), a.portName(), a.entry.MAC.String(), toMAC, match),
@@ -200,7 +202,7 @@ func (p Packet) finding() Result {
 	}
 	switch {
 	case p.reply != nil && p.reply.Error == "":
-		said = "answered by " + p.reply.who()
+		said = "answered by " + p.reply.Who()
 		if way.output != "" {
 			said += "; it " + course.does
 		}
@@ -215,7 +217,7 @@ func (p Packet) finding() Result {
 	case way.output != "" && p.reply == nil:
 		return ok("%s; it %s", said, course.would)
 	case way.output != "" && p.isLinkSound:
-		return warning(podevent.PacketUnanswered, "%s; it %s", said, course.does).causedBy(unknownCause(p.nextStep()))
+		return warning(podevent.PacketUnanswered, "%s; it %s", said, course.does).causedBy(finding.NoCandidate(p.nextStep()))
 	case way.output != "" && p.Name == arpRequest:
 		return failed(podevent.PacketUnanswered, "%s; it %s", said, course.does).advise(course.beyond)
 	case way.output != "":
@@ -225,7 +227,7 @@ func (p Packet) finding() Result {
 	if plaintext.Line(remedy) != remedy { // A tenant's names would keep the command from being printed as it is.
 		remedy = "to see whether OVN drops it, follow it with ovn-trace"
 	}
-	return unknown(said).advise(remedy)
+	return unknown("%s", said).advise(remedy)
 }
 
 // nextStep says what to look at if the packet has no answer, although another one has.
@@ -237,15 +239,4 @@ func (p Packet) nextStep() string {
 		return "nothing if that host ignores pings; otherwise check the pod's own firewall and routes, and filters for IP on the way"
 	}
 	return "nothing if the server ignores DHCPINFORM, as some do; otherwise check that it is running"
-}
-
-// who names the stations that answered.
-func (r *Reply) who() string {
-	if len(r.From) == 0 {
-		return "somebody" // an older daemon doesn't say who
-	}
-	if r.MAC != "" {
-		return r.From[0].String() + " at " + r.MAC
-	}
-	return strings.Join(podnet.Texts(r.From), ", ")
 }

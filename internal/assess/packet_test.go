@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -67,17 +68,17 @@ ct_next(ct_state=new|trk)
 )
 
 func TestPackets(t *testing.T) {
-	answered := &Reply{From: []netip.Addr{netip.MustParseAddr("10.1.192.1")}, MAC: "02:00:00:00:00:aa"}
-	silent := &Reply{Error: "no answer"}
+	answered := &evidence.Reply{From: []netip.Addr{netip.MustParseAddr("10.1.192.1")}, MAC: "02:00:00:00:00:aa"}
+	silent := &evidence.Reply{Error: "no answer"}
 	for name, test := range map[string]struct {
-		reply    *Reply
+		reply    *evidence.Reply
 		followed string
 		verdict  Verdict
 		text     string
 	}{
 		"in order":                {answered, leaves, OK, "answered by 10.1.192.1 at 02:00:00:00:00:aa; it leaves OVN through lan_ovn_localnet_port"},
 		"in order, no OVN tools":  {answered, "", OK, "answered by 10.1.192.1"},
-		"older daemon":            {&Reply{}, leaves, OK, "answered by somebody"},
+		"older daemon":            {&evidence.Reply{}, leaves, OK, "answered by somebody"},
 		"nobody beyond":           {silent, leaves, Failed, "to 10.1.192.1: no answer; it leaves OVN through lan_ovn_localnet_port"},
 		"port security":           {silent, portSecurity, Failed, "OVN drops it, in table ls_in_apply_port_sec: reg0[15] == 1"},
 		"policy":                  {silent, policy, Failed, "OVN drops it, in table ls_in_acl_after_lb_eval: reg0[9] == 1 && (inport == @a123 && ip)"},

@@ -3,7 +3,10 @@
 
 package assess
 
-import "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+import (
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+)
 
 // These are the values of Reply.Unsent.
 const (
@@ -24,17 +27,17 @@ func (p Packet) unsent() Result {
 }
 
 // causeInPod returns the cause that a value of Reply.Unsent stands for. isKnown is false if it says nothing about the pod.
-func causeInPod(unsent string) (cause Cause, isKnown bool) {
+func causeInPod(unsent string) (cause finding.Candidate, isKnown bool) {
 	switch unsent {
 	case UnsentFirewall:
-		return Cause{"pod-firewall", "the pod's own firewall drops it",
-			"nothing if that is intended, as with a VPN's kill switch; otherwise allow the subnet in the pod's output rules (nft list ruleset, iptables -S)"}, true
+		return finding.Candidate{Name: "pod-firewall", Text: "the pod's own firewall drops it",
+			Remedy: "nothing if that is intended, as with a VPN's kill switch; otherwise allow the subnet in the pod's output rules (nft list ruleset, iptables -S)"}, true
 	case UnsentRoute:
-		return Cause{"pod-route", "the pod's routes reject it", "check the routes and rules in the pod (ip route show table all, ip rule)"}, true
+		return finding.Candidate{Name: "pod-route", Text: "the pod's routes reject it", Remedy: "check the routes and rules in the pod (ip route show table all, ip rule)"}, true
 	case UnsentAddress:
-		return Cause{"pod-address", "the pod's interface lacks the address", "find out what in the pod has removed the address"}, true
+		return finding.Candidate{Name: "pod-address", Text: "the pod's interface lacks the address", Remedy: "find out what in the pod has removed the address"}, true
 	case UnsentInterface:
-		return Cause{"pod-interface", "the pod's interface is down or gone", "find out what in the pod has changed the interface"}, true
+		return finding.Candidate{Name: "pod-interface", Text: "the pod's interface is down or gone", Remedy: "find out what in the pod has changed the interface"}, true
 	}
-	return Cause{}, false
+	return finding.Candidate{}, false
 }

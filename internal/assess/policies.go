@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
@@ -14,7 +15,7 @@ import (
 // policyEffect names the policies that isolate a pod in one direction, and those that have rules for it.
 type policyEffect struct{ isolating, allowing []string }
 
-func policyEffectIn(direction string, policies []Policy) (effect policyEffect) {
+func policyEffectIn(direction string, policies []evidence.Policy) (effect policyEffect) {
 	for _, p := range policies {
 		if slices.Contains(p.Isolates, direction) {
 			effect.isolating = append(effect.isolating, p.Name)
@@ -29,9 +30,9 @@ func policyEffectIn(direction string, policies []Policy) (effect policyEffect) {
 func (e policyEffect) deniesAll() bool { return len(e.isolating) > 0 && len(e.allowing) == 0 }
 
 // directionsClosedBy returns the directions in which nothing is allowed to the pod, because a policy has lost all its rules to a problem.
-func directionsClosedBy(p ObjectProblem, policies []Policy) (closed []string) {
+func directionsClosedBy(p evidence.ObjectProblem, policies []evidence.Policy) (closed []string) {
 	losesRules := p.Kind == "MultiNetworkPolicy" && (p.Reason == podevent.InvalidPolicy || p.Reason == podevent.InternalError)
-	i := slices.IndexFunc(policies, func(policy Policy) bool { return policy.Name == p.Namespace+"/"+p.Name })
+	i := slices.IndexFunc(policies, func(policy evidence.Policy) bool { return policy.Name == p.Namespace+"/"+p.Name })
 	if !losesRules || i < 0 || len(policies[i].Allows) > 0 {
 		return nil
 	}
@@ -43,14 +44,14 @@ func directionsClosedBy(p ObjectProblem, policies []Policy) (closed []string) {
 	return closed
 }
 
-func policyNames(lists ...[]string) string {
+func PolicyNames(lists ...[]string) string {
 	names := slices.Concat(lists...)
 	slices.Sort(names)
 	return "MultiNetworkPolicy " + strings.Join(slices.Compact(names), ", ")
 }
 
 // describeUndeclaredPorts lists the named ports that no destination pod declares, each with its policy.
-func (c *Controller) describeUndeclaredPorts() string {
+func describeUndeclaredPorts(c *evidence.Controller) string {
 	var undeclared []string
 	for _, p := range c.Policies {
 		for _, port := range c.UndeclaredPorts[p.Name] {
@@ -72,7 +73,7 @@ func lookAtPolicies(a *attachment) Result {
 		f = a.withOVNFault(f, lostPortGroup)
 		f = a.withOVNFault(f, conntrackAbort)
 	}
-	undeclared := a.Controller.describeUndeclaredPorts()
+	undeclared := describeUndeclaredPorts(a.Controller)
 	if undeclared == "" || f.Verdict == Failed || !a.address().IsValid() { // a pod's ports count once it has an address
 		return f
 	}
@@ -88,20 +89,20 @@ func (a *attachment) policyIsolation() Result {
 	egress := policyEffectIn("Egress", a.Controller.Policies)
 	switch {
 	case egress.deniesAll() && ingress.deniesAll():
-		return failed(podevent.IsolatedByPolicy, "Egress and Ingress: only DHCP and ARP are allowed, by %s", policyNames(egress.isolating, ingress.isolating)).advise(addRule)
+		return failed(podevent.IsolatedByPolicy, "Egress and Ingress: only DHCP and ARP are allowed, by %s", PolicyNames(egress.isolating, ingress.isolating)).advise(addRule)
 	case egress.deniesAll() && len(ingress.allowing) == 0:
-		return failed(podevent.IsolatedByPolicy, "Egress: only DHCP and ARP are allowed, by %s; Ingress: all connections pass, with their replies", policyNames(egress.isolating)).advise(addRule)
+		return failed(podevent.IsolatedByPolicy, "Egress: only DHCP and ARP are allowed, by %s; Ingress: all connections pass, with their replies", PolicyNames(egress.isolating)).advise(addRule)
 	case egress.deniesAll():
-		return warning(podevent.IsolatedByPolicy, "Egress: only DHCP, ARP and replies are allowed, by %s; Ingress: what %s allows can pass", policyNames(egress.isolating), policyNames(ingress.allowing)).
+		return warning(podevent.IsolatedByPolicy, "Egress: only DHCP, ARP and replies are allowed, by %s; Ingress: what %s allows can pass", PolicyNames(egress.isolating), PolicyNames(ingress.allowing)).
 			advise("nothing if the pod is only a server; otherwise add an egress rule, or correct the policy if it has an InvalidPolicy Event")
 	case ingress.deniesAll():
-		return warning(podevent.IsolatedByPolicy, "Ingress: only DHCP, ARP and replies are allowed, by %s", policyNames(ingress.isolating)).
+		return warning(podevent.IsolatedByPolicy, "Ingress: only DHCP, ARP and replies are allowed, by %s", PolicyNames(ingress.isolating)).
 			advise("nothing if the pod is only a client; otherwise add an ingress rule, or correct the policy if it has an InvalidPolicy Event")
 	case len(a.Controller.Policies) > 0:
-		return ok("only what %s allows can pass", policyNames(ingress.isolating, egress.isolating))
+		return ok("only what %s allows can pass", PolicyNames(ingress.isolating, egress.isolating))
 	case a.Controller.Port == nil:
 		return pending("policies apply once the pod has a logical port")
-	case slices.ContainsFunc(a.Controller.ObjectProblems, func(p ObjectProblem) bool { return p.subjectKind() == finding.Policy }):
+	case slices.ContainsFunc(a.Controller.ObjectProblems, func(p evidence.ObjectProblem) bool { return p.SubjectKind() == finding.Policy }):
 		return ok("none is in force for the pod")
 	}
 	return ok("none selects the pod")

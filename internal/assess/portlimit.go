@@ -7,46 +7,14 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
-// PortUsage says how close a VLAN is to the number of ports that a broadcast can reach on one node.
-type PortUsage struct {
-	Count int `json:"count"`
-	// Limit is 0 for none. Unless it is Enforced, the daemon only warns from there on.
-	Limit    int  `json:"limit,omitempty"`
-	Enforced bool `json:"enforced,omitempty"`
-	// Origin says where Limit comes from.
-	Origin string `json:"origin"`
-	// Backlog is nil unless the node's kernel may drop broadcasts for these ports.
-	Backlog *SmallBacklog `json:"backlog,omitempty"`
-}
-
-// BacklogSysctl limits how many frames wait for one processor. With the kernel's datapath, each copy of a broadcast is one.
-const BacklogSysctl = "net.core.netdev_max_backlog"
-
-// SmallBacklog says that the Value of a node's BacklogSysctl is too small for the Ports that get each broadcast.
-type SmallBacklog struct {
-	Ports       int `json:"ports"`
-	Value       int `json:"value"`
-	Recommended int `json:"recommended"`
-}
-
-// Problem describes the value and its effect.
-func (b SmallBacklog) Problem() string {
-	return fmt.Sprintf("the node's %s is %d, too small for the %d ports that get each broadcast, so some pods miss broadcasts that arrive together, such as ARP and DHCP",
-		BacklogSysctl, b.Value, b.Ports)
-}
-
-// Remedy names the value to set.
-func (b SmallBacklog) Remedy() string {
-	return fmt.Sprintf("set the sysctl %s=%d on the node", BacklogSysctl, b.Recommended)
-}
-
 // OfPortUsage returns the risks that follow from the number of a node's ports on a segment.
-func OfPortUsage(node, segment string, u *PortUsage) (findings []finding.Finding) {
-	for _, r := range []Result{u.judgeCount(), u.judgeBacklog()} {
+func OfPortUsage(node, segment string, u *evidence.PortUsage) (findings []finding.Finding) {
+	for _, r := range []Result{judgePortCount(*u), judgeBacklog(*u)} {
 		if r.isFinding() {
 			r.Subject = finding.Subject{Kind: finding.Segment, Node: node, Segment: segment}
 			findings = append(findings, r.withImpact(finding.AtRisk).Finding)
@@ -66,7 +34,7 @@ func lookAtPortLimit(a *attachment) Result {
 	case a.Node.Ports == nil:
 		return unknown("the node's daemon has not counted its ports")
 	}
-	r, backlog := a.Node.Ports.judgeCount(), a.Node.Ports.judgeBacklog()
+	r, backlog := judgePortCount(*a.Node.Ports), judgeBacklog(*a.Node.Ports)
 	switch {
 	case !backlog.isFinding():
 	case r.isFinding():
@@ -79,15 +47,15 @@ func lookAtPortLimit(a *attachment) Result {
 	return r.withImpact(finding.AtRisk)
 }
 
-func (u PortUsage) judgeBacklog() Result {
+func judgeBacklog(u evidence.PortUsage) Result {
 	if u.Backlog == nil {
 		return Result{}
 	}
 	return warning(podevent.NodeBacklogTooSmall, "%s", u.Backlog.Problem()).advise(u.Backlog.Remedy())
 }
 
-// judgeCount warns from 90% of an enforced limit on. A limit that is not enforced is itself only a warning.
-func (u PortUsage) judgeCount() Result {
+// judgePortCount warns from 90% of an enforced limit on. A limit that is not enforced is itself only a warning.
+func judgePortCount(u evidence.PortUsage) Result {
 	usage := fmt.Sprintf("%d of %d ports in use (%s)", u.Count, u.Limit, u.Origin)
 	if !u.Enforced {
 		usage = fmt.Sprintf("%d in use, with no limit enforced (%s)", u.Count, u.Origin)

@@ -7,13 +7,16 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/droprules"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/propose"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // UngrantedRequest returns the static addresses and privileges that a pod asks for and doesn't have, or nil. With it in the
 // Question, the controller proposes a grant, and the node asks who has the addresses.
-func UngrantedRequest(e Evidence) *podnet.Static {
+func UngrantedRequest(e evidence.Evidence) *podnet.Static {
 	entry, _, _ := podnet.AnnotationKeyOf(e.Subject).Entry(e.Subject, e.NADKey) // An unreadable entry grants nothing.
 	if entry.Static.Granted() || len(entry.AllAddrs()) > 0 {
 		return nil
@@ -28,31 +31,31 @@ func (a *attachment) withMissingGrant(r Result) Result {
 		return r
 	}
 	proposal := *a.Controller.Proposal
-	g := grantee{evidence: *a.Evidence, network: a.conf.Name}
-	owners := ownersIn(*a.Evidence)
+	g := propose.Grantee{Evidence: *a.Evidence, Network: a.conf.Name}
+	owners := propose.OwnersIn(*a.Evidence)
 	for _, server := range a.Node.Servers.Servers {
-		g.subnets = append(g.subnets, server.Offer.Masked())
-		owners.reserve("the DHCP server", hostPrefix(server.Address))
+		g.KnownSubnets = append(g.KnownSubnets, server.Offer.Masked())
+		owners.Reserve("the DHCP server", propose.HostPrefix(server.Address))
 		if !slices.Contains(proposal.Gateways, server.Gateway) {
-			owners.reserve("the gateway", hostPrefix(server.Gateway))
+			owners.Reserve("the gateway", propose.HostPrefix(server.Gateway))
 		}
 	}
 	addrs := slices.DeleteFunc(slices.Concat(proposal.Addrs, proposal.Gateways), func(addr netip.Addr) bool { return !addr.IsValid() })
 	for _, addr := range addrs {
-		if owner := owners.ownerOf(addr); owner != "" {
+		if owner := owners.OwnerOf(addr); owner != "" {
 			return failed(r.Reason, "%s; %s", r.Message(), owner).advise("choose another address, or take it from the host that uses it")
 		}
 	}
 	for _, prefix := range proposal.RoutedPrefixes {
-		if owner := ownersIn(*a.Evidence).reservedFor(prefix); owner != "" {
+		if owner := propose.OwnersIn(*a.Evidence).ReservedFor(prefix); owner != "" {
 			return failed(r.Reason, "%s; %s has addresses of %s", r.Message(), prefix, owner).advise(r.Advice())
 		}
 	}
 	if refusal := a.Controller.RequestRefusal; refusal != nil && *refusal != "" && len(proposal.Gateways) == 0 {
 		return r
 	}
-	if len(owners.free(addrs)) < len(addrs) {
-		return r.withRemedies(manualStep(uncheckedOnSegment))
+	if len(owners.Free(addrs)) < len(addrs) {
+		return r.withRemedies(propose.Step(droprules.UncheckedOnSegment))
 	}
-	return r.withRemedies(g.grant(grantRequest, "grant what the pod asks for, after checking that no address of it is in the DHCP pool", proposal))
+	return r.withRemedies(g.Grant(propose.GrantRequest, "grant what the pod asks for, after checking that no address of it is in the DHCP pool", proposal))
 }

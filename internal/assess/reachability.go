@@ -4,55 +4,27 @@
 package assess
 
 import (
-	"net/netip"
-	"time"
-
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/propose"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/siterules"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// Reachability is the result of a node's test of the way to the site.
-type Reachability struct {
-	// Verdict is reachable, unreachable or unknown.
-	Verdict string `json:"verdict"`
-	// Reason is that of the Event about the fault; "" for none.
-	Reason   string `json:"reason,omitempty"`
-	Evidence string `json:"evidence"`
-	// Harmful says that workloads lose traffic. With a dead gateway they do, whatever the verdict.
-	Harmful bool `json:"harmful,omitempty"`
-	// Isolated says that the site answers another workload of the subnet on the node.
-	Isolated bool `json:"isolated,omitempty"`
-	// Causes are all faults that fit what the node has seen.
-	Causes []Cause `json:"causes,omitempty"`
-	// Peer is the host that was asked. Silent says that it hasn't answered.
-	Peer   netip.Addr `json:"peer,omitzero"`
-	Silent bool       `json:"silent,omitempty"`
-	// PeerRole is "gateway", "DHCP server", or "" if it is unknown.
-	PeerRole string `json:"peerRole,omitempty"`
-	// SilentSince is when the node first missed the peer's reply; zero if that is now.
-	SilentSince time.Time `json:"silentSince,omitzero"`
-	// HearsNothing says that no ARP arrives on the VLAN, not even a reply to the uplink's own MAC address.
-	HearsNothing bool `json:"hearsNothing,omitempty"`
-	// Passes is the size of the largest packet that was answered; 0 if that is unknown.
-	Passes int `json:"passes,omitempty"`
-	// LosesPings says that the peer has answered only ARP.
-	LosesPings bool `json:"losesPings,omitempty"`
-	// IsOwn says that the probes went through the attachment's own port.
-	IsOwn bool `json:"isOwn,omitempty"`
-	// IsGuestSilent says that they could not, because the guest has not confirmed its address.
-	IsGuestSilent bool `json:"isGuestSilent,omitempty"`
-}
+func failedBy(j siterules.Judgement) Result { return siteResult(Failed, j) }
 
-// Cause is a fault that would explain a finding.
-type Cause struct {
-	Name   string `json:"name"`
-	Text   string `json:"text"`
-	Remedy string `json:"remedy"`
+func siteResult(verdict Verdict, j siterules.Judgement) Result {
+	r := Result{Verdict: verdict, Finding: j.Explain(finding.Finding{Reason: j.Reason})}
+	if j.IsOwn {
+		r.Subject.Kind = finding.Workload
+	}
+	if j.IsAdvisory {
+		return r.withImpact(finding.Advice)
+	}
+	return r
 }
-
-func failedBy(j SiteJudgement) Result { return j.result(Failed) }
 
 // lookAtGateway checks that the attachment's traffic gets to the site.
 func lookAtGateway(a *attachment) Result {
@@ -71,11 +43,11 @@ func lookAtGateway(a *attachment) Result {
 	case j.Reason == podevent.SiteUnreachable, j.Reason == podevent.GatewaySilent && j.IsHarmful():
 		return failedBy(j)
 	case j.Reason == podevent.GatewaySilent, j.Reason == podevent.HostSilent:
-		return j.result(Warning)
+		return siteResult(Warning, j)
 	case !a.Node.Reachability.Peer.IsValid():
 		return a.withoutPeer(j)
 	case j.Reason == podevent.LargePacketsLost && a.Node.Reachability.Silent:
-		return a.unconfirmed("%s doesn't answer, which alone shows no outage", hostName(a.Node.Reachability.PeerRole, a.Node.Reachability.Peer))
+		return a.unconfirmed("%s doesn't answer, which alone shows no outage", siterules.HostName(a.Node.Reachability.PeerRole, a.Node.Reachability.Peer))
 	case j.Verdict == sitereport.Unknown:
 		return a.unconfirmed("%s", j.Evidence)
 	}
@@ -83,7 +55,7 @@ func lookAtGateway(a *attachment) Result {
 }
 
 // withoutPeer is the result for a subnet that has no gateway, or whose gateway is the workload itself.
-func (a *attachment) withoutPeer(j SiteJudgement) Result {
+func (a *attachment) withoutPeer(j siterules.Judgement) Result {
 	switch {
 	case j.Reason == podevent.LargePacketsLost: // The evidence is about the MTU.
 		return a.unconfirmed("not checked: the node knows no gateway to ask")
@@ -103,7 +75,7 @@ func (a *attachment) unconfirmed(format string, args ...any) Result {
 		next = "ping the workload from a host at the site; to compare the nodes, name a host on the VLAN: kubectl ovn-dhcp trace network " +
 			plaintext.Argument(podnet.NADName(a.NADKey), "NAME") + " --gateway ADDRESS"
 	}
-	return unknown(format, args...).withRemedies(manualStep(next))
+	return unknown(format, args...).withRemedies(propose.Step(next))
 }
 
 // answeringHost says who has answered whom.
@@ -114,8 +86,8 @@ func (a *attachment) answeringHost() Result {
 			advise("check that the guest is running, and that it still has the address")
 	case a.Node.Reachability.Silent:
 		return ok("none is in use, and %s", a.Node.Reachability.Evidence)
-	case a.Node.Reachability.PeerRole == RoleDHCPServer:
-		return ok("there is none, but %s answers", hostName(RoleDHCPServer, a.Node.Reachability.Peer))
+	case a.Node.Reachability.PeerRole == siterules.RoleDHCPServer:
+		return ok("there is none, but %s answers", siterules.HostName(siterules.RoleDHCPServer, a.Node.Reachability.Peer))
 	case a.Node.Reachability.LosesPings && a.entry.DHCP.Server.IsValid() && a.surveyed() && len(a.Node.Servers.Servers) == 0:
 		return warning(podevent.HostSilent, "%s answers ARP but no ping, and no DHCP server answers either", a.Node.Reachability.Peer).
 			advise("look for a filter that drops IP at the node's switch port; if the gateway or a policy always drops ICMP, only the DHCP server is at fault")
@@ -140,7 +112,7 @@ func lookAtMTU(a *attachment) Result {
 	case a.Node.Bottleneck != nil:
 		return lookAtBottleneck(a)
 	case j.Reason == podevent.LargePacketsLost && j.Verdict == sitereport.Reachable:
-		return j.result(Warning)
+		return siteResult(Warning, j)
 	case j.Reason == podevent.LargePacketsLost:
 		return failedBy(j)
 	case j.Verdict != sitereport.Reachable: // the finding about the gateway says why
@@ -160,9 +132,9 @@ func (a *attachment) otherHolder() Result {
 	const remedy = "find that host by its MAC address; give it another address, or take this one out of the DHCP pool and "
 	switch {
 	case a.Node != nil && a.Node.OtherHolder != nil && a.hasEntry && a.Node.OtherHolder.MAC == a.entry.MAC.String():
-		return resultOf(a.problemFinding(DoubleProblem(a.Node.OtherHolder.MAC, a.address())))
+		return resultOf(a.problemFinding(siterules.DoubleProblem(a.Node.OtherHolder.MAC, a.address())))
 	case a.Node != nil && a.Node.OtherHolder != nil && a.Node.OtherHolder.MAC != "":
-		return failed(podevent.DuplicateAddress, "%s", ConflictProblem(a.Node.OtherHolder.MAC, a.address()).Message).advise(remedy + a.recreate())
+		return failed(podevent.DuplicateAddress, "%s", siterules.ConflictProblem(a.Node.OtherHolder.MAC, a.address()).Message).advise(remedy + a.recreate())
 	case a.Controller == nil || a.Controller.Busy:
 		return unknown("not checked: no information from the controller")
 	case a.Node == nil || a.Node.OtherHolder == nil || a.Node.OtherHolder.Error != "" || a.measured().Reason == podevent.SiteUnreachable:

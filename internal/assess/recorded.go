@@ -11,6 +11,9 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/audit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/leaserules"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/siterules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podend"
@@ -48,7 +51,7 @@ func RecordOf(pod *corev1.Pod, nadKey string, e podnet.Entry) Record {
 func Recorded(r Record) []finding.Finding { return r.attachment().recordedFindings() }
 
 func (r Record) attachment() *attachment {
-	e := &Evidence{Question: Question{Namespace: r.Pod.Namespace, Pod: r.Pod.Name, NADKey: r.NADKey}, Subject: r.Pod}
+	e := &evidence.Evidence{Question: evidence.Question{Namespace: r.Pod.Namespace, Pod: r.Pod.Name, NADKey: r.NADKey}, Subject: r.Pod}
 	return &attachment{Evidence: e, layout: localnet{}, node: r.Pod.Spec.NodeName, record: r, entry: r.Entry, hasEntry: r.Entry.MAC != nil, entryErr: r.EntryError}
 }
 
@@ -68,12 +71,12 @@ func (a *attachment) recordedFindings() (findings []finding.Finding) {
 
 // problemFinding returns the finding for a problem that a daemon has written into the entry.
 func (a *attachment) problemFinding(p entryproblem.Problem) finding.Finding {
-	if IsAboutDHCPClient(p) {
+	if leaserules.IsAboutDHCPClient(p) {
 		return a.dhcpClientFinding(p)
 	}
 	f := a.newFinding(p.Reason, p.Message)
-	if j, isMeasured := judgementIn(p); isMeasured {
-		f = j.explain(f)
+	if j, isMeasured := siterules.JudgementIn(p); isMeasured {
+		f = j.Explain(f)
 	}
 	if p.IsOwn {
 		f.Subject = a.subject(finding.Workload)
@@ -128,7 +131,7 @@ func (a *attachment) subject(kind finding.Kind) finding.Subject {
 	case a.Overlay != nil:
 		s.Segment = "layer2 network " + a.Overlay.Network
 	case a.PhysicalNetwork != "":
-		s.Segment = segment(a.PhysicalNetwork, a.VLAN)
+		s.Segment = evidence.SegmentName(a.PhysicalNetwork, a.VLAN)
 	}
 	switch kind {
 	case finding.Workload:
@@ -144,8 +147,8 @@ func hasReason(findings []finding.Finding, reason string) bool {
 	return slices.ContainsFunc(findings, func(f finding.Finding) bool { return f.Reason == reason })
 }
 
-// cutsOff reports whether a finding shows that no frame of full size passes. The state of a lease never does, since a guest
+// CutsOff reports whether a finding shows that no frame of full size passes. The state of a lease never does, since a guest
 // may keep its address.
-func cutsOff(f finding.Finding) bool {
+func CutsOff(f finding.Finding) bool {
 	return f.Impact == finding.Outage && finding.RowOf(f.Reason).Has(finding.CutsOff)
 }

@@ -3,17 +3,14 @@
 
 package assess
 
-import "strings"
+import (
+	"strings"
 
-// These clauses end messages in Events and entries, and refer their reader to trace.
-const (
-	ReferralForGrant       = "; trace shows whether it can be granted"
-	referralForRemedy      = "; trace shows what to do"
-	referralForAlternative = "; if that is not an option, trace shows what to do"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 )
 
 // referralRemover is for the messages that trace itself quotes.
-var referralRemover = strings.NewReplacer(ReferralForGrant, "", referralForRemedy, "", referralForAlternative, "")
+var referralRemover = strings.NewReplacer(finding.ReferralForGrant, "", finding.ReferralForRemedy, "", finding.ReferralForAlternative, "")
 
 func (all Results) removeReferrals() {
 	for _, r := range all {

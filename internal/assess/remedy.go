@@ -7,24 +7,13 @@ import (
 	"cmp"
 	"fmt"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/cudn"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/propose"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
-
-// cudnAnnotations are the annotations of a ClusterUserDefinedNetwork, by the setting of its NADs that each becomes.
-var cudnAnnotations = map[string]string{
-	"learn":                  cudn.AnnotationLearn,
-	"ipam.answer":            cudn.AnnotationAnswer,
-	"ipam.borrowVF":          cudn.AnnotationBorrowVF,
-	"ipam.guestClientID":     cudn.AnnotationGuestClientID,
-	"ipam.ipv4":              cudn.AnnotationIPv4,
-	"ipam.ipv6":              cudn.AnnotationIPv6,
-	"ipam.release":           cudn.AnnotationRelease,
-	"ipam.startWithoutLease": cudn.AnnotationStartWithoutLease,
-}
 
 // cudnFields is the same for the fields of its spec, which is immutable.
 var cudnFields = map[string]string{
@@ -44,7 +33,7 @@ func (a *attachment) changeNetwork(setting string) string {
 	if setting == "type" {
 		return "set the controller's --plugin-type, which determines the type for " + owner + reverted
 	}
-	if key, ok := cudnAnnotations[setting]; ok {
+	if key, ok := propose.CUDNAnnotations[setting]; ok {
 		return "correct annotation " + key + " of " + owner + reverted
 	}
 	if field, ok := cudnFields[setting]; ok {
@@ -86,7 +75,7 @@ func (a *attachment) reachDaemon() string {
 
 // afterFailedAdd returns the remedy for a failed ADD that no other check explains.
 func (a *attachment) afterFailedAdd() string {
-	if a.add.blamesSelection() {
+	if blamesSelection(a.add) {
 		return "correct the network selection in the pod's manifest (annotation " + podnet.SelectionAnnotation + "), then " + a.recreate()
 	}
 	if a.add.InvalidConfig {
@@ -96,7 +85,7 @@ func (a *attachment) afterFailedAdd() string {
 }
 
 // blamesSelection reports whether the ADD has failed because of the pod's network selection.
-func (a *Add) blamesSelection() bool {
+func blamesSelection(a *evidence.Add) bool {
 	if a.InvalidSelection != nil {
 		return *a.InvalidSelection
 	}

@@ -10,6 +10,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/noderesource"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/droprules"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/propose"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 )
@@ -27,12 +30,12 @@ func TestOnlyPlainNamesGoIntoCommands(t *testing.T) {
 		a := &attachment{Evidence: healthy()}
 		a.NADKey = name
 		for place, isUsed := range map[string]bool{
-			"a pod's owner":      grantee{evidence: *owned}.templatePatch("key", "value") != nil,
-			"a VM":               grantee{evidence: *vm}.templatePatch("key", "value") != nil,
-			"a NAD's owner":      Evidence{NADOwner: name}.networkPatches(map[string]any{"learn": "auto"}) != nil,
+			"a pod's owner":      propose.Grantee{Evidence: *owned}.TemplatePatch("key", "value") != nil,
+			"a VM":               propose.Grantee{Evidence: *vm}.TemplatePatch("key", "value") != nil,
+			"a NAD's owner":      propose.NetworkPatches(evidence.Evidence{NADOwner: name}, map[string]any{"learn": "auto"}) != nil,
 			"a physical network": strings.Contains(a.mapBridge("node1", name), name+":BRIDGE"),
 			"an entry's key":     strings.Contains(a.unconfirmed("silence").Advice(), name),
-			"a selected NAD":     strings.Contains(obstacleOf("resource", name, noderesource.CutOff).remedy, name),
+			"a selected NAD":     strings.Contains(ObstacleOf("resource", name, noderesource.CutOff).remedy, name),
 		} {
 			if isUsed != isPlain {
 				t.Errorf("%.20q as the name of %s: used in a command: %v, want %v", name, place, isUsed, isPlain)
@@ -53,7 +56,7 @@ func TestCommandIsWholeOrLeftOut(t *testing.T) {
 
 func TestProposedAnnotationKeepsItsQuotes(t *testing.T) {
 	for other, want := range map[string]string{"it's": `"wan":"it\u0027s"}'`, strings.Repeat("a", 3000): "after you have added that to the annotation"} {
-		e := withDropFrom(DropForeignAddress, "10.1.192.9")
+		e := withDropFrom(droprules.DropForeignAddress, "10.1.192.9")
 		e.Subject.Annotations[selection.VirtualAnnotation] = `{"wan": "` + other + `"}`
 		wantRemedies(t, e, "grant-virtual-ip", want)
 	}

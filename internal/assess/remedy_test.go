@@ -7,21 +7,22 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/tracerow"
 )
 
 func TestRemediesForTypos(t *testing.T) {
-	for want, change := range map[string]func(*Evidence){
-		`check that "ovn-dhcp-ipam node" is running`: func(e *Evidence) { e.Node = nil },
-		`if "ovn-dchp" is not the daemon's --plugin-type, correct type`: func(e *Evidence) {
+	for want, change := range map[string]func(*evidence.Evidence){
+		`check that "ovn-dhcp-ipam node" is running`: func(e *evidence.Evidence) { e.Node = nil },
+		`if "ovn-dchp" is not the daemon's --plugin-type, correct type`: func(e *evidence.Evidence) {
 			e.NADConfig = strings.Replace(lan, e.PluginType, "ovn-dchp", 1)
 			e.PluginType = "ovn-dchp"
 			e.Node = nil
 		},
-		"correct the network selection": func(e *Evidence) {
+		"correct the network selection": func(e *evidence.Evidence) {
 			failing(e, "", `pod default/web: network selection of default/lan: unknown field "ip": did you mean "ips"?`)
 		},
-		"correct the annotation or the network": func(e *Evidence) {
+		"correct the annotation or the network": func(e *evidence.Evidence) {
 			failing(e, "", `pod default/web: annotation ovn-dhcp-ipam/trunks: NIC "lan": only a VM can have a trunk`)
 			e.Node.Add.InvalidConfig = true
 		},

@@ -69,22 +69,9 @@ func (r Result) withRemedies(remedies ...finding.Remedy) Result {
 }
 
 // causedBy returns the result with further causes, and their remedies.
-func (r Result) causedBy(causes ...Cause) Result {
-	r.Finding = withCauses(r.Finding, causes...)
+func (r Result) causedBy(causes ...finding.Candidate) Result {
+	r.Finding = finding.WithCauses(r.Finding, causes...)
 	return r
-}
-
-func withCauses(f finding.Finding, causes ...Cause) finding.Finding {
-	for _, c := range causes {
-		f.Causes = append(slices.Clip(f.Causes), finding.Cause{Name: c.Name, Text: c.Text})
-		f.Remedies = append(slices.Clip(f.Remedies), finding.Remedy{Cause: c.Name, Text: c.Remedy})
-	}
-	return f
-}
-
-// unknownCause stands for the causes if no known one fits. next says what to look at.
-func unknownCause(next string) Cause {
-	return Cause{Name: finding.UnknownCause.Name, Text: finding.UnknownCause.Text, Remedy: next}
 }
 
 // advise returns the result with a step for a person, unless that is "".

@@ -15,6 +15,7 @@ import (
 	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/noderesource"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/trunk"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
@@ -23,41 +24,28 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// Placement is what the API says about the nodes to which a pending pod could go.
-type Placement struct {
-	// Nodes is complete unless NodesError is set.
-	Nodes      []*corev1.Node
-	NodesError error
-	// PodsError says why not all pods were counted.
-	PodsError error
-	// taken has the requests of the counted pods, by node.
-	taken map[string]map[corev1.ResourceName]int64
-	// guestNode has a running pod of the same VM, which KubeVirt's anti-affinity keeps a migration's target away from.
-	guestNode string
-}
-
 // AwaitsPlacement reports whether a pod is not scheduled yet, and requests a resource of ours.
 func AwaitsPlacement(pod *corev1.Pod) bool {
 	return pod.Spec.NodeName == "" && len(networkRequests(pod)) > 0
 }
 
-// Count notes what another pod takes from the pending one.
-func (p *Placement) Count(other, pending *corev1.Pod) {
+// CountRequests notes what another pod takes from the pending one.
+func CountRequests(p *evidence.Placement, other, pending *corev1.Pod) {
 	node := other.Spec.NodeName
 	if node == "" || podend.Completed(other) {
 		return
 	}
 	if podnet.SameVM(other, pending) && other.Status.Phase == corev1.PodRunning && isAwaitedTarget(pending) {
-		p.guestNode = node
+		p.GuestNode = node
 	}
-	if p.taken == nil {
-		p.taken = map[string]map[corev1.ResourceName]int64{}
+	if p.Taken == nil {
+		p.Taken = map[string]map[corev1.ResourceName]int64{}
 	}
-	if p.taken[node] == nil {
-		p.taken[node] = map[corev1.ResourceName]int64{}
+	if p.Taken[node] == nil {
+		p.Taken[node] = map[corev1.ResourceName]int64{}
 	}
 	for name, n := range networkRequests(other) {
-		p.taken[node][name] += n
+		p.Taken[node][name] += n
 	}
 }
 
@@ -73,11 +61,11 @@ func networkRequests(pod *corev1.Pod) map[corev1.ResourceName]int64 {
 }
 
 // exclusion says why a pod can't go to a node whatever its networks, or returns "". Affinities to pods are left to the scheduler.
-func (p *Placement) exclusion(pod *corev1.Pod, node *corev1.Node) string {
+func exclusion(p *evidence.Placement, pod *corev1.Pod, node *corev1.Node) string {
 	cordon := corev1.Taint{Key: corev1.TaintNodeUnschedulable, Effect: corev1.TaintEffectNoSchedule}
 	isSelected, _ := nodeaffinity.GetRequiredNodeAffinity(pod).Match(node) // An invalid term selects no node.
 	switch {
-	case node.Name == p.guestNode:
+	case node.Name == p.GuestNode:
 		return "the VM is already running"
 	case node.Spec.Unschedulable && keepsAway(cordon, pod):
 		return "scheduling is disabled"
@@ -103,10 +91,10 @@ func (a *attachment) shortage(requests map[corev1.ResourceName]int64, node *core
 	nadOf := map[corev1.ResourceName]string{a.NADResource: podnet.NADName(a.NADKey)}
 	for _, name := range slices.Sorted(maps.Keys(requests)) {
 		offer := noderesource.OfferOf(node, name)
-		if why := whyNotOffered(offer); why != "" {
-			return obstacleOf(name, nadOf[name], why), true
+		if why := WhyNotOffered(offer); why != "" {
+			return ObstacleOf(name, nadOf[name], why), true
 		}
-		if offer.Quantity-a.Placement.taken[node.Name][name] < requests[name] {
+		if offer.Quantity-a.Placement.Taken[node.Name][name] < requests[name] {
 			return obstacle{fmt.Sprintf("too little of %s is left for the pod, which requests %d", name, requests[name]), freePorts}, true
 		}
 	}
@@ -114,10 +102,10 @@ func (a *attachment) shortage(requests map[corev1.ResourceName]int64, node *core
 }
 
 // lacksOnlyTest reports whether a node has all that a pod requests, apart from the resources that it is still testing.
-func (p *Placement) lacksOnlyTest(requests map[corev1.ResourceName]int64, node *corev1.Node) bool {
+func lacksOnlyTest(p *evidence.Placement, requests map[corev1.ResourceName]int64, node *corev1.Node) bool {
 	for name, n := range requests {
 		offer := noderesource.OfferOf(node, name)
-		if whyNotOffered(offer) != noderesource.Testing && offer.Quantity-p.taken[node.Name][name] < n {
+		if WhyNotOffered(offer) != noderesource.Testing && offer.Quantity-p.Taken[node.Name][name] < n {
 			return false
 		}
 	}
@@ -125,7 +113,7 @@ func (p *Placement) lacksOnlyTest(requests map[corev1.ResourceName]int64, node *
 }
 
 // placementFindings returns the finding of a trace about a pod that our resources keep from all nodes, or nothing.
-func (a *attachment) placementFindings(p *Placement) []finding.Finding {
+func (a *attachment) placementFindings(p *evidence.Placement) []finding.Finding {
 	a.Placement = p
 	r := a.unscheduled()
 	if r.Reason != podevent.NoNodeForNetwork {
@@ -145,15 +133,15 @@ func (a *attachment) unscheduled() Result {
 	if p.NodesError != nil {
 		return r.alsoSeen("it requests a network's resource, but the nodes' offers were not read: %v", p.NodesError)
 	}
-	var short, excluded obstacles
+	var short, excluded Obstacles
 	var free []string
 	awaitsTest := false
 	for _, node := range p.Nodes {
-		if why := p.exclusion(a.Subject, node); why != "" {
-			excluded.add(obstacle{text: why}, node.Name)
+		if why := exclusion(p, a.Subject, node); why != "" {
+			excluded.Add(obstacle{text: why}, node.Name)
 		} else if o, isShort := a.shortage(requests, node); isShort {
-			short.add(o, node.Name)
-			awaitsTest = awaitsTest || p.lacksOnlyTest(requests, node)
+			short.Add(o, node.Name)
+			awaitsTest = awaitsTest || lacksOnlyTest(p, requests, node)
 		} else {
 			free = append(free, node.Name)
 		}
@@ -168,7 +156,7 @@ func (a *attachment) unscheduled() Result {
 	case len(short.order) > 0:
 		r = a.unschedulable(requests)
 	}
-	r.Finding = excluded.explain(short.explain(r.Finding))
+	r.Finding = excluded.Explain(short.Explain(r.Finding))
 	return r
 }
 

@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/noderesource"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/propose"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 )
@@ -20,11 +21,11 @@ const (
 	notAllocatable noderesource.Reason = "NotAllocatable"
 )
 
-// nodeNotReady says that a node gets no new workloads, whatever resources its Node still has.
-const nodeNotReady noderesource.Reason = "NodeNotReady"
+// NodeNotReady says that a node gets no new workloads, whatever resources its Node still has.
+const NodeNotReady noderesource.Reason = "NodeNotReady"
 
-// whyNotOffered returns "" if the scheduler sees the resource, whatever the node's daemon has decided since.
-func whyNotOffered(o noderesource.Offer) noderesource.Reason {
+// WhyNotOffered returns "" if the scheduler sees the resource, whatever the node's daemon has decided since.
+func WhyNotOffered(o noderesource.Offer) noderesource.Reason {
 	switch {
 	case o.Quantity > 0:
 		return ""
@@ -48,12 +49,12 @@ var offerObstacles = map[noderesource.Reason]obstacle{
 	noderesource.Full:      {"the port limit is reached", freePorts},
 	noderesource.Testing:   {"the first test of the network is under way", "wait for a minute"},
 	notReported:            {"the node daemon has not reported on it", "check that a network has this name in its annotation " + noderesource.NADAnnotation + ", and that the node runs a daemon that is newer than v0.6.0"},
-	nodeNotReady:           {"the node is not ready", "see the node's conditions: kubectl describe node"},
+	NodeNotReady:           {"the node is not ready", "see the node's conditions: kubectl describe node"},
 	notAllocatable:         {"the node daemon wants to offer it, but the Node's status doesn't have it", "if that lasts, see the logs of the node daemon and the kubelet"},
 }
 
-// obstacleOf describes why a node doesn't offer a resource. nad is a NAD that names it, or "" if none is known.
-func obstacleOf(name corev1.ResourceName, nad string, why noderesource.Reason) obstacle {
+// ObstacleOf describes why a node doesn't offer a resource. nad is a NAD that names it, or "" if none is known.
+func ObstacleOf(name corev1.ResourceName, nad string, why noderesource.Reason) obstacle {
 	o, isKnown := offerObstacles[why]
 	if !isKnown {
 		o = obstacle{fmt.Sprintf("the node daemon reports %.40q", why), "see the node daemon's log"}
@@ -65,13 +66,13 @@ func obstacleOf(name corev1.ResourceName, nad string, why noderesource.Reason) o
 	return o
 }
 
-// obstacles groups nodes, so that a large cluster takes no more lines than a small one.
-type obstacles struct {
+// Obstacles groups nodes, so that a large cluster takes no more lines than a small one.
+type Obstacles struct {
 	order []obstacle
 	nodes map[obstacle][]string
 }
 
-func (all *obstacles) add(o obstacle, nodes ...string) {
+func (all *Obstacles) Add(o obstacle, nodes ...string) {
 	if all.nodes == nil {
 		all.nodes = map[obstacle][]string{}
 	}
@@ -81,13 +82,13 @@ func (all *obstacles) add(o obstacle, nodes ...string) {
 	all.nodes[o] = append(all.nodes[o], nodes...)
 }
 
-// explain adds the obstacles and their remedies to a finding.
-func (all *obstacles) explain(f finding.Finding) finding.Finding {
+// Explain adds the obstacles and their remedies to a finding.
+func (all *Obstacles) Explain(f finding.Finding) finding.Finding {
 	for _, o := range all.order {
 		f.Observations = append(f.Observations, finding.Observation{Text: "on " + someNodes(all.nodes[o]) + ", " + o.text})
 		isListed := slices.ContainsFunc(f.Remedies, func(r finding.Remedy) bool { return r.Text == o.remedy })
 		if o.remedy != "" && !isListed {
-			f.Remedies = append(f.Remedies, manualStep(o.remedy))
+			f.Remedies = append(f.Remedies, propose.Step(o.remedy))
 		}
 	}
 	return f

@@ -14,7 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/noderesource"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
@@ -45,21 +45,21 @@ func makeMigrationTarget(pod *corev1.Pod) {
 }
 
 func TestPendingPod(t *testing.T) {
-	taint := func(effect corev1.TaintEffect, tolerations ...corev1.Toleration) func(*Evidence) {
-		return func(e *Evidence) {
+	taint := func(effect corev1.TaintEffect, tolerations ...corev1.Toleration) func(*evidence.Evidence) {
+		return func(e *evidence.Evidence) {
 			e.Placement.Nodes[0].Spec.Taints = []corev1.Taint{{Key: "control-plane", Effect: effect}}
 			e.Subject.Spec.Tolerations = tolerations
 		}
 	}
-	fill := func(phase corev1.PodPhase) func(*Evidence) {
-		return func(e *Evidence) {
+	fill := func(phase corev1.PodPhase) func(*evidence.Evidence) {
+		return func(e *evidence.Evidence) {
 			for range 40 {
-				e.Placement.Count(&corev1.Pod{Spec: corev1.PodSpec{NodeName: "good", Containers: requestingLAN(1)}, Status: corev1.PodStatus{Phase: phase}}, e.Subject)
+				CountRequests(e.Placement, &corev1.Pod{Spec: corev1.PodSpec{NodeName: "good", Containers: requestingLAN(1)}, Status: corev1.PodStatus{Phase: phase}}, e.Subject)
 			}
 		}
 	}
-	affinity := func(operator corev1.NodeSelectorOperator) func(*Evidence) {
-		return func(e *Evidence) {
+	affinity := func(operator corev1.NodeSelectorOperator) func(*evidence.Evidence) {
+		return func(e *evidence.Evidence) {
 			e.Placement.Nodes[1].Labels = map[string]string{"rack": "b"}
 			term := corev1.NodeSelectorTerm{MatchExpressions: []corev1.NodeSelectorRequirement{{Key: "rack", Operator: operator, Values: []string{"b"}}}}
 			required := &corev1.NodeSelector{NodeSelectorTerms: []corev1.NodeSelectorTerm{term}}
@@ -67,37 +67,39 @@ func TestPendingPod(t *testing.T) {
 		}
 	}
 	for name, test := range map[string]struct {
-		change       func(*Evidence)
+		change       func(*evidence.Evidence)
 		reason, text string
 	}{
-		"another cause":    {func(*Evidence) {}, podevent.PodNotRunning, "have room on good"},
+		"another cause":    {func(*evidence.Evidence) {}, podevent.PodNotRunning, "have room on good"},
 		"used up":          {fill(corev1.PodRunning), podevent.NoNodeForNetwork, "on good, too little"},
 		"completed pods":   {fill(corev1.PodSucceeded), podevent.PodNotRunning, "have room on good"},
-		"cordon":           {func(e *Evidence) { e.Placement.Nodes[0].Spec.Unschedulable = true }, podevent.NoNodeForNetwork, "nothing on the VLAN answers"},
+		"cordon":           {func(e *evidence.Evidence) { e.Placement.Nodes[0].Spec.Unschedulable = true }, podevent.NoNodeForNetwork, "nothing on the VLAN answers"},
 		"taint":            {taint(corev1.TaintEffectNoSchedule), podevent.NoNodeForNetwork, "doesn't tolerate the taint control-plane"},
-		"first test":       {func(e *Evidence) { e.Placement.Nodes[0] = nodeWithLAN("good", noderesource.Testing) }, podevent.PodStarting, "wait for a minute"},
-		"cut off":          {func(e *Evidence) { e.Placement.Nodes = e.Placement.Nodes[1:] }, podevent.NoNodeForNetwork, `trace network default/lan"`},
+		"first test":       {func(e *evidence.Evidence) { e.Placement.Nodes[0] = nodeWithLAN("good", noderesource.Testing) }, podevent.PodStarting, "wait for a minute"},
+		"cut off":          {func(e *evidence.Evidence) { e.Placement.Nodes = e.Placement.Nodes[1:] }, podevent.NoNodeForNetwork, `trace network default/lan"`},
 		"weak taint":       {taint(corev1.TaintEffectPreferNoSchedule), podevent.PodNotRunning, "have room on good"},
 		"tolerated taint":  {taint(corev1.TaintEffectNoExecute, corev1.Toleration{Key: "control-plane"}), podevent.PodNotRunning, "have room on good"},
-		"no mapping":       {func(e *Evidence) { e.Placement.Nodes[0] = nodeWithLAN("good", noderesource.NoMapping) }, podevent.NoNodeForNetwork, "an existing bridge"},
-		"no node selected": {func(e *Evidence) { e.Subject.Spec.NodeSelector = map[string]string{"a": "b"} }, podevent.PodNotRunning, "nodeSelector"},
+		"no mapping":       {func(e *evidence.Evidence) { e.Placement.Nodes[0] = nodeWithLAN("good", noderesource.NoMapping) }, podevent.NoNodeForNetwork, "an existing bridge"},
+		"no node selected": {func(e *evidence.Evidence) { e.Subject.Spec.NodeSelector = map[string]string{"a": "b"} }, podevent.PodNotRunning, "nodeSelector"},
 		"a cut-off rack":   {affinity(corev1.NodeSelectorOpIn), podevent.NoNodeForNetwork, "node affinity"},
 		"any other rack":   {affinity(corev1.NodeSelectorOpNotIn), podevent.PodNotRunning, "have room on good"},
-		"older daemon":     {func(e *Evidence) { e.Placement.Nodes[0] = &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "old"}} }, podevent.NoNodeForNetwork, "has not reported"},
-		"newer daemon":     {func(e *Evidence) { e.Placement.Nodes[0] = nodeWithLAN("good", "Novel") }, podevent.NoNodeForNetwork, `reports "Novel"`},
-		"unread nodes":     {func(e *Evidence) { e.Placement.NodesError = errors.New("forbidden") }, podevent.PodNotRunning, "were not read: forbidden"},
-		"unread pods":      {func(e *Evidence) { e.Placement.PodsError = errors.New("forbidden") }, podevent.PodNotRunning, "may have used them up"},
-		"wrong name": {func(e *Evidence) {
+		"older daemon": {func(e *evidence.Evidence) {
+			e.Placement.Nodes[0] = &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "old"}}
+		}, podevent.NoNodeForNetwork, "has not reported"},
+		"newer daemon": {func(e *evidence.Evidence) { e.Placement.Nodes[0] = nodeWithLAN("good", "Novel") }, podevent.NoNodeForNetwork, `reports "Novel"`},
+		"unread nodes": {func(e *evidence.Evidence) { e.Placement.NodesError = errors.New("forbidden") }, podevent.PodNotRunning, "were not read: forbidden"},
+		"unread pods":  {func(e *evidence.Evidence) { e.Placement.PodsError = errors.New("forbidden") }, podevent.PodNotRunning, "may have used them up"},
+		"wrong name": {func(e *evidence.Evidence) {
 			e.NADResource = "ovn-dhcp-ipam.io/lan"
 			e.Subject.Spec.Containers[0].Resources.Limits = corev1.ResourceList{e.NADResource: resource.MustParse("1")}
 		}, podevent.NoNodeForNetwork, "must be " + string(lanResource)},
-		"migration": {func(e *Evidence) {
+		"migration": {func(e *evidence.Evidence) {
 			makeMigrationTarget(e.Subject)
 			source := e.Subject.DeepCopy()
 			source.UID = "source"
 			source.Spec.NodeName = "good"
 			source.Status.Phase = corev1.PodRunning
-			e.Placement.Count(source, e.Subject)
+			CountRequests(e.Placement, source, e.Subject)
 		}, podevent.NoNodeForNetwork, "virtctl migrate-cancel -n default db"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -106,7 +108,7 @@ func TestPendingPod(t *testing.T) {
 			e.Subject.Annotations = nil
 			e.Subject.Spec = corev1.PodSpec{Containers: requestingLAN(1)}
 			e.NADResource = lanResource
-			e.Placement = &Placement{Nodes: []*corev1.Node{nodeWithLAN("good", "")}}
+			e.Placement = &evidence.Placement{Nodes: []*corev1.Node{nodeWithLAN("good", "")}}
 			for i := range 100 {
 				e.Placement.Nodes = append(e.Placement.Nodes, nodeWithLAN(fmt.Sprint("bad", i), noderesource.CutOff))
 			}
@@ -116,7 +118,7 @@ func TestPendingPod(t *testing.T) {
 				t.Errorf("got %+v, want one short %s with %q", got, test.reason, test.text)
 			}
 			listed := Around(e.Subject, e.NADKey, Surroundings{Placement: e.Placement}, nil)
-			if hasReason(listed, podevent.NoNodeForNetwork) != isFault(got[0]) {
+			if hasReason(listed, podevent.NoNodeForNetwork) != IsFault(got[0]) {
 				t.Errorf("status has %+v, but trace has %+v", listed, got)
 			}
 		})
@@ -163,16 +165,16 @@ func TestResourceOfRunningPod(t *testing.T) {
 
 func TestRefusedMigrationNamesCancel(t *testing.T) {
 	for name, test := range map[string]struct {
-		change func(*Evidence)
+		change func(*evidence.Evidence)
 		want   int
 	}{
-		"cut off":      {func(*Evidence) {}, 1},
-		"no mapping":   {func(e *Evidence) { e.Node.MappingError = "no bridge" }, 1},
-		"no migration": {func(e *Evidence) { delete(e.Subject.Labels, "kubevirt.io/migrationJobUID") }, 0},
-		"invalid name": {func(e *Evidence) { e.Subject.Labels["vm.kubevirt.io/name"] = "db; true" }, 0},
+		"cut off":      {func(*evidence.Evidence) {}, 1},
+		"no mapping":   {func(e *evidence.Evidence) { e.Node.MappingError = "no bridge" }, 1},
+		"no migration": {func(e *evidence.Evidence) { delete(e.Subject.Labels, "kubevirt.io/migrationJobUID") }, 0},
+		"invalid name": {func(e *evidence.Evidence) { e.Subject.Labels["vm.kubevirt.io/name"] = "db; true" }, 0},
 	} {
 		e := healthy()
-		failing(e, StepCheckSite, "refused")
+		failing(e, evidence.StepCheckSite, "refused")
 		makeMigrationTarget(e.Subject)
 		test.change(e)
 		record := Record{Pod: e.Subject, NADKey: e.NADKey, Events: []Event{{Reason: podevent.FailedCreatePodSandBox, origin: fromNode}}}
@@ -203,38 +205,6 @@ func TestCancelOfMigrationThatKubeVirtRepeats(t *testing.T) {
 		got := fmt.Sprint((&attachment{Evidence: e}).cancelRemedies())
 		if strings.Contains(got, "kubectl cordon "+test.node) != test.cordons || strings.Contains(got, "migrate-cancel") != test.cancels {
 			t.Errorf("%+v: got %s", test, got)
-		}
-	}
-}
-
-func TestLostNodeOffersNothing(t *testing.T) {
-	node := nodeWithLAN("lost", "")
-	node.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionUnknown}}
-	got := offersOn([]*corev1.Node{node}, []corev1.ResourceName{lanResource})[0]
-	if len(got.OfferedBy) > 0 || len(got.NotOfferedBy[nodeNotReady]) != 1 {
-		t.Errorf("got %+v", got)
-	}
-}
-
-func TestHealthOfResources(t *testing.T) {
-	for _, test := range []struct {
-		named corev1.ResourceName
-		first noderesource.Reason
-		want  HealthState
-	}{
-		{lanResource, "", Healthy},
-		{lanResource, noderesource.Testing, NotReady},
-		{lanResource, noderesource.Full, Unhealthy},
-		{"", noderesource.Full, Healthy},
-		{"ovn-dhcp-ipam.io/lan", "", Unhealthy},
-	} {
-		got := OfCluster(Cluster{
-			Nodes:        []*corev1.Node{nodeWithLAN("n1", test.first), nodeWithLAN("n2", noderesource.CutOff)},
-			NADs:         map[string]nadconfig.Config{"default/lan": nadconfig.Read("default/lan", lan, "")},
-			NADResources: map[string]corev1.ResourceName{"default/lan": test.named},
-		})
-		if got.State != test.want || (len(got.Resources) == 1) != (test.named == lanResource) {
-			t.Errorf("%+v: got %+v", test, got)
 		}
 	}
 }

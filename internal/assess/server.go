@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/trunk"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
@@ -80,7 +81,7 @@ func (a *attachment) servers() Result {
 func (a *attachment) judgeServersFor(client dhcpClient) Result {
 	f := a.serverFacts()
 	f.client = client
-	other := a.workloadWithNeighbor()
+	other := a.WorkloadWithNeighbor()
 	f.neighbor = other.Neighbor
 	f.neighborIsBorrowed = true
 	for _, n := range a.Compared {
@@ -88,9 +89,9 @@ func (a *attachment) judgeServersFor(client dhcpClient) Result {
 			f.others.add(n, true)
 			continue
 		}
-		f.siteAnswers = f.siteAnswers || n.hasNeighbor()
-		f.lacksNeighbor = n.lacksNeighbor()
-		f.cutOff = cmp.Or(f.cutOff, attachmentOf(a.now, Evidence{Node: n}).cutOff())
+		f.siteAnswers = f.siteAnswers || n.HasNeighbor()
+		f.lacksNeighbor = n.LacksNeighbor()
+		f.cutOff = cmp.Or(f.cutOff, attachmentOf(a.now, evidence.Evidence{Node: n}).cutOff())
 	}
 	if f.others == (nodesSummary{}) && other.ReachesSite && other.Node != a.Node.Name { // The entry stands in for that node's answer.
 		f.others.connected = 1
@@ -103,14 +104,14 @@ func (a *attachment) serverFacts() serverFacts {
 	n := a.Node
 	f := serverFacts{
 		conf: a.conf, network: a.Evidence, hasSurveyed: true, answers: n.Servers.Servers, elsewhere: n.Elsewhere,
-		holdersServer: n.holdersServer(), siteAnswers: a.siteAnswers(), cutOff: a.cutOff(), movedFrom: n.MovedFrom,
+		holdersServer: n.HoldersServer(), siteAnswers: a.siteAnswers(), cutOff: a.cutOff(), movedFrom: n.MovedFrom,
 	}
 	if n.LeaseHolder != nil {
 		f.leaseNode = n.Name
 		f.ignoresHolder = n.LeaseHolder.SilentServer.IsValid()
 	}
 	f.isUnused = a.Controller != nil && a.Controller.SegmentUnused
-	for _, other := range a.otherWorkloads() {
+	for _, other := range a.OtherWorkloads() {
 		if other.HasGotLease {
 			f.leaseNode = cmp.Or(f.leaseNode, other.Node)
 		}
@@ -138,7 +139,7 @@ func (a *attachment) cutOff() *Result {
 // dhcpClient describes the attachment as a client of the servers.
 func (a *attachment) dhcpClient() dhcpClient {
 	d := a.entry.DHCP
-	var exchange Exchange
+	var exchange evidence.Exchange
 	if a.add != nil && a.add.DHCP != nil {
 		exchange = *a.add.DHCP
 	}

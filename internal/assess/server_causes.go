@@ -7,16 +7,19 @@ import (
 	"fmt"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/noderesource"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/propose"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 )
 
 // HiddenLeaseAdvice names the server setting with which an ADD finds the lease of any guest.
 const HiddenLeaseAdvice = `ISC dhcpd finds a guest's earlier lease by MAC address only if "ignore-client-uids true;" was set when the guest last got or renewed it`
 
-var dhcpFilter = Cause{"dhcp-filter", "DHCP is dropped between this node and the server", "check DHCP snooping, the filters and the relay of the node's switch"}
+var dhcpFilter = finding.Candidate{Name: "dhcp-filter", Text: "DHCP is dropped between this node and the server",
+	Remedy: "check DHCP snooping, the filters and the relay of the node's switch"}
 
-func (f serverFacts) serverDown() Cause {
-	cause := ServerDown
+func (f serverFacts) serverDown() finding.Candidate {
+	cause := finding.ServerDown
 	if f.leaseNode == "" && !f.hasLeases && !f.client.wasServed {
 		cause.Remedy += "; if the VLAN is meant to have no server, set ipam.ipv4 to static"
 	}
@@ -24,8 +27,8 @@ func (f serverFacts) serverDown() Cause {
 }
 
 // noAddress is one cause, since a client can't tell a full pool from a server that doesn't know it.
-func (f serverFacts) noAddress() Cause {
-	cause := NoAddress
+func (f serverFacts) noAddress() finding.Candidate {
+	cause := finding.NoAddress
 	if !f.client.wasServed {
 		cause.Remedy = "register " + f.client.macText + " with the server, or enlarge its pool"
 		cause.Text += f.classClause()
@@ -47,11 +50,11 @@ func (f serverFacts) classClause() string {
 	return ", or it needs the guest's vendor or user class, which ipam.provide can send"
 }
 
-func (f serverFacts) switchPort() Cause { return missingVLAN(f.conf.VLANID) }
+func (f serverFacts) switchPort() finding.Candidate { return missingVLAN(f.conf.VLANID) }
 
 // missingVLAN is the cause for a node that gets no reply on a VLAN, although others do.
-func missingVLAN(vlan int) Cause {
-	cause := SwitchPort
+func missingVLAN(vlan int) finding.Candidate {
+	cause := finding.SwitchPort
 	cause.Remedy = fmt.Sprintf("add VLAN %d to the node's switch port, and check that the bridge has the right uplink", vlan)
 	if vlan == 0 {
 		cause.Remedy = "check the native VLAN of the node's switch port, and that the bridge has the right uplink"
@@ -59,9 +62,9 @@ func missingVLAN(vlan int) Cause {
 	return cause
 }
 
-func (f serverFacts) wrongVLAN() Cause {
-	return Cause{"wrong-vlan", "vlanID doesn't match the node's switch port, which lacks that VLAN or tags it differently",
-		"add the VLAN to the node's switch port, or " + f.network.ChangeNetwork("vlanID")}
+func (f serverFacts) wrongVLAN() finding.Candidate {
+	return finding.Candidate{Name: "wrong-vlan", Text: "vlanID doesn't match the node's switch port, which lacks that VLAN or tags it differently",
+		Remedy: "add the VLAN to the node's switch port, or " + ChangeNetwork(*f.network, "vlanID")}
 }
 
 // withVLANPatch adds the remedy that moves the network to a VLAN on which a server answers. Only a person knows whether the
@@ -73,7 +76,7 @@ func (f serverFacts) withVLANPatch(r Result, vlan int) Result {
 		value = nil
 		text = fmt.Sprintf("remove vlanID, but only if %d is the switch ports' native VLAN", f.conf.VLANID)
 	}
-	patches := f.network.networkPatches(map[string]any{"vlanID": value})
+	patches := propose.NetworkPatches(*f.network, map[string]any{"vlanID": value})
 	if len(patches) == 0 || f.client.isOnTrunk || !f.isUnused {
 		return r
 	}
@@ -81,13 +84,13 @@ func (f serverFacts) withVLANPatch(r Result, vlan int) Result {
 		text += "; also change the VLAN in the annotation " + noderesource.NADAnnotation + ", and in the workloads that request this resource"
 		patches = nil
 	}
-	remedy := changeVLAN.with(text, patches...)
+	remedy := propose.ChangeVLAN.With(text, patches...)
 	remedy.Cause = f.wrongVLAN().Name
 	return r.withRemedies(remedy)
 }
 
 // unprovenVLAN is the cause for a VLAN on which nothing is known to have answered this node.
-func (f serverFacts) unprovenVLAN() Cause {
+func (f serverFacts) unprovenVLAN() finding.Candidate {
 	if f.workingNode != "" {
 		return f.switchPort()
 	}
@@ -95,9 +98,10 @@ func (f serverFacts) unprovenVLAN() Cause {
 }
 
 var (
-	noVLAN = Cause{"wrong-vlan", "vlanID is wrong, or the node's switch port lacks that VLAN or filters MAC addresses",
-		"check vlanID, that the node's switch port has the VLAN, and that there is no " + MACFilter.Text}
-	wayToRelayedServer = Cause{Tunnel.Name, "the tunnel to the active gateway node is broken, or that node doesn't reach the site", Tunnel.Remedy + "; then " + GatewayUplink.Remedy}
+	noVLAN = finding.Candidate{Name: "wrong-vlan", Text: "vlanID is wrong, or the node's switch port lacks that VLAN or filters MAC addresses",
+		Remedy: "check vlanID, that the node's switch port has the VLAN, and that there is no " + finding.MACFilter.Text}
+	wayToRelayedServer = finding.Candidate{Name: finding.Tunnel.Name, Text: "the tunnel to the active gateway node is broken, or that node doesn't reach the site",
+		Remedy: finding.Tunnel.Remedy + "; then " + finding.GatewayUplink.Remedy}
 )
 
 func (f serverFacts) checkScope() string {

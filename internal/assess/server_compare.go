@@ -7,54 +7,27 @@ import (
 	"cmp"
 	"net/netip"
 	"slices"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 )
 
 // smallestMTU is the size of packets that every IPv4 host takes (RFC 791).
 const smallestMTU = 576
 
-// OtherWorkload is another workload on a segment.
-type OtherWorkload struct {
-	Node string `json:"node"`
-	// HasGotLease says that a DHCP server on the segment has served it.
-	HasGotLease bool `json:"hasGotLease,omitempty"`
-	// Neighbor is its gateway, or else a DHCP server in its subnet. It is the zero Addr if there is neither, or if the site
-	// ignores the nodes' probes.
-	Neighbor netip.Addr `json:"neighbor,omitzero"`
-	// ReachesSite is the verdict in its entry.
-	ReachesSite bool `json:"reachesSite,omitempty"`
-}
-
-func (e Evidence) otherWorkloads() []OtherWorkload {
-	if e.Controller == nil {
-		return nil
-	}
-	return e.Controller.OtherWorkloads
-}
-
-// workloadWithNeighbor returns the first other workload that names a host on the VLAN, or the zero value.
-func (e Evidence) workloadWithNeighbor() OtherWorkload {
-	for _, other := range e.otherWorkloads() {
-		if other.Neighbor.Is4() && e.Overlay == nil {
-			return other
-		}
-	}
-	return OtherWorkload{}
-}
-
 // ServerQuestions returns, by node, the questions whose answers belong in Evidence.Compared. The nodes of other workloads look
 // for the server, and all send an ARP probe to the gateway of one. That tells a stopped server from a missing VLAN.
-func ServerQuestions(e Evidence) map[string]Question {
+func ServerQuestions(e evidence.Evidence) map[string]evidence.Question {
 	n := e.Node
-	if n == nil || !e.ExpectsServer() || n.Address.IsValid() || !n.hasSurveyed() || len(n.Servers.Servers) > 0 || n.holdersServer().IsValid() {
+	if n == nil || !e.ExpectsServer() || n.Address.IsValid() || !n.HasSurveyed() || len(n.Servers.Servers) > 0 || n.HoldersServer().IsValid() {
 		return nil
 	}
 	q := e.Question
-	q.Pod = NoPod
+	q.Pod = evidence.NoPod
 	q.Packet = false
-	neighbor := e.workloadWithNeighbor().Neighbor
-	questions := map[string]Question{}
-	for i, other := range e.otherWorkloads() {
-		q.Network = &NetworkQuestion{Client: i, Neighbor: neighbor}
+	neighbor := e.WorkloadWithNeighbor().Neighbor
+	questions := map[string]evidence.Question{}
+	for i, other := range e.OtherWorkloads() {
+		q.Network = &evidence.NetworkQuestion{Client: i, Neighbor: neighbor}
 		questions[other.Node] = q
 	}
 	delete(questions, n.Name)
@@ -62,7 +35,7 @@ func ServerQuestions(e Evidence) map[string]Question {
 		return questions
 	}
 	q.StaticOnly = true // The node has looked for servers already.
-	q.Network = &NetworkQuestion{Neighbor: neighbor}
+	q.Network = &evidence.NetworkQuestion{Neighbor: neighbor}
 	if n.Reachability == nil || !n.Reachability.Peer.IsValid() {
 		q.Network.MTU = smallestMTU // Now that the node knows a host, it can test the way to the site.
 	}
@@ -77,23 +50,23 @@ type nodesSummary struct {
 	// connected is the number of nodes that the question's neighbor has answered.
 	connected int
 	// holder is a node on which a server answers a pod that has a lease, or nil.
-	holder *Node
+	holder *evidence.Node
 	// offered is an address that a server has offered.
 	offered netip.Addr
 }
 
 // add counts a node's answer. wasToSurvey says that its question was to look for servers.
-func (s *nodesSummary) add(n *Node, wasToSurvey bool) {
+func (s *nodesSummary) add(n *evidence.Node, wasToSurvey bool) {
 	switch {
 	case len(n.Servers.Servers) > 0:
 		s.served++
-	case wasToSurvey && n.hasSurveyed():
+	case wasToSurvey && n.HasSurveyed():
 		s.unserved++
 	}
-	if n.hasNeighbor() {
+	if n.HasNeighbor() {
 		s.connected++
 	}
-	if n.holdersServer().IsValid() {
+	if n.HoldersServer().IsValid() {
 		s.holder = cmp.Or(s.holder, n)
 	}
 	for _, server := range n.Servers.Servers {
@@ -101,26 +74,6 @@ func (s *nodesSummary) add(n *Node, wasToSurvey bool) {
 	}
 }
 
-// hasSurveyed reports whether the node could send its requests to find the DHCP servers.
-func (n *Node) hasSurveyed() bool {
-	return n.VSwitchError == "" && n.MappingError == "" && n.Servers.Error == ""
-}
-
-func (n *Node) hasNeighbor() bool { return n.Network != nil && len(n.Network.Neighbors) > 0 }
-
-// lacksNeighbor reports whether the node has asked in vain for the neighbor that its question has named.
-func (n *Node) lacksNeighbor() bool {
-	return n.Network != nil && n.Bridge != "" && n.Network.NeighborError == "" && !n.hasNeighbor()
-}
-
-// holdersServer returns the DHCP server that has answered a pod with a lease, or the zero Addr.
-func (n *Node) holdersServer() netip.Addr {
-	if n.LeaseHolder == nil || len(n.LeaseHolder.From) == 0 {
-		return netip.Addr{}
-	}
-	return n.LeaseHolder.From[0]
-}
-
-func offersOf(servers []Server) []Server {
-	return slices.DeleteFunc(slices.Clone(servers), func(s Server) bool { return !s.Offer.IsValid() })
+func offersOf(servers []evidence.Server) []evidence.Server {
+	return slices.DeleteFunc(slices.Clone(servers), func(s evidence.Server) bool { return !s.Offer.IsValid() })
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/uplink"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
@@ -21,13 +22,13 @@ import (
 type serverFacts struct {
 	conf *podnet.NetConf
 	// network has the NAD, for the remedies that change it.
-	network *Evidence
+	network *evidence.Evidence
 	client  dhcpClient
 
 	// hasSurveyed says that the node has posed as a new client. answers are the replies, and elsewhere those on other VLANs.
 	hasSurveyed bool
-	answers     []Server
-	elsewhere   map[int]Servers
+	answers     []evidence.Server
+	elsewhere   map[int]evidence.Servers
 	// holdersServer is the server that has answered a pod with a lease on this node.
 	holdersServer netip.Addr
 	// ignoresHolder says that the server has answered no such pod on any node, which rules out a mere lack of addresses.
@@ -100,20 +101,22 @@ func (f serverFacts) judge() Result {
 	return f.explainSilence()
 }
 
-func (f serverFacts) where() string { return segment(f.conf.PhysicalNetworkName, f.conf.VLANID) }
+func (f serverFacts) where() string {
+	return evidence.SegmentName(f.conf.PhysicalNetworkName, f.conf.VLANID)
+}
 
 func (f serverFacts) relay() (router topology.Router, isRelayed bool) {
 	return topology.RouterOf(f.conf)
 }
 
 // judgeOffers allows for failover pairs, and for VLANs with several subnets.
-func (f serverFacts) judgeOffers(offers []Server) Result {
-	all := describeOffers(offers)
+func (f serverFacts) judgeOffers(offers []evidence.Server) Result {
+	all := evidence.DescribeOffers(offers)
 	_, isRelayed := f.relay()
 	switch {
 	case isRelayed:
 		return ok("%s through the relay", all)
-	case slices.ContainsFunc(offers, func(s Server) bool { return s.Offer.Masked() != offers[0].Offer.Masked() }):
+	case slices.ContainsFunc(offers, func(s evidence.Server) bool { return s.Offer.Masked() != offers[0].Offer.Masked() }):
 		const remedy = "nothing if the VLAN is meant to have these subnets; otherwise find the server that doesn't belong there by its address, and take it off the network"
 		return warning(podevent.DHCPServersDiffer, "%d DHCP servers with different subnets answer on %s: %s", len(offers), f.where(), all).advise(remedy)
 	case len(offers) > 1:
@@ -170,15 +173,7 @@ func (f serverFacts) silence() string {
 	return "no DHCP server answers on " + f.where()
 }
 
-func describeOffers(offers []Server) string {
-	var parts []string
-	for _, s := range offers {
-		parts = append(parts, fmt.Sprintf("%s offers an address in %s", s.Address, s.Offer.Masked()))
-	}
-	return plaintext.FirstFew(parts, 4)
-}
-
-func serverAddresses(servers []Server) (all []netip.Addr) {
+func serverAddresses(servers []evidence.Server) (all []netip.Addr) {
 	for _, s := range servers {
 		all = append(all, s.Address)
 	}

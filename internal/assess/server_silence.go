@@ -10,20 +10,22 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
 // explainMissingOffer says how the node knows that a server runs, and why that server may make no offer.
-func (f serverFacts) explainMissingOffer() (seen string, causes []Cause) {
+func (f serverFacts) explainMissingOffer() (seen string, causes []finding.Candidate) {
 	if router, isRelayed := f.relay(); isRelayed {
 		// OVN drops an offer with another server identifier, which looks the same as none.
-		scope := Cause{"wrong-scope", "the DHCP server has no fitting scope for the network", f.checkScope()}
-		return fmt.Sprintf("DHCP server %s answers through the relay, but no offer arrives", router.Server), []Cause{f.noAddress(), scope}
+		scope := finding.Candidate{Name: "wrong-scope", Text: "the DHCP server has no fitting scope for the network", Remedy: f.checkScope()}
+		return fmt.Sprintf("DHCP server %s answers through the relay, but no offer arrives", router.Server), []finding.Candidate{f.noAddress(), scope}
 	}
 	if len(f.answers) > 0 {
 		servers := describeHosts(serverAddresses(f.answers))
-		return fmt.Sprintf("DHCP server %s answers on %s, but offers no address to an unknown client", servers, f.where()), []Cause{f.noAddress()}
+		return fmt.Sprintf("DHCP server %s answers on %s, but offers no address to an unknown client", servers, f.where()), []finding.Candidate{f.noAddress()}
 	}
 	answered := "a pod that has a lease"
 	ignored := "unknown clients"
@@ -36,10 +38,10 @@ func (f serverFacts) explainMissingOffer() (seen string, causes []Cause) {
 	}
 	server := f.holdersServer
 	if !server.IsValid() {
-		server = f.others.holder.holdersServer()
+		server = f.others.holder.HoldersServer()
 		answered = "a pod on node " + f.others.holder.Name
 	}
-	return fmt.Sprintf("DHCP server %s answers %s, but ignores %s", server, answered, ignored), []Cause{f.noAddress(), MACFilter}
+	return fmt.Sprintf("DHCP server %s answers %s, but ignores %s", server, answered, ignored), []finding.Candidate{f.noAddress(), finding.MACFilter}
 }
 
 // explainSilence narrows down why no server answers. What nodes see now counts for more than history, and that for more than a
@@ -53,15 +55,15 @@ func (f serverFacts) explainSilence() Result {
 	case hasMoved && !f.siteAnswers:
 		return f.explainOtherTag(vlan)
 	case f.others.served > 0 && f.siteAnswers:
-		return f.silentAlthough(f.servedElsewhere()+", and the site answers this node", dhcpFilter, MACFilter)
+		return f.silentAlthough(f.servedElsewhere()+", and the site answers this node", dhcpFilter, finding.MACFilter)
 	case f.others.served > 0:
-		return f.silentAlthough(f.servedElsewhere(), f.switchPort(), MACFilter)
+		return f.silentAlthough(f.servedElsewhere(), f.switchPort(), finding.MACFilter)
 	case f.siteAnswers:
 		return f.withHistory(f.silentAlthough("the node has the VLAN: another host there answers", f.causesFromServerTo(dhcpFilter)...))
 	case f.lacksNeighbor && f.others.connected > 0:
 		return f.explainSilentNeighbor()
 	case f.others.holder != nil:
-		return f.silentAlthough("one answers a pod on node "+f.others.holder.Name, f.switchPort(), f.noAddress(), MACFilter)
+		return f.silentAlthough("one answers a pod on node "+f.others.holder.Name, f.switchPort(), f.noAddress(), finding.MACFilter)
 	case f.movedFrom != nil && f.leaseNode == "" && f.workingNode == "":
 		return f.silent().alsoSeen("%s", describeEdit(f.movedFrom)).causedBy(wrongEdit(f.movedFrom), f.serverDown())
 	case f.client.wasServed && !f.client.isStarting, f.leaseNode != "", f.hasLeases, f.ignoresHolder:
@@ -74,10 +76,10 @@ func (f serverFacts) explainSilence() Result {
 
 func (f serverFacts) explainSilentRelay() Result {
 	router, _ := f.relay()
-	server := Cause{ServerDown.Name, "the DHCP server is down, or its replies don't reach the relay", checkRelayedServer(router)}
+	server := finding.Candidate{Name: finding.ServerDown.Name, Text: "the DHCP server is down, or its replies don't reach the relay", Remedy: checkRelayedServer(router)}
 	switch {
 	case f.others.served > 0:
-		return f.silentAlthough(f.servedElsewhere(), Tunnel)
+		return f.silentAlthough(f.servedElsewhere(), finding.Tunnel)
 	case f.siteAnswers && (f.client.wasServed || f.leaseNode != ""):
 		return f.withHistory(f.silentAlthough("the router's next hop answers", server))
 	case f.siteAnswers:
@@ -86,11 +88,11 @@ func (f serverFacts) explainSilentRelay() Result {
 	return f.withHistory(f.silent(server, f.noAddress(), wayToRelayedServer))
 }
 
-func (f serverFacts) silent(causes ...Cause) Result {
+func (f serverFacts) silent(causes ...finding.Candidate) Result {
 	return failed(podevent.DHCPServerSilent, "%s", f.silence()).causedBy(causes...)
 }
 
-func (f serverFacts) silentAlthough(contrast string, causes ...Cause) Result {
+func (f serverFacts) silentAlthough(contrast string, causes ...finding.Candidate) Result {
 	return failed(podevent.DHCPServerSilent, "%s, although %s", f.silence(), contrast).causedBy(causes...)
 }
 
@@ -122,8 +124,8 @@ func (f serverFacts) withHistory(r Result) Result {
 }
 
 // causesFromServerTo returns the causes at the server, and then one at this node unless other nodes have the same fault.
-func (f serverFacts) causesFromServerTo(atNode Cause) []Cause {
-	causes := []Cause{f.serverDown()}
+func (f serverFacts) causesFromServerTo(atNode finding.Candidate) []finding.Candidate {
+	causes := []finding.Candidate{f.serverDown()}
 	if (!f.client.wasServed || f.client.isStarting) && !f.ignoresHolder { // A stopped workload may have lost its address to another.
 		causes = append(causes, f.noAddress())
 	}
@@ -137,16 +139,16 @@ func (f serverFacts) explainSilentNeighbor() Result {
 	r := f.silent().alsoSeen("%s doesn't answer ARP either, although it answers on %s", f.neighbor, plaintext.Count(f.others.connected, "other node"))
 	if f.neighborIsBorrowed && f.others.unserved > 0 && f.others.holder == nil {
 		// A stopped server at a site that routes to each rack looks like a missing VLAN at one that ignores unknown clients.
-		return r.alsoSeen("no DHCP server answers there either").causedBy(f.serverDown(), f.switchPort(), MACFilter)
+		return r.alsoSeen("no DHCP server answers there either").causedBy(f.serverDown(), f.switchPort(), finding.MACFilter)
 	}
-	return r.causedBy(f.switchPort(), MACFilter)
+	return r.causedBy(f.switchPort(), finding.MACFilter)
 }
 
 // vlanWithOwnSubnet returns another VLAN on which a server offers the subnet that this network is known to have.
 func (f serverFacts) vlanWithOwnSubnet() (vlan int, found bool) {
 	known := []netip.Addr{f.client.former, f.neighbor, f.others.offered}
 	for _, vlan := range slices.Sorted(maps.Keys(f.elsewhere)) {
-		if slices.ContainsFunc(f.elsewhere[vlan].Servers, func(s Server) bool { return slices.ContainsFunc(known, s.Offer.Contains) }) {
+		if slices.ContainsFunc(f.elsewhere[vlan].Servers, func(s evidence.Server) bool { return slices.ContainsFunc(known, s.Offer.Contains) }) {
 			return vlan, true
 		}
 	}
@@ -155,10 +157,11 @@ func (f serverFacts) vlanWithOwnSubnet() (vlan int, found bool) {
 
 // explainOtherTag proposes no change to a network that may work on other nodes.
 func (f serverFacts) explainOtherTag(vlan int) Result {
-	there := segment(f.conf.PhysicalNetworkName, vlan)
+	there := evidence.SegmentName(f.conf.PhysicalNetworkName, vlan)
 	r := f.silentAlthough("the network's subnet is offered on " + there)
 	if f.others.served > 0 || f.others.connected > 0 || f.leaseNode != "" || f.workingNode != "" {
-		return r.causedBy(Cause{SwitchPort.Name, "the node's switch port tags the VLAN differently than the network does", "correct the native and tagged VLANs of the node's switch port"})
+		return r.causedBy(finding.Candidate{Name: finding.SwitchPort.Name, Text: "the node's switch port tags the VLAN differently than the network does",
+			Remedy: "correct the native and tagged VLANs of the node's switch port"})
 	}
 	return f.withVLANPatch(r.causedBy(f.wrongVLAN()), vlan)
 }
@@ -167,7 +170,7 @@ func (f serverFacts) explainOtherTag(vlan int) Result {
 func (f serverFacts) suspectVLAN() Result {
 	var found []string
 	for _, vlan := range slices.Sorted(maps.Keys(f.elsewhere)) {
-		found = append(found, describeHosts(serverAddresses(f.elsewhere[vlan].Servers))+" on "+segment(f.conf.PhysicalNetworkName, vlan))
+		found = append(found, describeHosts(serverAddresses(f.elsewhere[vlan].Servers))+" on "+evidence.SegmentName(f.conf.PhysicalNetworkName, vlan))
 	}
 	r := failed(podevent.DHCPServerSilent, "wrong VLAN? No DHCP server answers on %s, but one does elsewhere: %s", f.where(), strings.Join(found, "; "))
 	if !f.isUnused {

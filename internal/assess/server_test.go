@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -21,36 +22,42 @@ func causeNamesOf(f finding.Finding) string {
 	return strings.Join(names, " ")
 }
 
-func tracedAt(e *Evidence, place string) Result {
+func tracedAt(e *evidence.Evidence, place string) Result {
 	all := Trace(now, *e)
 	return all[slices.IndexFunc(all, func(r Result) bool { return r.Place == place })]
 }
 
 func TestCausesAtTheServer(t *testing.T) {
-	type changes = []func(*Evidence)
+	type changes = []func(*evidence.Evidence)
 	gateway := netip.MustParseAddr("10.1.192.1")
 	offer := server("10.1.192.1", "10.1.192.9/24")
-	silent := func(e *Evidence) { e.Node.Servers.Servers = nil }
-	starts := func(e *Evidence) { failing(e, StepAcquireLease, "no lease") }
-	hasLost := func(e *Evidence) { e.Subject.Annotations[podnet.Annotation] = lost }
-	wasServed := func(e *Evidence) { e.Node.Add.DHCP = &Exchange{Former: offer.Offer.Addr()} }
-	siteAnswers := func(e *Evidence) {
-		e.Node.Reachability = &Reachability{Verdict: "reachable", Peer: gateway, Passes: 1500}
+	silent := func(e *evidence.Evidence) { e.Node.Servers.Servers = nil }
+	starts := func(e *evidence.Evidence) { failing(e, evidence.StepAcquireLease, "no lease") }
+	hasLost := func(e *evidence.Evidence) { e.Subject.Annotations[podnet.Annotation] = lost }
+	wasServed := func(e *evidence.Evidence) { e.Node.Add.DHCP = &evidence.Exchange{Former: offer.Offer.Addr()} }
+	siteAnswers := func(e *evidence.Evidence) {
+		e.Node.Reachability = &evidence.Reachability{Verdict: "reachable", Peer: gateway, Passes: 1500}
 	}
-	holderIsServed := func(e *Evidence) { e.Node.LeaseHolder = &Reply{From: []netip.Addr{gateway}} }
-	leaseOnNode2 := func(e *Evidence) { e.Controller.OtherWorkloads = []OtherWorkload{{"node2", true, gateway, true}} }
-	staticOnNode2 := func(e *Evidence) { e.Controller.OtherWorkloads = []OtherWorkload{{"node2", false, gateway, true}} }
-	isFirst := func(e *Evidence) { e.Controller.SegmentUnused = true }
-	answering := func(all ...Server) func(*Evidence) {
-		return func(e *Evidence) { e.Node.Servers.Servers = all }
+	holderIsServed := func(e *evidence.Evidence) { e.Node.LeaseHolder = &evidence.Reply{From: []netip.Addr{gateway}} }
+	leaseOnNode2 := func(e *evidence.Evidence) {
+		e.Controller.OtherWorkloads = []evidence.OtherWorkload{{Node: "node2", HasGotLease: true, Neighbor: gateway, ReachesSite: true}}
 	}
-	untagged := func(s Server) func(*Evidence) {
-		return func(e *Evidence) { e.Node.Elsewhere = map[int]Servers{0: {Servers: []Server{s}}} }
+	staticOnNode2 := func(e *evidence.Evidence) {
+		e.Controller.OtherWorkloads = []evidence.OtherWorkload{{Node: "node2", HasGotLease: false, Neighbor: gateway, ReachesSite: true}}
+	}
+	isFirst := func(e *evidence.Evidence) { e.Controller.SegmentUnused = true }
+	answering := func(all ...evidence.Server) func(*evidence.Evidence) {
+		return func(e *evidence.Evidence) { e.Node.Servers.Servers = all }
+	}
+	untagged := func(s evidence.Server) func(*evidence.Evidence) {
+		return func(e *evidence.Evidence) {
+			e.Node.Elsewhere = map[int]evidence.Servers{0: {Servers: []evidence.Server{s}}}
+		}
 	}
 	management := untagged(server("10.9.0.1", "10.9.0.7/24"))
-	sees := func(node string, neighbors []netip.Addr, servers ...Server) func(*Evidence) {
-		n := &Node{Name: node, Bridge: "br-ex", Servers: Servers{Servers: servers}, Network: &NodeNetwork{Neighbors: neighbors}}
-		return func(e *Evidence) { e.Compared = append(e.Compared, n) }
+	sees := func(node string, neighbors []netip.Addr, servers ...evidence.Server) func(*evidence.Evidence) {
+		n := &evidence.Node{Name: node, Bridge: "br-ex", Servers: evidence.Servers{Servers: servers}, Network: &evidence.NodeNetwork{Neighbors: neighbors}}
+		return func(e *evidence.Evidence) { e.Compared = append(e.Compared, n) }
 	}
 	itsGateway := []netip.Addr{gateway}
 	for name, test := range map[string]struct {
@@ -61,8 +68,8 @@ func TestCausesAtTheServer(t *testing.T) {
 		"failover pair":             {changes{answering(offer, server("10.1.192.2", "10.1.192.7/24"))}, OK, ""},
 		"two subnets":               {changes{answering(offer, server("10.7.0.1", "10.7.0.7/24"))}, Warning, ""},
 		"known client":              {changes{silent, holderIsServed}, OK, ""},
-		"known client, other step":  {changes{silent, func(e *Evidence) { failing(e, StepCheckMAC, "in use") }}, Warning, ""},
-		"known client, refused":     {changes{silent, starts, func(e *Evidence) { e.Node.Add.DHCP = &Exchange{Refusals: 1} }}, OK, ""},
+		"known client, other step":  {changes{silent, func(e *evidence.Evidence) { failing(e, evidence.StepCheckMAC, "in use") }}, Warning, ""},
+		"known client, refused":     {changes{silent, starts, func(e *evidence.Evidence) { e.Node.Add.DHCP = &evidence.Exchange{Refusals: 1} }}, OK, ""},
 		"unknown client":            {changes{silent, starts, holderIsServed}, Failed, "no-address mac-filter"},
 		"full pool":                 {changes{starts, answering(server("10.1.192.1", ""))}, Failed, "no-address"},
 		"nothing is known":          {changes{silent, starts}, Failed, "server-down wrong-vlan no-address"},

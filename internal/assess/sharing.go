@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -52,7 +53,7 @@ func (a *attachment) cutSharedAddresses(security []string) (short, shared []stri
 }
 
 // describeSecurity returns a port's port security in a form that is short enough for a finding.
-func (a *attachment) describeSecurity(port *Port) string {
+func (a *attachment) describeSecurity(port *evidence.Port) string {
 	short, shared := a.cutSharedAddresses(a.withoutRoutedPrefixes(port.PortSecurity))
 	if len(shared) == 0 {
 		return fmt.Sprintf("%q", short)

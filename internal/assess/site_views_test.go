@@ -13,15 +13,16 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/siterules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // podWith returns a pod whose node has made an observation.
-func podWith(t *testing.T, node string, o SiteObservation, further ...entryproblem.Problem) *corev1.Pod {
+func podWith(t *testing.T, node string, o siterules.Observation, further ...entryproblem.Problem) *corev1.Pod {
 	t.Helper()
-	verdict, problem := JudgeWorkload(WorkloadProbes{Subnet: o, HasOwnPeer: true, CanSend: true})
+	verdict, problem := siterules.JudgeWorkload(siterules.WorkloadProbes{Subnet: o, HasOwnPeer: true, CanSend: true})
 	if problem.Reason != "" {
 		further = append(further, problem)
 	}
@@ -43,8 +44,8 @@ func TestOtherEntriesNarrowASilentGateway(t *testing.T) {
 	const all = "switch-port gateway-down mac-filter"
 	silent := silentGateway()
 	silent.SilentSince = now
-	answered := SiteObservation{Peer: gateway, Reply: outcome.Passed}
-	otherSubnet := SiteObservation{Peer: gateway.Next(), Reply: outcome.Passed}
+	answered := siterules.Observation{Peer: gateway, Reply: outcome.Passed}
+	otherSubnet := siterules.Observation{Peer: gateway.Next(), Reply: outcome.Passed}
 	unanswered := entryproblem.Problem{Reason: podevent.DHCPRenewalUnanswered, DHCP: entryproblem.DHCPHistory{Since: now}}
 	for name, c := range map[string]struct {
 		others []*corev1.Pod
@@ -58,11 +59,11 @@ func TestOtherEntriesNarrowASilentGateway(t *testing.T) {
 		"one of its entries is late": {[]*corev1.Pod{podWith(t, "b", silent), podWith(t, "b", answered)}, time.Hour, "gateway-down switch-port mac-filter"},
 	} {
 		pod := podWith(t, "a", silent, unanswered)
-		views := NewSiteViews(now.Add(c.age), func(string) *podnet.NetConf { return nil })
+		views := siterules.NewViews(now.Add(c.age), func(string) *podnet.NetConf { return nil })
 		for _, other := range c.others {
 			views.Add(other)
 		}
-		findings := Narrowed(pod, "default/lan", Recorded(RecordOf(pod, "default/lan", podnet.Entry{})), func() SiteViews { return views })
+		findings := siterules.Narrowed(pod, "default/lan", Recorded(RecordOf(pod, "default/lan", podnet.Entry{})), func() siterules.Views { return views })
 		if len(findings) != 2 || causeNamesOf(findings[0]) != c.want || causeNamesOf(findings[1]) != c.want {
 			t.Errorf("%s: got %+v, want the causes %s for the outage and its consequence", name, findings, c.want)
 		}

@@ -11,6 +11,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/tracerow"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
@@ -19,20 +20,20 @@ import (
 
 func TestStartingPodIsNoOutage(t *testing.T) {
 	for name, test := range map[string]struct {
-		change func(*Evidence)
+		change func(*evidence.Evidence)
 		want   finding.Impact
 	}{
-		"first ADD": {func(*Evidence) {}, finding.Advice},
-		"second ADD": {func(e *Evidence) {
+		"first ADD": {func(*evidence.Evidence) {}, finding.Advice},
+		"second ADD": {func(e *evidence.Evidence) {
 			e.Events = []string{podevent.NewProblem(podevent.FailedCreatePodSandBox, "no lease", nil).String()}
 		}, finding.Outage},
-		"old pod":     {func(e *Evidence) { e.Subject.CreationTimestamp.Time = now.Add(-time.Hour) }, finding.Outage},
-		"running pod": {func(e *Evidence) { e.Subject.Status.Phase = corev1.PodRunning }, finding.Outage},
+		"old pod":     {func(e *evidence.Evidence) { e.Subject.CreationTimestamp.Time = now.Add(-time.Hour) }, finding.Outage},
+		"running pod": {func(e *evidence.Evidence) { e.Subject.Status.Phase = corev1.PodRunning }, finding.Outage},
 	} {
 		for _, isTenant := range []bool{false, true} {
 			e := healthy()
 			port := e.Controller.Port
-			failing(e, StepAcquireLease, "")
+			failing(e, evidence.StepAcquireLease, "")
 			e.Controller.Port = port
 			e.Node.Add.Ended = time.Time{}
 			e.Subject.Annotations = map[string]string{podnet.Annotation: macOnly}

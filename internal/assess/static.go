@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"strings"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -15,7 +16,7 @@ import (
 // isStatic reports whether the attachment asks for a static IPv4 address, and so needs no DHCP server. After a failed
 // ADD only its step shows that, and then no server was asked.
 func (a *attachment) isStatic() bool {
-	return a.entry.Static.IPv4().IsValid() || a.stuckAt(StepAwaitGrant) || a.stuckAt(StepClaimStatic)
+	return a.entry.Static.IPv4().IsValid() || a.stuckAt(evidence.StepAwaitGrant) || a.stuckAt(evidence.StepClaimStatic)
 }
 
 // requestChanged reports whether the pod's annotations ask for other static addresses, virtual IPs or privileges than its ADD did.
@@ -43,9 +44,9 @@ func (a *attachment) requestAdvice() string {
 // staticLease is lookAtLease for an attachment that isStatic.
 func (a *attachment) staticLease() Result {
 	switch {
-	case a.stuckAt(StepAwaitGrant):
+	case a.stuckAt(evidence.StepAwaitGrant):
 		return a.withMissingGrant(failed(podevent.NotAttached, "%s", cmp.Or(a.add.Error, "the ADD is waiting for the controller's grant")).advise(a.requestAdvice()))
-	case a.stuckAt(StepClaimStatic) && a.add.Error != "":
+	case a.stuckAt(evidence.StepClaimStatic) && a.add.Error != "":
 		return failed(podevent.NotAttached, "%s", a.add.Error).advise("choose another address, or take it from the host that uses it")
 	case !a.entry.Leased().IsValid():
 		return pending("the pod doesn't have its static address yet")

@@ -8,14 +8,15 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // TestStaticOnly checks that no finding blames a DHCP server on a network that has none.
 func TestStaticOnly(t *testing.T) {
-	guest := func(addrs, state string) func(*Evidence) {
-		return func(e *Evidence) {
+	guest := func(addrs, state string) func(*evidence.Evidence) {
+		return func(e *evidence.Evidence) {
 			e.Subject.Labels = map[string]string{"kubevirt.io": "virt-launcher"}
 			e.Subject.Annotations["kubevirt.io/domain"] = "vm1"
 			e.Subject.Annotations[podnet.Annotation] = `{"default/lan":{"ip_addresses":[` + addrs +
@@ -24,18 +25,18 @@ func TestStaticOnly(t *testing.T) {
 	}
 	address := `"` + healthy().Node.Address.String() + `"`
 	for name, test := range map[string]struct {
-		change  func(*Evidence)
+		change  func(*evidence.Evidence)
 		verdict Verdict
 		text    string
 	}{
 		"guest with an address":    {guest(address, podnet.StateBound), OK, "is configured in the guest"},
 		"guest without an address": {guest("", podnet.StateOpen), Warning, "no accepted static address"},
-		"pod with an old lease":    {func(*Evidence) {}, Warning, "has become static"},
-		"pod without an address":   {func(e *Evidence) { delete(e.Subject.Annotations, podnet.Annotation) }, Failed, "the pod has no static IPv4 address"},
+		"pod with an old lease":    {func(*evidence.Evidence) {}, Warning, "has become static"},
+		"pod without an address":   {func(e *evidence.Evidence) { delete(e.Subject.Annotations, podnet.Annotation) }, Failed, "the pod has no static IPv4 address"},
 	} {
 		e := healthy()
 		e.NADConfig = strings.Replace(lan, `"type":"dhcp"`, `"type":"dhcp","ipv4":"static"`, 1)
-		e.Node.Address, e.Node.Servers = netip.Prefix{}, Servers{}
+		e.Node.Address, e.Node.Servers = netip.Prefix{}, evidence.Servers{}
 		test.change(e)
 		for _, f := range Diagnose(now, *e) {
 			if f.Place == "lease" && (f.Verdict != test.verdict || !strings.Contains(f.Evidence, test.text)) {

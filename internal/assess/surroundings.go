@@ -11,6 +11,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -26,14 +27,14 @@ type Surroundings struct {
 	Daemons *Daemons
 	// Policies are those that select the attachment, and InvalidPolicies the problems of some of them. Without such a
 	// problem, Policies may be empty.
-	Policies        []Policy
-	InvalidPolicies []ObjectProblem
+	Policies        []evidence.Policy
+	InvalidPolicies []evidence.ObjectProblem
 	// UnreportedPolicies are the problems of further invalid ones, which have no condition. Some clusters' CRD has no status.
-	UnreportedPolicies []ObjectProblem
+	UnreportedPolicies []evidence.ObjectProblem
 	// HasNoKubelet says that nobody reports a failed ADD in an Event.
 	HasNoKubelet bool
 	// Placement is nil unless the pod AwaitsPlacement.
-	Placement *Placement
+	Placement *evidence.Placement
 }
 
 // Around returns the findings that an attachment's surroundings add to those that are Recorded.
@@ -47,17 +48,17 @@ func Around(pod *corev1.Pod, nadKey string, s Surroundings, recorded []finding.F
 		add(podevent.NetworkNotFound, fmt.Sprintf("NetworkAttachmentDefinition %s does not exist", podnet.NADName(nadKey)))
 		return findings
 	}
-	if s.NADRefusal != nil && (slices.ContainsFunc(recorded, isFault) || read().isStarting()) {
+	if s.NADRefusal != nil && (slices.ContainsFunc(recorded, IsFault) || read().isStarting()) {
 		add(podevent.InvalidNetworkConfig, s.NADRefusal.Error())
 	}
 	if d, node := s.Daemons, pod.Spec.NodeName; d != nil && node != "" {
-		d.eachProblem(node, add)
+		d.EachProblem(node, add)
 	}
 	if s.Placement != nil {
 		findings = append(findings, read().placementFindings(s.Placement)...)
 	}
 	findings = append(findings, s.blockingPolicies(pod)...)
-	isExplained := len(findings) > 0 || slices.ContainsFunc(recorded, isFault)
+	isExplained := len(findings) > 0 || slices.ContainsFunc(recorded, IsFault)
 	if s.HasNoKubelet && !isExplained && !read().hasEntry { // A failed ADD removes its entry.
 		add(podevent.NotAttached, "the CNI ADD has failed or is yet to come; trace shows its error")
 	}
@@ -77,7 +78,7 @@ func (s Surroundings) blockingPolicies(pod *corev1.Pod) (findings []finding.Find
 		}
 		r := Result{Finding: OfObject(p)}.withImpact(finding.Outage)
 		r = r.alsoSeen("it selects pod %s, and no other policy allows any %s", pod.Name, strings.Join(closed, " or "))
-		findings = append(findings, r.withRemedies(finding.Remedy{Text: p.remedyFor(p.Network)}).Finding)
+		findings = append(findings, r.withRemedies(finding.Remedy{Text: objectRemedy(p, p.Network)}).Finding)
 	}
 	return findings
 }
@@ -94,4 +95,4 @@ func WithListed(traced, listed []finding.Finding) []finding.Finding {
 	return all
 }
 
-func isFault(f finding.Finding) bool { return f.Impact != finding.Advice }
+func IsFault(f finding.Finding) bool { return f.Impact != finding.Advice }

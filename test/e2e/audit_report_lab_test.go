@@ -28,6 +28,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/audit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/auditrules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/manual"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
@@ -179,9 +180,9 @@ func (f *auditedFleet) startOrdinaryGuests(count int) {
 
 // interruptWatching migrates db, and kills the daemon of its new node. The report must keep the past, and show both gaps.
 func (f *auditedFleet) interruptWatching() {
-	var before assess.AuditedWorkload
+	var before auditrules.AuditedWorkload
 	f.waitForExpected()
-	db := func() assess.AuditedWorkload { return f.readAudit("vm/db").Workloads[0] }
+	db := func() auditrules.AuditedWorkload { return f.readAudit("vm/db").Workloads[0] }
 	poll.Eventually(f.t, poll.True("findings for both addresses of db", func() bool {
 		before = db()
 		return len(before.WouldDrop) == 2
@@ -205,7 +206,7 @@ func (f *auditedFleet) interruptWatching() {
 	if !after.Watched.Since.Equal(before.Watched.Since) || migration.Cause != audit.Migration || crash.Cause != audit.DaemonDown || crash.From.After(down) || crash.To.Before(down) {
 		f.t.Errorf("the watch was %+v, and is %+v after a crash at %v", before.Watched, after.Watched, down)
 	}
-	if !slices.EqualFunc(before.WouldDrop, after.WouldDrop, func(a, b assess.AuditedFrames) bool { return a.What == b.What && a.First.Equal(b.First) }) {
+	if !slices.EqualFunc(before.WouldDrop, after.WouldDrop, func(a, b auditrules.AuditedFrames) bool { return a.What == b.What && a.First.Equal(b.First) }) {
 		f.t.Errorf("the findings were %+v, and are %+v", before.WouldDrop, after.WouldDrop)
 	}
 }
@@ -240,12 +241,12 @@ func (f *auditedFleet) closeRemainingFindings() {
 	f.expected["vm/db"] = "ready"
 }
 
-func (f *auditedFleet) waitForExpected() (report assess.AuditReport) {
+func (f *auditedFleet) waitForExpected() (report auditrules.AuditReport) {
 	f.t.Helper()
 	poll.Within(f.t, waitTimeout+time.Minute, func() error {
 		report = f.readAudit("-A")
 		got := map[string]string{}
-		var unexpected []assess.AuditedWorkload
+		var unexpected []auditrules.AuditedWorkload
 		for _, w := range report.Workloads {
 			got[w.Name] = w.State
 			if w.Needs != "" {
@@ -317,7 +318,7 @@ func (w kubeWorld) runAudit(args ...string) string {
 	return string(out)
 }
 
-func (w kubeWorld) readAudit(args ...string) (report assess.AuditReport) {
+func (w kubeWorld) readAudit(args ...string) (report auditrules.AuditReport) {
 	w.t.Helper()
 	w.must(json.Unmarshal([]byte(w.runAudit(append(args, "-o", "json")...)), &report))
 	return report

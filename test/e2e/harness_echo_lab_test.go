@@ -23,7 +23,7 @@ import (
 	"golang.org/x/sys/unix"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/connrules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/policyquery"
 )
 
@@ -114,12 +114,12 @@ func (h *echoHost) isNeighborOf(other *echoHost) bool {
 }
 
 // try opens a connection, and says whether a reply has come.
-func (h *echoHost) try(server *echoHost, service policyquery.Service) (assess.Access, error) {
+func (h *echoHost) try(server *echoHost, service policyquery.Service) (connrules.Access, error) {
 	err := h.open(uint16(10000+h.tries.Add(1)), server, service)
 	if failure, ok := errors.AsType[net.Error](err); ok && failure.Timeout() {
-		return assess.AccessDenied, nil
+		return connrules.AccessDenied, nil
 	}
-	return assess.AccessAllowed, err
+	return connrules.AccessAllowed, err
 }
 
 func (h *echoHost) open(from uint16, server *echoHost, service policyquery.Service) error {

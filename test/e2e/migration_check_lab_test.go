@@ -12,7 +12,7 @@ import (
 	"github.com/containernetworking/cni/pkg/types"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/status"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
@@ -39,11 +39,11 @@ func TestOnlyADifferenceRefusesMigration(t *testing.T) {
 	stopPings := w.startLosslessPings(filer, v.addr.Addr())
 	target := to.prepareTarget(v)
 
-	to.assertCallFails(to.node, target.call, types.ErrTryAgainLater, "up to 1500 fit through phys0", "cause: "+assess.UplinkMTU.Text)
+	to.assertCallFails(to.node, target.call, types.ErrTryAgainLater, "up to 1500 fit through phys0", "cause: "+finding.UplinkMTU.Text)
 
 	w.runOnNode(to.node, "ip", "link", "set", "phys0", "mtu", "9000")
 	repair := to.filterAtSwitch("prerouting", "meta length > 1500")
-	to.assertCallFails(to.node, target.call, types.ErrTryAgainLater, w.hostPrefix(10).Addr().String()+" answers packets of 9000 bytes there", "cause: "+assess.SwitchMTU.Text)
+	to.assertCallFails(to.node, target.call, types.ErrTryAgainLater, w.hostPrefix(10).Addr().String()+" answers packets of 9000 bytes there", "cause: "+finding.SwitchMTU.Text)
 
 	repair()
 	w.attachMember("default", "idle", to.node, nil)
@@ -64,7 +64,7 @@ func TestMigrationNeedsTheTunnel(t *testing.T) {
 	w.waitForVerdict(status.Reachable, v.pod.Name)
 	w.runOnNode(to.node, "tc", "qdisc", "replace", "dev", "under0", "root", "pfifo", "limit", "0")
 	target := to.prepareTarget(v)
-	to.assertCallFails(to.node, target.call, types.ErrTryAgainLater, "from node node2", assess.Tunnel.Text, "ovn-dhcp-ipam/skip-migration-check=true")
+	to.assertCallFails(to.node, target.call, types.ErrTryAgainLater, "from node node2", finding.Tunnel.Text, "ovn-dhcp-ipam/skip-migration-check=true")
 	w.waitForReachable(v.addr.Addr().String())
 
 	w.skipMigrationCheck(target)

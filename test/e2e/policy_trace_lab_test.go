@@ -18,7 +18,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/connrules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/policyquery"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
@@ -142,13 +142,13 @@ func (l *connectionLab) addHost(workload, pod, netnsPath string, addrs ...netip.
 }
 
 // ask runs "trace --to", and checks that its exit status fits its verdict.
-func (l *connectionLab) ask(user, from, to string) (result assess.Connection) {
+func (l *connectionLab) ask(user, from, to string) (result connrules.Connection) {
 	l.t.Helper()
 	cmd := l.Lab.Nodes[0].Command(l.t.Context(), l.plainProduct(), "trace", from, "--to", to, "-o", "json", user)
 	var stderr strings.Builder
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
-	statuses := map[assess.Access]int{assess.AccessAllowed: 0, assess.AccessDenied: 2, assess.AccessPartial: 2, assess.AccessUnknown: 3}
+	statuses := map[connrules.Access]int{connrules.AccessAllowed: 0, connrules.AccessDenied: 2, connrules.AccessPartial: 2, connrules.AccessUnknown: 3}
 	if json.Unmarshal(out, &result) != nil || cmd.ProcessState.ExitCode() != statuses[result.Verdict] {
 		l.t.Fatalf("trace %s --to %s: %v\n%s%s", from, to, err, out, &stderr)
 	}
@@ -190,7 +190,7 @@ func (l *connectionLab) play(rounds int) {
 type predictedConnection struct {
 	from, to *echoHost
 	service  policyquery.Service
-	path     assess.ConnectionPath
+	path     connrules.ConnectionPath
 }
 
 // predict asks about a random connection, and returns those of its paths whose addresses are in use. With alsoAsTenant, it
@@ -211,7 +211,7 @@ func (l *connectionLab) predict(alsoAsTenant bool) []predictedConnection {
 	}
 	for _, p := range predictions {
 		l.tally[string(p.path.Verdict)]++
-		if p.path.Verdict == assess.AccessAllowed && len(p.path.Source.AllowedBy)+len(p.path.Destination.AllowedBy) > 0 {
+		if p.path.Verdict == connrules.AccessAllowed && len(p.path.Source.AllowedBy)+len(p.path.Destination.AllowedBy) > 0 {
 			l.tally["allowed by a rule"]++
 		}
 	}
@@ -219,17 +219,17 @@ func (l *connectionLab) predict(alsoAsTenant bool) []predictedConnection {
 		return predictions
 	}
 	limited := l.ask(l.tenant, source, destination)
-	if limited.Verdict == assess.AccessAllowed && (result.Verdict != assess.AccessAllowed || strings.Contains(from.name+to.name, "/tenant/")) {
+	if limited.Verdict == connrules.AccessAllowed && (result.Verdict != connrules.AccessAllowed || strings.Contains(from.name+to.name, "/tenant/")) {
 		l.t.Errorf("trace %s --to %s tells a user with few rights: %s", source, destination, l.asJSON(limited))
 	}
 	l.tally["for a tenant "+string(limited.Verdict)]++
-	isUnknown := func(p predictedConnection) bool { return p.path.Verdict == assess.AccessUnknown }
+	isUnknown := func(p predictedConnection) bool { return p.path.Verdict == connrules.AccessUnknown }
 	return append(predictions, slices.DeleteFunc(l.usedPaths(limited), isUnknown)...)
 }
 
 // usedPaths leaves out the paths of the standby's virtual IP, and of the lease that the imported guest ignores.
-func (l *connectionLab) usedPaths(result assess.Connection) (used []predictedConnection) {
-	hostAt := func(end assess.ConnectionEnd) int {
+func (l *connectionLab) usedPaths(result connrules.Connection) (used []predictedConnection) {
+	hostAt := func(end connrules.ConnectionEnd) int {
 		return slices.IndexFunc(l.hosts, func(h *echoHost) bool { return h.addr == end.Address && (end.Pod == "" || end.Pod == h.pod) })
 	}
 	for _, path := range result.Paths {

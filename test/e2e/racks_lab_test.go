@@ -13,7 +13,7 @@ import (
 
 	"github.com/containernetworking/cni/pkg/types"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/status"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/manual"
@@ -41,12 +41,12 @@ func TestRoutedRacks(t *testing.T) {
 	target := v.machine.Target("node1", "node2")
 	w.must(w.PutPod(target))
 	migration := w.Attach("ADD", target, w.lan, w.addNetns("target"))
-	w.assertCallFails(1, migration, types.ErrTryAgainLater, assess.OtherSubnet.Text)
+	w.assertCallFails(1, migration, types.ErrTryAgainLater, finding.OtherSubnet.Text)
 
 	_, server := attach("server", 0)
 	client, _ := attach("client", 1)
 	stranger, _ := attach("stranger", 1)
-	w.assertCallFails(1, migration, types.ErrTryAgainLater, "cause: "+assess.OtherSubnet.Text)
+	w.assertCallFails(1, migration, types.ErrTryAgainLater, "cause: "+finding.OtherSubnet.Text)
 	w.waitForGuestReachable(g, v.addr)
 	w.waitForPing(stranger, server)
 	w.apply(policyYAML("clients", "{podSelector: {matchLabels: {app: server}}, policyTypes: [Ingress], ingress: [{from: [{podSelector: {matchLabels: {app: client}}}]}]}"))

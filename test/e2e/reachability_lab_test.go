@@ -15,7 +15,7 @@ import (
 	"github.com/containernetworking/cni/pkg/types"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/status"
@@ -54,8 +54,8 @@ func TestBrokenSegmentIsOneProblem(t *testing.T) {
 	w.must(w.StopNode(0, syscall.SIGKILL))
 	w.must(w.StartNode(t.Context(), 0))
 	w.waitForNonzeroMetrics(`ovn_dhcp_ipam_node_reachability{physical_network="physnet",verdict="unreachable"}`)
-	out := w.waitForReport(0, w.traceArgsOn(0, "p7", 0, w.nodeSockets(0)), "FAILED   gateway", assess.SwitchPort.Text, "it answers on node node2")
-	if strings.Contains(out, assess.GatewayDown.Text) || strings.Contains(out, "DHCP server is running") {
+	out := w.waitForReport(0, w.traceArgsOn(0, "p7", 0, w.nodeSockets(0)), "FAILED   gateway", finding.SwitchPort.Text, "it answers on node node2")
+	if strings.Contains(out, finding.GatewayDown.Text) || strings.Contains(out, "DHCP server is running") {
 		t.Errorf("trace blames a host that works:\n%s", out)
 	}
 	repair()
@@ -74,7 +74,7 @@ func TestMigrationNeedsTheSite(t *testing.T) {
 	target := v.machine.Target(from.name(), to.name())
 	to.must(to.PutPod(target))
 	add := to.Attach("ADD", target, to.lan, to.addNetns("target"))
-	to.assertCallFails(to.node, add, types.ErrTryAgainLater, "reaches the site from node "+from.name(), assess.SwitchPort.Text)
+	to.assertCallFails(to.node, add, types.ErrTryAgainLater, "reaches the site from node "+from.name(), finding.SwitchPort.Text)
 	checkMAC()
 	from.waitForGuestReachable(g, v.addr)
 	to.waitForReport(to.node, to.traceArgs(target, 0), "FAILED   CNI call", "virtctl migrate-cancel -n default db")
@@ -102,16 +102,16 @@ func TestHypervisorFiltersMACs(t *testing.T) {
 	w := newWorld(t, site.Options{Lab: lab.Options{Nodes: 2}, NodeArgs: []string{"--add-timeout", "20s", "--install-timeout", "15s"}})
 	worldNode{w, 0}.filterUnicast()
 	worldNode{w, 1}.filterSources()
-	w.waitForReport(0, w.traceLANArgs(), "FAILED: unicast on node1, node2", "why:        "+assess.MACFilter.Text, "2 failed")
+	w.waitForReport(0, w.traceLANArgs(), "FAILED: unicast on node1, node2", "why:        "+finding.MACFilter.Text, "2 failed")
 
 	started := w.attachMember("default", "started", 0, nil)
 	w.must(w.checkNoPingReply(physicalNetwork, started.addr.String()))
-	w.waitForReport(0, w.problemsArgs(), "started", "cause: "+assess.MACFilter.Text)
+	w.waitForReport(0, w.problemsArgs(), "started", "cause: "+finding.MACFilter.Text)
 	w.waitForReport(0, w.traceArgs(started.pod, 0), "FAILED   gateway", "a multicast reply comes back")
 
 	stuck, netns := w.newPod("stuck", 1)
 	w.assertCallFails(1, w.Attach("ADD", stuck, w.lan, netns), types.ErrTryAgainLater)
-	w.waitForReport(1, w.traceArgsOn(1, "stuck", 0, "--network", "lan"), "FAILED", assess.MACFilter.Text)
+	w.waitForReport(1, w.traceArgsOn(1, "stuck", 0, "--network", "lan"), "FAILED", finding.MACFilter.Text)
 }
 
 // TestARPIsDroppedWhilePingsPass has a switch that drops the workloads' ARP. The gateway still has them in its cache, so it
@@ -184,7 +184,7 @@ func TestJumboFramesAreLost(t *testing.T) {
 	w.waitForReport(0, w.problemsArgs(), "up to 1500 bytes fit through phys0")
 	// Only the comparison with another node tells a small switch port from a small gateway.
 	w.waitForReport(0, []string{"status", "-o", "wide", w.sourceFlag}, "answers only packets of up to 1500 bytes")
-	w.waitForReport(1, w.traceArgsOn(1, atSwitch.pod.Name, 0, w.nodeSockets(1)), "FAILED   MTU", "larger ones on node node3", "why:        "+assess.SwitchMTU.Text)
+	w.waitForReport(1, w.traceArgsOn(1, atSwitch.pod.Name, 0, w.nodeSockets(1)), "FAILED   MTU", "larger ones on node node3", "why:        "+finding.SwitchMTU.Text)
 	w.waitForReport(2, w.traceArgs(healthy.pod, 0), "answers packets of 9000 bytes", "all in order")
 }
 
@@ -220,7 +220,7 @@ func TestOriginalIsSwitchedOnAgain(t *testing.T) {
 		w.must(arping.Start())
 		t.Cleanup(func() { _ = arping.Wait() }) // The test's context has ended it.
 	}
-	w.waitForPodEvent(v.pod, podevent.DuplicateAddress, assess.MACInUse.Text)
+	w.waitForPodEvent(v.pod, podevent.DuplicateAddress, finding.MACInUse.Text)
 	t.Log(w.waitForReport(0, w.problemsArgs(), podevent.DuplicateAddress, v.mac.String()))
 	t.Log(w.waitForReport(0, w.traceArgs(v.pod, 0), "FAILED   address", v.mac.String()))
 }
@@ -245,7 +245,7 @@ func TestServerKnowsOnlySomeMACs(t *testing.T) {
 	if metrics := w.getFromNodeDaemon("/metrics"); strings.Contains(metrics, podevent.NoWorkloadStarts) || !strings.Contains(metrics, podevent.FailedCreatePodSandBox) {
 		t.Errorf("the failures don't count as those of single workloads:\n%s", metrics)
 	}
-	w.waitForReport(0, w.traceArgsOn(0, "unknown", 0), "answers another pod on the node", assess.NoAddress.Text, unknown)
+	w.waitForReport(0, w.traceArgsOn(0, "unknown", 0), "answers another pod on the node", finding.NoAddress.Text, unknown)
 }
 
 // TestSiteThatNeverAnswers has a gateway that ignores ARP from the start.

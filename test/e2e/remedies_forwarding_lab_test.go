@@ -16,7 +16,7 @@ import (
 	"github.com/insomniacslk/dhcp/dhcpv4/nclient4"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/auditrules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
@@ -99,7 +99,7 @@ func TestAuditGrantCoversSecondSender(t *testing.T) {
 	s.setPortSecurity("lan", "default", "Audit")
 	router := s.startRouter(1, "")
 	s.pingInBackground(s.first, s.Lab.Phys.Gateway.String())
-	var report assess.AuditReport
+	var report auditrules.AuditReport
 	poll.Eventually(t, func() error {
 		report = s.readAudit("--privileges", router.Name)
 		if len(report.Grants) != 2 {

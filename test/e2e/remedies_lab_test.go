@@ -15,7 +15,7 @@ import (
 	"github.com/insomniacslk/dhcp/dhcpv4"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/propose"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
@@ -67,12 +67,12 @@ func TestRemediesWork(t *testing.T) {
 			return nil
 		})
 	}
-	for _, name := range assess.RemedyNames() {
+	for _, name := range propose.RemedyNames() {
 		start(name, (*remedyLab).testRemedy)
 	}
 	start("pod-ip", (*remedyLab).testRepliesFromPodIP)
-	if len(remedyCases) != len(assess.RemedyNames()) {
-		t.Errorf("there are %d cases for the remedies %q", len(remedyCases), assess.RemedyNames())
+	if len(remedyCases) != len(propose.RemedyNames()) {
+		t.Errorf("there are %d cases for the remedies %q", len(remedyCases), propose.RemedyNames())
 	}
 }
 

@@ -8,7 +8,7 @@ package e2e
 import (
 	"testing"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/status"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
@@ -25,7 +25,7 @@ func TestSwitchReflectsBroadcasts(t *testing.T) {
 
 	w.runInPhys("bridge link set dev node1 hairpin on")
 	const seen = "the node's own frames come back"
-	w.waitForReport(0, w.problemsArgs(), "harmed", seen, "cause: "+assess.Reflection.Text)
+	w.waitForReport(0, w.problemsArgs(), "harmed", seen, "cause: "+finding.Reflection.Text)
 	w.waitForReport(0, w.traceArgs(harmed.pod, 0), "FAILED   gateway", seen, "hairpin")
 	w.waitForReport(0, w.traceLANArgs(), seen, "1 ok, 1 failed")
 	w.waitForVerdict(status.Reachable, "other")
@@ -48,7 +48,7 @@ func TestDeadGatewayListsOnlyPodsWithARoute(t *testing.T) {
 	repair := worldNode{w, 0}.filterAtSwitch("input", "")
 	w.waitForReport(0, w.traceArgs(routed.pod, 0), "FAILED   gateway", podevent.GatewaySilent)
 	w.waitForReport(0, w.traceArgs(local.pod, 0), "no route through the gateway", "nothing has failed")
-	w.waitForReport(0, w.problemsArgs(), "routed", "cause: "+assess.GatewayDown.Text)
+	w.waitForReport(0, w.problemsArgs(), "routed", "cause: "+finding.GatewayDown.Text)
 	w.waitForReport(0, []string{"status", "local", "-o", "wide", w.sourceFlag}, "no route through the gateway")
 	if listed := w.statusByPod(0, "--problems"); len(listed) != 1 {
 		t.Errorf("status lists %+v", listed)

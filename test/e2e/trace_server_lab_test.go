@@ -11,7 +11,7 @@ import (
 
 	"github.com/containernetworking/cni/pkg/types"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
@@ -35,12 +35,12 @@ func TestStoppedServerIsNamedFirst(t *testing.T) {
 	w.assertCallFails(0, late.call, types.ErrTryAgainLater, "first check that the DHCP server is running")
 	tracePod := w.traceArgsOn(0, late.pod.Name, 0, w.nodeSockets(0))
 	for _, args := range [][]string{tracePod, w.traceLANArgs()} {
-		t.Log(w.waitForReport(0, args, "(1) "+assess.ServerDown.Text, "a workload on node node2 has got a lease"))
+		t.Log(w.waitForReport(0, args, "(1) "+finding.ServerDown.Text, "a workload on node node2 has got a lease"))
 	}
 
 	w.must(server.Start(t.Context()))
 	worldNode{w, 0}.removeVLAN()
-	t.Log(w.waitForReport(0, tracePod, "(1) "+assess.SwitchPort.Text, "a server answers on 1 other node"))
+	t.Log(w.waitForReport(0, tracePod, "(1) "+finding.SwitchPort.Text, "a server answers on 1 other node"))
 }
 
 // TestTraceAdvisesOnWorkingPod has a second subnet on the VLAN, and then a firewall in the pod. Neither is an outage.

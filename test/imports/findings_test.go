@@ -14,7 +14,7 @@ import (
 )
 
 // conclusionType matches the types whose values say what is wrong, why, or what to do.
-var conclusionType = regexp.MustCompile(`^(\[\])?(finding\.(Finding|Cause|Remedy)|assess\.(Result|Cause)|trace(row)?\.(Finding|Cause)|status\.(Finding|Problem))$`)
+var conclusionType = regexp.MustCompile(`^(\[\])?(finding\.(Finding|Cause|Candidate|Remedy)|assess\.Result|trace(row)?\.(Finding|Cause)|status\.(Finding|Problem))$`)
 
 func TestOnlyPackageAssessConcludes(t *testing.T) {
 	inAssess := 0
@@ -22,7 +22,7 @@ func TestOnlyPackageAssessConcludes(t *testing.T) {
 		for _, name := range p.GoFiles {
 			found := conclusionsIn(t, filepath.Join(p.Dir, name))
 			switch {
-			case p.name() == "internal/assess":
+			case isWithin(p.name(), "internal/assess"):
 				inAssess += len(found)
 			case len(found) > 0:
 				t.Errorf("%s/%s creates %q: give the facts to package assess, so that all outputs agree", p.name(), name, found)

@@ -14,6 +14,7 @@ import (
 type layer []string
 
 const (
+	assess     = "internal/assess/"
 	node       = "cniserver/internal/"
 	controller = "controller/internal/"
 	derive     = "controller/internal/derive/"
@@ -25,7 +26,11 @@ var layers = []layer{
 	{"internal", "api", "models", "deploy", "cniserver/wire"},
 	{"podnet"},
 	{"internal/config", "internal/annotation", "internal/installation", "internal/metrics/bynetwork", "internal/records", "internal/daemonapi/tracerow"},
+	{assess + "evidence"},
+	{assess + "propose"},
+	{assess + "siterules", assess + "leaserules", assess + "droprules"},
 	{"internal/assess"},
+	{assess + "auditrules", assess + "healthrules", assess + "connrules"},
 	{"internal/daemonapi/tracesocket", "dhcp", "vfio", "nbdb", "sbdb", "trace", "status", "networks", "cniserver/watcher", "controller/policy"},
 
 	// The node daemon.

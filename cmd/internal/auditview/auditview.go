@@ -17,6 +17,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/audit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/auditrules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 )
 
@@ -25,7 +26,7 @@ const maxWidth = 110
 
 // Text formats the report of the audit command.
 type Text struct {
-	assess.AuditReport
+	auditrules.AuditReport
 	Now             time.Time
 	Width           int
 	ShowsNamespaces bool
@@ -37,18 +38,18 @@ func (t Text) Whole() string {
 		t.workloads(),
 		t.findings(),
 		t.section("These need an annotation in their pod template, and a restart:", t.annotationLines),
-		t.section("These must stay in audit mode, unless you change them:", t.reasonsFor(assess.NeedsAuditMode)),
-		t.section("These need your review, so no grant is proposed:", t.reasonsFor(assess.NeedsReview)),
-		t.section("What these need is not known:", t.reasonsFor(assess.NeedsUnknown)),
+		t.section("These must stay in audit mode, unless you change them:", t.reasonsFor(auditrules.NeedsAuditMode)),
+		t.section("These need your review, so no grant is proposed:", t.reasonsFor(auditrules.NeedsReview)),
+		t.section("What these need is not known:", t.reasonsFor(auditrules.NeedsUnknown)),
 		t.section("Frames may have gone unnoticed:", t.gapLines),
-		t.section("Notes:", func(w assess.AuditedWorkload) []string { return t.wrapped(w.Notes) }),
+		t.section("Notes:", func(w auditrules.AuditedWorkload) []string { return t.wrapped(w.Notes) }),
 		t.summary(),
 	}
 	return strings.Join(slices.DeleteFunc(parts, func(part string) bool { return part == "" }), "\n")
 }
 
 // table returns the rows of all workloads, each after the workload's name. It returns "" if there are none.
-func (t Text) table(header []string, rowsOf func(assess.AuditedWorkload) [][]string) string {
+func (t Text) table(header []string, rowsOf func(auditrules.AuditedWorkload) [][]string) string {
 	rows := [][]string{append([]string{"NAMESPACE", "WORKLOAD", "NETWORK"}, header...)}
 	for _, w := range t.Workloads {
 		for _, row := range rowsOf(w) {
@@ -74,7 +75,7 @@ func (t Text) table(header []string, rowsOf func(assess.AuditedWorkload) [][]str
 }
 
 func (t Text) workloads() string {
-	return t.table([]string{"STATE", "WATCHED", "GAPS", "NEEDS"}, func(w assess.AuditedWorkload) [][]string {
+	return t.table([]string{"STATE", "WATCHED", "GAPS", "NEEDS"}, func(w auditrules.AuditedWorkload) [][]string {
 		var watched, gaps string
 		if w.Watched != nil {
 			watched = humanSeconds(w.Watched.Seconds)
@@ -87,7 +88,7 @@ func (t Text) workloads() string {
 }
 
 func (t Text) findings() string {
-	table := t.table([]string{"REASON", "WHAT", "FIRST", "LAST", "NEEDS"}, func(w assess.AuditedWorkload) (rows [][]string) {
+	table := t.table([]string{"REASON", "WHAT", "FIRST", "LAST", "NEEDS"}, func(w auditrules.AuditedWorkload) (rows [][]string) {
 		for _, f := range w.WouldDrop {
 			if f.Incomplete && f.What != "" {
 				f.What += " and others"
@@ -122,7 +123,7 @@ func (t Text) lastSeen(at time.Time) string {
 }
 
 // section returns a heading, and below each workload's name its distinct lines. It returns "" if there are none.
-func (t Text) section(heading string, linesOf func(assess.AuditedWorkload) []string) string {
+func (t Text) section(heading string, linesOf func(auditrules.AuditedWorkload) []string) string {
 	var b strings.Builder
 	var previous string
 	var shown []string
@@ -159,8 +160,8 @@ func (t Text) wrapped(texts []string) (lines []string) {
 	return lines
 }
 
-func (t Text) reasonsFor(need assess.AuditNeed) func(assess.AuditedWorkload) []string {
-	return func(w assess.AuditedWorkload) (lines []string) {
+func (t Text) reasonsFor(need auditrules.AuditNeed) func(auditrules.AuditedWorkload) []string {
+	return func(w auditrules.AuditedWorkload) (lines []string) {
 		for _, f := range w.WouldDrop {
 			if f.Needs == need && f.Why != "" {
 				lines = append(lines, f.Why)
@@ -171,18 +172,18 @@ func (t Text) reasonsFor(need assess.AuditNeed) func(assess.AuditedWorkload) []s
 }
 
 // annotationLines neither wraps nor shortens an annotation, so that it can be copied.
-func (t Text) annotationLines(w assess.AuditedWorkload) (lines []string) {
+func (t Text) annotationLines(w auditrules.AuditedWorkload) (lines []string) {
 	for _, key := range slices.Sorted(maps.Keys(w.Annotations)) {
 		lines = append(lines, fmt.Sprintf("%s%s: '%s'\n", itemIndent, key, plaintext.Escape(strings.ReplaceAll(w.Annotations[key], "'", "''"))))
 	}
 	if w.OmitsPrivileges {
 		lines = append(lines, t.wrapped([]string{"first apply the grants that --privileges adds, or it won't start with this annotation"})...)
 	}
-	return append(lines, t.reasonsFor(assess.NeedsAnnotation)(w)...)
+	return append(lines, t.reasonsFor(auditrules.NeedsAnnotation)(w)...)
 }
 
 // gapLines leaves the short gaps of upgrades and migrations to the table, since every workload has some.
-func (t Text) gapLines(w assess.AuditedWorkload) (lines []string) {
+func (t Text) gapLines(w auditrules.AuditedWorkload) (lines []string) {
 	if w.Watched == nil {
 		return nil
 	}
@@ -238,7 +239,7 @@ func (t Text) BesideGrants() (text string) {
 	}
 	left := 0
 	for _, w := range t.Workloads {
-		if w.Needs != "" && w.Needs != assess.NeedsGrant && w.Needs != assess.NeedsUnknown {
+		if w.Needs != "" && w.Needs != auditrules.NeedsGrant && w.Needs != auditrules.NeedsUnknown {
 			left++
 		}
 	}

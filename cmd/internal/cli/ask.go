@@ -15,7 +15,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/tracesocket"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/source/kube"
 )
@@ -65,7 +65,7 @@ func (d *daemons) locate(ctx context.Context) (err error) {
 }
 
 // node asks a node's daemon.
-func (d daemons) node(ctx context.Context, name string, q assess.Question) ([]byte, error) {
+func (d daemons) node(ctx context.Context, name string, q evidence.Question) ([]byte, error) {
 	if d.nodeSocket != "" || d.api == nil {
 		first, _, _ := strings.Cut(d.nodeSocket, ",") // the others are for comparison
 		return tracesocket.Ask(ctx, cmp.Or(first, wire.SocketPath(d.pluginType)), q)
@@ -75,7 +75,7 @@ func (d daemons) node(ctx context.Context, name string, q assess.Question) ([]by
 
 // controller asks the controller that leads. Others don't answer. Where each node is a zone, only its own
 // controller knows its ports.
-func (d daemons) controller(ctx context.Context, node string, q assess.Question) ([]byte, error) {
+func (d daemons) controller(ctx context.Context, node string, q evidence.Question) ([]byte, error) {
 	if d.controllerSocket != "" {
 		first, _, _ := strings.Cut(d.controllerSocket, ",")
 		return tracesocket.Ask(ctx, first, q)
@@ -101,7 +101,7 @@ func (d daemons) hasZones(ctx context.Context) bool {
 }
 
 // exec asks a daemon, node or controller, in its pods on a node. Node "" stands for all.
-func (d daemons) exec(ctx context.Context, daemon, node string, q assess.Question) ([]byte, error) {
+func (d daemons) exec(ctx context.Context, daemon, node string, q evidence.Question) ([]byte, error) {
 	if d.hidden != nil {
 		return nil, d.hidden
 	}
@@ -125,7 +125,7 @@ func (d daemons) exec(ctx context.Context, daemon, node string, q assess.Questio
 }
 
 // execIn asks the daemon in one pod.
-func (d daemons) execIn(ctx context.Context, pod, daemon string, q assess.Question) ([]byte, error) {
+func (d daemons) execIn(ctx context.Context, pod, daemon string, q evidence.Question) ([]byte, error) {
 	question, err := json.Marshal(q)
 	if err != nil {
 		return nil, err

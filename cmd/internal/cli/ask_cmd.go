@@ -14,7 +14,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/internal/captureview"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/capture"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/tracesocket"
 )
@@ -57,7 +57,7 @@ func askLocalDaemon(ctx context.Context, socket, pluginType string, arguments []
 		}
 		return captureview.Relay(ctx, captureview.AtSocket(socket, r), os.Stdin, os.Stdout)
 	}
-	var q assess.Question
+	var q evidence.Question
 	if err := json.Unmarshal([]byte(arguments[1]), &q); err != nil {
 		return fmt.Errorf("question: %w", err)
 	}

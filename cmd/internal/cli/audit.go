@@ -21,6 +21,8 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/auditrules"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -43,7 +45,7 @@ type auditCollector struct {
 	namespace, network string
 	selects            func(*corev1.Pod) bool
 
-	facts assess.AuditFacts
+	facts auditrules.AuditFacts
 	// failures names the daemons that have not answered, and warnings what else could not be read.
 	failures, warnings []string
 }
@@ -92,7 +94,7 @@ func (c *auditCollector) readPods(ctx context.Context, p *progress) error {
 			if !c.selects(&pod) {
 				continue
 			}
-			for _, r := range assess.AuditedRecords(&pod) {
+			for _, r := range auditrules.AuditedRecords(&pod) {
 				if isChosen(r.NADKey) {
 					c.facts.Records = append(c.facts.Records, r)
 				}
@@ -149,7 +151,7 @@ func (c *auditCollector) askNodes(ctx context.Context, records []assess.Record, 
 			podsOn[target] = append(podsOn[target], r.Pod.Name)
 		}
 	}
-	c.facts.Ports = map[string][]assess.AuditedPort{}
+	c.facts.Ports = map[string][]evidence.AuditedPort{}
 	const asked = "asked %d of %d nodes"
 	p.count(asked, 0, len(podsOn))
 	var mu sync.Mutex
@@ -178,10 +180,10 @@ func (c *auditCollector) askNodes(ctx context.Context, records []assess.Record, 
 }
 
 // askNode asks about some pods. target is the name of a node, or a socket.
-func (c *auditCollector) askNode(ctx context.Context, target string, pods []string) (*assess.Node, error) {
-	ctx, cancel := context.WithTimeout(ctx, assess.AuditAnswerTime+askTimeout)
+func (c *auditCollector) askNode(ctx context.Context, target string, pods []string) (*evidence.Node, error) {
+	ctx, cancel := context.WithTimeout(ctx, auditrules.AuditAnswerTime+askTimeout)
 	defer cancel()
-	q := assess.AuditQuestion{Namespace: c.namespace}
+	q := evidence.AuditQuestion{Namespace: c.namespace}
 	if len(pods) <= maxAuditItems {
 		q.Pods = pods
 	}
@@ -189,7 +191,7 @@ func (c *auditCollector) askNode(ctx context.Context, target string, pods []stri
 	if d.usesSockets() {
 		d.nodeSocket = target
 	}
-	answer, err := answered[assess.Node](d.node(ctx, target, q.Question()))
+	answer, err := answered[evidence.Node](d.node(ctx, target, q.Question()))
 	if err == nil && answer.Audit == nil {
 		return nil, errTooOldForAudit
 	}
@@ -203,7 +205,7 @@ func (c *auditCollector) askController(ctx context.Context, p *progress) error {
 	for part := range slices.Chunk(requests, maxAuditItems) {
 		p.count(checked, len(c.facts.Reviews), len(requests))
 		limited, cancel := context.WithTimeout(ctx, askTimeout)
-		answer, err := answered[assess.Controller](c.daemons.controller(limited, c.workingZone(), assess.AuditQuestion{Requests: part}.Question()))
+		answer, err := answered[evidence.Controller](c.daemons.controller(limited, c.workingZone(), evidence.AuditQuestion{Requests: part}.Question()))
 		cancel()
 		switch {
 		case err != nil:

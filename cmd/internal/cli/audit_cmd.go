@@ -16,7 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/internal/auditview"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/auditrules"
 )
 
 // auditCommand has the flags of audit.
@@ -77,7 +77,7 @@ func (c *auditCommand) run(ctx context.Context, args []string) error {
 	if err := c.collect(ctx); err != nil {
 		return err
 	}
-	if err := c.print(assess.Audit(c.facts)); err != nil {
+	if err := c.print(auditrules.Audit(c.facts)); err != nil {
 		return err
 	}
 	if len(c.facts.Records) == 0 {
@@ -127,7 +127,7 @@ func (c *auditCommand) chooseWorkloads(ctx context.Context, args []string) error
 	return err
 }
 
-func (c *auditCommand) print(report assess.AuditReport) error {
+func (c *auditCommand) print(report auditrules.AuditReport) error {
 	text := auditview.Text{AuditReport: report, Now: c.facts.Now, Width: outputWidth(), ShowsNamespaces: c.namespace == ""}
 	switch {
 	case c.output == formatJSON:
@@ -159,7 +159,7 @@ func namespaceScope(namespace string) string {
 }
 
 // printProposedGrants prints grants for kubectl apply, with comments that say whom they are for.
-func printProposedGrants(w io.Writer, grants []assess.AuditGrant) error {
+func printProposedGrants(w io.Writer, grants []auditrules.AuditGrant) error {
 	var b strings.Builder
 	for _, grant := range grants {
 		document, err := formatYAML.encode(grant.Object)

@@ -18,7 +18,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/internal/bundle"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/auditrules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/source/kube"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/status"
@@ -172,7 +172,7 @@ func (c *bundleCommand) readAudit(ctx context.Context, api *kube.User) ([]byte, 
 	if err := collector.readObjects(ctx, nil); err != nil {
 		return nil, err
 	}
-	document, err := formatJSON.encode(assess.Audit(collector.facts))
+	document, err := formatJSON.encode(auditrules.Audit(collector.facts))
 	for _, warning := range collector.warnings {
 		err = errors.Join(err, errors.New(warning))
 	}

@@ -15,7 +15,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/internal/conncheck"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/connrules"
 )
 
 // The exit statuses of "trace --to" for a connection that is not allowed. An error has the status 1, as in all commands.
@@ -64,10 +64,10 @@ func (c *traceCommand) runConnection(cmd *cobra.Command, args []string) error {
 	case err != nil:
 		return err
 	}
-	return reportConnection(assess.JudgeConnection(destination.service, paths), c.output)
+	return reportConnection(connrules.JudgeConnection(destination.service, paths), c.output)
 }
 
-func (c *traceCommand) collectPaths(ctx context.Context, source hostArg, destination destinationArg) ([]assess.PathFacts, error) {
+func (c *traceCommand) collectPaths(ctx context.Context, source hostArg, destination destinationArg) ([]connrules.PathFacts, error) {
 	from, api, err := c.open()
 	if err != nil {
 		return nil, err
@@ -111,16 +111,16 @@ func (h hostArg) target(ctx context.Context, from cluster, namespace string) (co
 }
 
 // reportConnection prints a result, and returns its exit status.
-func reportConnection(result assess.Connection, output outputFormat) error {
+func reportConnection(result connrules.Connection, output outputFormat) error {
 	if !output.isDocument() {
 		fmt.Print(conncheck.Text(result, outputWidth()))
 	} else if err := output.print(result); err != nil {
 		return err
 	}
 	switch result.Verdict {
-	case assess.AccessAllowed:
+	case connrules.AccessAllowed:
 		return nil
-	case assess.AccessUnknown:
+	case connrules.AccessUnknown:
 		return exitUnknown
 	}
 	return exitDenied

@@ -18,7 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/internal/conncheck"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/connrules"
 )
 
 // connectionObjects returns a directory with networks, pods and some further objects.
@@ -219,7 +219,7 @@ func TestTraceToWithFewRights(t *testing.T) {
 		if err := errors.Join(parseErr, sourceErr, destinationErr, err); err != nil {
 			t.Fatalf("%+v: %v", test, err)
 		}
-		result := assess.JudgeConnection(to.service, paths)
+		result := connrules.JudgeConnection(to.service, paths)
 		got := fmt.Sprintf("%s %s %s", result.Paths[0].Source.Verdict, result.Paths[0].Destination.Verdict, result.Verdict)
 		text := conncheck.Text(result, 1000)
 		if got != test.want || strings.Contains(got, "unknown") != strings.Contains(text, "you may not read") {

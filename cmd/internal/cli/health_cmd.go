@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/internal/healthview"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/healthrules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 )
 
@@ -95,7 +95,7 @@ func (c *healthCommand) run(cmd *cobra.Command, args []string) error {
 // awaitHealth repeats a check until it finds the cluster healthy, or ctx ends. It returns the last complete result.
 func awaitHealth(ctx context.Context, last healthview.Result, p *progress, check func() healthview.Result) healthview.Result {
 	pause := healthPause
-	for last.State != assess.Healthy {
+	for last.State != healthrules.Healthy {
 		p.set("waiting, because %s", last.Conclusion())
 		if backoff.Sleep(ctx, pause) != nil {
 			break
@@ -112,7 +112,7 @@ func awaitHealth(ctx context.Context, last healthview.Result, p *progress, check
 }
 
 func (c *healthCommand) report(h healthview.Result) (err error) {
-	if h.State != assess.Healthy {
+	if h.State != healthrules.Healthy {
 		err = errors.New(h.Conclusion())
 	}
 	if c.output.isDocument() {

@@ -24,7 +24,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1alpha1"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/internal/healthview"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/internal/netcheck"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/healthrules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podend"
@@ -74,7 +74,7 @@ func collectHealth(ctx context.Context, from cluster, o healthOptions) healthvie
 		}
 	}
 	c.facts.Unread = slices.Sorted(slices.Values(append(c.facts.Unread, l.unread...)))
-	return healthview.Result{Health: assess.OfCluster(c.facts), LacksDaemons: l.health != nil && l.health.foundNone}
+	return healthview.Result{Health: healthrules.OfCluster(c.facts), LacksDaemons: l.health != nil && l.health.foundNone}
 }
 
 // healthCollector reads the facts about a cluster. Its readers run side by side, and share only facts.Unread.
@@ -82,7 +82,7 @@ type healthCollector struct {
 	healthOptions
 	from  cluster
 	api   *kube.User // nil for a directory
-	facts assess.Cluster
+	facts healthrules.Cluster
 	mu    sync.Mutex // for facts.Unread
 	// hasListedNADs says that facts.NADs has all those of the namespace, or of the cluster.
 	hasListedNADs bool
@@ -102,7 +102,7 @@ func (c *healthCollector) miss(what string, err error) {
 }
 
 // readPolicies returns the policies. The lister uses the same list for the findings of the attachments.
-func (c *healthCollector) readPolicies(l *lister) (policies []assess.ReportedObject) {
+func (c *healthCollector) readPolicies(l *lister) (policies []healthrules.ReportedObject) {
 	if l.policies == nil {
 		return nil
 	}
@@ -119,7 +119,7 @@ func (c *healthCollector) readAttachments(l *lister) {
 		for i := range pods {
 			pod := &pods[i]
 			for _, a := range l.attachments(pod, func(a status.Attachment) bool { return l.isOurs(pod, a) }) {
-				c.facts.Attachments = append(c.facts.Attachments, assess.ListedAttachment{
+				c.facts.Attachments = append(c.facts.Attachments, healthrules.ListedAttachment{
 					Workload: resourceOfPod(pod).String(), NAD: podnet.NADName(a.Network), Node: a.Node, Server: a.Server, Works: a.Works(), Findings: a.Findings,
 					IsUnmeasured: a.Reachability == status.ReachabilityUnknown,
 				})
@@ -166,10 +166,10 @@ func (c *healthCollector) readObjects(ctx context.Context) {
 }
 
 func (c *healthCollector) readComponents(ctx context.Context, namespace string) {
-	components := map[string]*assess.Component{}
-	named := func(app string) *assess.Component {
+	components := map[string]*healthrules.Component{}
+	named := func(app string) *healthrules.Component {
 		if components[app] == nil {
-			components[app] = &assess.Component{Name: app, Versions: map[string]int{}}
+			components[app] = &healthrules.Component{Name: app, Versions: map[string]int{}}
 		}
 		return components[app]
 	}

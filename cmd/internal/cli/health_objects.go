@@ -11,14 +11,14 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/policy"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/healthrules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/cudn"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/staticrange"
 )
 
 // reportedObject reads an object with the controller's parser. Of a policy's NADs, it sets only the names.
-func reportedObject(object *unstructured.Unstructured, conditions []metav1.Condition) assess.ReportedObject {
-	o := assess.ReportedObject{
+func reportedObject(object *unstructured.Unstructured, conditions []metav1.Condition) healthrules.ReportedObject {
+	o := healthrules.ReportedObject{
 		Kind: object.GetKind(), Namespace: object.GetNamespace(), Name: object.GetName(), Generation: object.GetGeneration(), Conditions: conditions,
 	}
 	switch o.Kind {
@@ -27,7 +27,7 @@ func reportedObject(object *unstructured.Unstructured, conditions []metav1.Condi
 		o.Invalid = err
 		o.Elements = parsed.Elements()
 		for _, name := range parsed.NADs {
-			o.NADs = append(o.NADs, assess.NamedNAD{Name: name})
+			o.NADs = append(o.NADs, healthrules.NamedNAD{Name: name})
 		}
 	case "NetworkQoS":
 		_, o.Invalid = policy.ParseQoS(object)
@@ -50,14 +50,14 @@ func (c *healthCollector) readNADsOfPolicies(l *lister) {
 }
 
 // namedNAD asks the API server only for a NAD that the list doesn't cover.
-func (c *healthCollector) namedNAD(l *lister, name string) assess.NamedNAD {
+func (c *healthCollector) namedNAD(l *lister, name string) healthrules.NamedNAD {
 	config, isListed := c.facts.NADs[name]
 	if isListed || c.hasListedNADs && (c.namespace == "" || strings.HasPrefix(name, c.namespace+"/")) {
-		return assess.NamedNAD{Name: name, Config: config, IsMissing: !isListed}
+		return healthrules.NamedNAD{Name: name, Config: config, IsMissing: !isListed}
 	}
 	nad := l.nad(name)
 	if apierrors.IsNotFound(nad.err) {
-		return assess.NamedNAD{Name: name, IsMissing: true}
+		return healthrules.NamedNAD{Name: name, IsMissing: true}
 	}
-	return assess.NamedNAD{Name: name, Config: nad.Config, Unread: nad.err}
+	return healthrules.NamedNAD{Name: name, Config: nad.Config, Unread: nad.err}
 }

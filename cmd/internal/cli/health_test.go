@@ -16,6 +16,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/internal/healthview"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/healthrules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
@@ -80,7 +81,7 @@ func TestDaemonHealth(t *testing.T) {
 }
 
 func TestAwaitHealth(t *testing.T) {
-	for healthyAfter, want := range map[time.Duration]assess.HealthState{20 * time.Second: assess.Healthy, time.Hour: assess.NotReady} {
+	for healthyAfter, want := range map[time.Duration]healthrules.HealthState{20 * time.Second: healthrules.Healthy, time.Hour: healthrules.NotReady} {
 		synctest.Test(t, func(t *testing.T) {
 			const timeout = 59500 * time.Millisecond // It ends during a check.
 			ctx, cancel := context.WithTimeout(t.Context(), timeout)
@@ -88,13 +89,13 @@ func TestAwaitHealth(t *testing.T) {
 			var said strings.Builder
 			p := startProgress(&said)
 			began := time.Now()
-			waiting := healthview.Result{Health: assess.Health{State: assess.NotReady, Pending: []string{"a rollout"}}}
+			waiting := healthview.Result{Health: healthrules.Health{State: healthrules.NotReady, Pending: []string{"a rollout"}}}
 			got := awaitHealth(ctx, waiting, p, func() healthview.Result {
 				if backoff.Sleep(ctx, time.Second) != nil {
-					return healthview.Result{Health: assess.Health{State: assess.HealthUnknown}}
+					return healthview.Result{Health: healthrules.Health{State: healthrules.HealthUnknown}}
 				}
 				if time.Since(began) >= healthyAfter {
-					return healthview.Result{Health: assess.Health{State: assess.Healthy}}
+					return healthview.Result{Health: healthrules.Health{State: healthrules.Healthy}}
 				}
 				return waiting
 			})

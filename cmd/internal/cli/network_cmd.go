@@ -21,7 +21,7 @@ import (
 
 	v1 "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/internal/netcheck"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 )
 
 // networkKind is the type of a network in the arguments of trace.
@@ -174,7 +174,7 @@ func (c *traceCommand) checkNetwork(ctx context.Context, network *netcheck.Netwo
 	d.pluginType = network.PluginType
 	limited, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	network.Controller, network.ControllerError = answered[assess.Controller](d.controller(limited, "", network.Question))
+	network.Controller, network.ControllerError = answered[evidence.Controller](d.controller(limited, "", network.Question))
 	d.completeUplink(limited, "", network.Evidence)
 	if network.Rejected() {
 		return netcheck.Diagnose(network, nil), nil
@@ -186,7 +186,7 @@ func (c *traceCommand) checkNetwork(ctx context.Context, network *netcheck.Netwo
 		Parallel: c.nodes.parallel,
 		Timeout:  c.nodes.timeout,
 		Progress: func(line string) { printLine(os.Stderr, "%s", line) },
-		Ask: func(ctx context.Context, node netcheck.Node, q assess.Question) (*assess.Node, error) {
+		Ask: func(ctx context.Context, node netcheck.Node, q evidence.Question) (*evidence.Node, error) {
 			answer, err := d.askNode(ctx, node, q)
 			if apierrors.IsForbidden(err) {
 				stop(err) // it is the same for every node

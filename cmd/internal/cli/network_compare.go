@@ -11,11 +11,12 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/internal/netcheck"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 )
 
 // compareServers asks the few nodes whose answers tell why no DHCP server answers a pod's node. A node that doesn't answer is left
 // out, and more causes remain.
-func compareServers(ctx context.Context, d daemons, e assess.Evidence) []*assess.Node {
+func compareServers(ctx context.Context, d daemons, e evidence.Evidence) []*evidence.Node {
 	questions := assess.ServerQuestions(e)
 	if len(questions) == 0 {
 		return nil
@@ -23,19 +24,19 @@ func compareServers(ctx context.Context, d daemons, e assess.Evidence) []*assess
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	d.pluginType = e.PluginType
-	answers := make([]*assess.Node, len(questions))
+	answers := make([]*evidence.Node, len(questions))
 	var all sync.WaitGroup
 	for i, name := range slices.Sorted(maps.Keys(questions)) {
 		all.Go(func() { answers[i] = d.askNamedNode(ctx, name, e, questions[name]) })
 	}
 	all.Wait()
-	return slices.DeleteFunc(answers, func(n *assess.Node) bool { return n == nil })
+	return slices.DeleteFunc(answers, func(n *evidence.Node) bool { return n == nil })
 }
 
 // askNamedNode returns the answer of one node's daemon, or nil. It doesn't list the cluster's nodes.
-func (d daemons) askNamedNode(ctx context.Context, name string, e assess.Evidence, q assess.Question) *assess.Node {
+func (d daemons) askNamedNode(ctx context.Context, name string, e evidence.Evidence, q evidence.Question) *evidence.Node {
 	if !d.usesSockets() {
-		answer, _ := answered[assess.Node](d.node(ctx, name, q))
+		answer, _ := answered[evidence.Node](d.node(ctx, name, q))
 		return answer
 	}
 	nodes, _ := d.nodesFor(ctx, &netcheck.Network{Evidence: e}, nodeFlags{timeout: askTimeout})

@@ -18,7 +18,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/internal/netcheck"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/tracesocket"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/source/kube"
@@ -28,11 +28,11 @@ import (
 func (d daemons) usesSockets() bool { return d.nodeSocket != "" || d.api == nil }
 
 // askNode asks the daemon that nodesFor has found for a node.
-func (d daemons) askNode(ctx context.Context, node netcheck.Node, q assess.Question) (*assess.Node, error) {
+func (d daemons) askNode(ctx context.Context, node netcheck.Node, q evidence.Question) (*evidence.Node, error) {
 	if d.usesSockets() {
-		return answered[assess.Node](tracesocket.Ask(ctx, node.Daemon, q))
+		return answered[evidence.Node](tracesocket.Ask(ctx, node.Daemon, q))
 	}
-	return answered[assess.Node](d.execIn(ctx, node.Daemon, "node", q))
+	return answered[evidence.Node](d.execIn(ctx, node.Daemon, "node", q))
 }
 
 // nodesFor returns the nodes on which to check a network, and adds the state of the daemons' pods to its facts.
@@ -122,10 +122,10 @@ func (d daemons) selectNodes(ctx context.Context, flags nodeFlags, withDaemon []
 // nodesOnSockets asks daemons for their nodes' names, on which the questions about a layer2 network depend. This
 // question names no network, so the daemons send no frame.
 func nodesOnSockets(ctx context.Context, network *netcheck.Network, sockets []string, flags nodeFlags) (nodes []netcheck.Node) {
-	q := assess.Question{Namespace: network.Namespace, Pod: assess.NoPod, NADKey: network.NADKey}
+	q := evidence.Question{Namespace: network.Namespace, Pod: evidence.NoPod, NADKey: network.NADKey}
 	for _, socket := range sockets {
 		limited, cancel := context.WithTimeout(ctx, flags.timeout)
-		answer, err := answered[assess.Node](tracesocket.Ask(limited, socket, q))
+		answer, err := answered[evidence.Node](tracesocket.Ask(limited, socket, q))
 		cancel()
 		node := netcheck.Node{Name: socket, Daemon: socket, Required: true, Err: err}
 		if err == nil {

@@ -13,7 +13,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/tracesocket"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -97,7 +97,7 @@ func TestNetworkCompletion(t *testing.T) {
 }
 
 // serveAnswers answers the questions of trace on a new socket, and returns its path.
-func serveAnswers[A assess.Node | assess.Controller](t *testing.T, answer func(context.Context, assess.Question) A) string {
+func serveAnswers[A evidence.Node | evidence.Controller](t *testing.T, answer func(context.Context, evidence.Question) A) string {
 	t.Helper()
 	socket := filepath.Join(t.TempDir(), "s")
 	listener, err := net.Listen("unix", socket)
@@ -113,12 +113,12 @@ func serveAnswers[A assess.Node | assess.Controller](t *testing.T, answer func(c
 // TestRejectedNetworkIsNotSentOn checks that a tenant's NAD that the controller rejects makes no node send on its VLAN.
 func TestRejectedNetworkIsNotSentOn(t *testing.T) {
 	var vlan atomic.Int64
-	node := serveAnswers(t, func(_ context.Context, q assess.Question) assess.Node {
+	node := serveAnswers(t, func(_ context.Context, q evidence.Question) evidence.Node {
 		vlan.Add(int64(q.VLAN))
-		return assess.Node{Name: "node1"}
+		return evidence.Node{Name: "node1"}
 	})
-	controller := serveAnswers(t, func(context.Context, assess.Question) assess.Controller {
-		return assess.Controller{NADProblems: map[string]string{"ConflictingNetworkConfig": "vlanID differs"}}
+	controller := serveAnswers(t, func(context.Context, evidence.Question) evidence.Controller {
+		return evidence.Controller{NADProblems: map[string]string{"ConflictingNetworkConfig": "vlanID differs"}}
 	})
 	out, err := printed(t, func() error {
 		return runTrace(t.Context(), []string{"network", "team/d", "--objects", networkDirectory(t), "--node-socket", node, "--controller-socket", controller})

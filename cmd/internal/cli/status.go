@@ -19,6 +19,8 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/internal/lookup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/siterules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podend"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/source/kube"
@@ -83,12 +85,12 @@ type lister struct {
 	policies  *policyReader // nil for a directory
 	nads      map[string]listedNAD
 	unread    []string
-	siteViews func() assess.SiteViews
+	siteViews func() siterules.Views
 	address   *lookup.Address // as in statusOptions
 	// ignoresDeletedNADs keeps a NAD that a running pod selects, and that no longer exists, from counting as unread.
 	ignoresDeletedNADs bool
 	// placement has the nodes as they were at nodesReadAt.
-	placement   *assess.Placement
+	placement   *evidence.Placement
 	nodesReadAt time.Time
 }
 
@@ -129,7 +131,7 @@ func (l *lister) miss(format string, args ...any) {
 func (l *lister) begin(namespace string) {
 	l.nads, l.problems = map[string]listedNAD{}, status.Problems{}
 	l.readProblems(namespace, "")
-	l.siteViews = sync.OnceValue(func() assess.SiteViews { return l.readSiteViews(namespace) })
+	l.siteViews = sync.OnceValue(func() siterules.Views { return l.readSiteViews(namespace) })
 	if api, ok := l.from.(*kube.User); ok {
 		l.policies = &policyReader{api: api, namespace: namespace}
 	}

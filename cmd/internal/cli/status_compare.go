@@ -11,7 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/internal/netcheck"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/siterules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/status"
 )
@@ -22,15 +22,15 @@ func (l *lister) compareWithOtherNodes(pod *corev1.Pod, a *status.Attachment) {
 	if l.watching {
 		return
 	}
-	narrowed := assess.Narrowed(pod, a.Network, a.Findings, l.siteViews)
+	narrowed := siterules.Narrowed(pod, a.Network, a.Findings, l.siteViews)
 	a.Findings = nil
 	a.Problems = nil
 	a.AddFindings(narrowed)
 }
 
 // readSiteViews reads the entries in all namespaces, or else in one. What it can't read only leaves more causes.
-func (l *lister) readSiteViews(namespace string) assess.SiteViews {
-	views := assess.NewSiteViews(time.Now(), func(nad string) *podnet.NetConf { return l.nad(nad).Conf })
+func (l *lister) readSiteViews(namespace string) siterules.Views {
+	views := siterules.NewViews(time.Now(), func(nad string) *podnet.NetConf { return l.nad(nad).Conf })
 	_ = l.from.EachNAD(l.ctx, "", func(nad *unstructured.Unstructured) { // This saves a request for each.
 		d := netcheck.DefinitionOf(nad)
 		l.nads[d.Key()] = listedNAD{Config: d.Read("")}

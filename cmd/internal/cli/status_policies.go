@@ -16,6 +16,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/policy"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/source/kube"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -38,7 +39,7 @@ type policyReader struct {
 // listedPolicy is a policy with its effect on the pods that it selects.
 type listedPolicy struct {
 	*policy.Policy
-	effect assess.Policy
+	effect evidence.Policy
 	// err is the parser's error, unless the conditions show that the controller has not rejected the latest spec. It may be of
 	// another release, or not have seen that spec yet.
 	err           error
@@ -72,7 +73,7 @@ func (r *policyReader) read(ctx context.Context, see func(*unstructured.Unstruct
 
 func listPolicy(object *unstructured.Unstructured) listedPolicy {
 	parsed, err := policy.ParsePolicy(object)
-	p := listedPolicy{Policy: parsed, effect: assess.Policy{Name: parsed.Namespace + "/" + parsed.Name}}
+	p := listedPolicy{Policy: parsed, effect: evidence.Policy{Name: parsed.Namespace + "/" + parsed.Name}}
 	if err != nil {
 		conditions := kube.PolicyConditionsFor(object, "")
 		p.hasConditions = len(conditions) > 0
@@ -113,7 +114,7 @@ func (l *lister) addPolicies(around *assess.Surroundings, pod *corev1.Pod, a sta
 		if !p.isInvalid() {
 			continue
 		}
-		problem := assess.ObjectProblem{
+		problem := evidence.ObjectProblem{
 			Kind: policyKind, Namespace: p.Namespace, Name: p.Name, Reason: podevent.InvalidPolicy, Message: p.err.Error(), Network: nad,
 		}
 		if p.hasConditions {

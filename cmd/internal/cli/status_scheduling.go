@@ -9,12 +9,13 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/source/kube"
 )
 
 // placementOf returns the value of Surroundings.Placement. Unlike trace, it doesn't count what other pods have taken, which
 // would take a list of all pods for each pending one.
-func (l *lister) placementOf(pod *corev1.Pod) *assess.Placement {
+func (l *lister) placementOf(pod *corev1.Pod) *evidence.Placement {
 	api, ok := l.from.(*kube.User)
 	if !ok || !assess.AwaitsPlacement(pod) {
 		return nil
@@ -22,7 +23,7 @@ func (l *lister) placementOf(pod *corev1.Pod) *assess.Placement {
 	if time.Since(l.nodesReadAt) < healthLasts {
 		return l.placement
 	}
-	p := &assess.Placement{}
+	p := &evidence.Placement{}
 	p.NodesError = api.EachNode(l.ctx, "", func(node *corev1.Node) { p.Nodes = append(p.Nodes, node) })
 	if p.NodesError != nil {
 		l.miss("nodes, so a pod that no node can take may show no problem: %v", p.NodesError)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/podnic"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
@@ -27,7 +28,7 @@ const maxCollections = 3
 
 // collectCurrent is like collect, but asks again if the attachment has changed meanwhile. Beside the earlier pod, a port that
 // has followed the change would look out of date.
-func collectCurrent(ctx context.Context, from cluster, d daemons, pod *corev1.Pod, key string, packet bool) (e assess.Evidence, err error) {
+func collectCurrent(ctx context.Context, from cluster, d daemons, pod *corev1.Pod, key string, packet bool) (e evidence.Evidence, err error) {
 	for range maxCollections {
 		e = collect(ctx, from, d, pod, key, packet)
 		pod, err = from.GetPod(ctx, e.Namespace, e.Pod)
@@ -54,8 +55,8 @@ func needSamePort(before, after *corev1.Pod, key string) bool {
 }
 
 // collect asks everybody who knows something about an attachment, at the same time.
-func collect(ctx context.Context, from cluster, d daemons, pod *corev1.Pod, key string, packet bool) assess.Evidence {
-	e := assess.Evidence{Question: assess.Question{Namespace: pod.Namespace, Pod: pod.Name, NADKey: key, Packet: packet}, Subject: pod}
+func collect(ctx context.Context, from cluster, d daemons, pod *corev1.Pod, key string, packet bool) evidence.Evidence {
+	e := evidence.Evidence{Question: evidence.Question{Namespace: pod.Namespace, Pod: pod.Name, NADKey: key, Packet: packet}, Subject: pod}
 	e.Interface = podnic.Of(pod, podnet.AnnotationKeyOf(pod)).SelectedInterface(key)
 	e.Request = assess.UngrantedRequest(e)
 	namespace, name, _ := strings.Cut(podnet.NADName(key), "/")
@@ -76,10 +77,10 @@ func collect(ctx context.Context, from cluster, d daemons, pod *corev1.Pod, key 
 	defer cancel()
 	var all sync.WaitGroup
 	all.Go(func() {
-		e.Node, e.NodeError = answered[assess.Node](d.node(ctx, pod.Spec.NodeName, e.Question))
+		e.Node, e.NodeError = answered[evidence.Node](d.node(ctx, pod.Spec.NodeName, e.Question))
 	})
 	all.Go(func() {
-		e.Controller, e.ControllerError = answered[assess.Controller](d.controller(ctx, pod.Spec.NodeName, e.Question))
+		e.Controller, e.ControllerError = answered[evidence.Controller](d.controller(ctx, pod.Spec.NodeName, e.Question))
 	})
 	all.Go(func() {
 		// A user who may not read Events does without.

@@ -10,7 +10,8 @@ import (
 	"sync"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/internal/netcheck"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/siterules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
@@ -18,7 +19,7 @@ import (
 const nodesToCompare = 3
 
 // findWorkingNode returns another node on which a host answers what it doesn't answer on the pod's node, or "".
-func findWorkingNode(ctx context.Context, d daemons, e assess.Evidence) string {
+func findWorkingNode(ctx context.Context, d daemons, e evidence.Evidence) string {
 	if e.Node == nil || e.Node.Reachability == nil || e.PhysicalNetwork == "" {
 		return ""
 	}
@@ -37,11 +38,11 @@ func findWorkingNode(ctx context.Context, d daemons, e assess.Evidence) string {
 	nodes = nodes[:min(len(nodes), nodesToCompare)]
 
 	q := e.Question
-	q.Pod = assess.NoPod
+	q.Pod = evidence.NoPod
 	q.StaticOnly = true // so that the nodes send only an ARP probe
-	q.Network = &assess.NetworkQuestion{Neighbor: site.Peer}
+	q.Network = &evidence.NetworkQuestion{Neighbor: site.Peer}
 	if isSmall {
-		q.Network.MTU = site.Passes + assess.SizeMargin
+		q.Network.MTU = site.Passes + siterules.SizeMargin
 	}
 	working := make([]string, len(nodes))
 	var all sync.WaitGroup
@@ -57,7 +58,7 @@ func findWorkingNode(ctx context.Context, d daemons, e assess.Evidence) string {
 }
 
 // isAnswered reports whether the neighbor of a question has answered a node, at the question's MTU if it has one.
-func isAnswered(q assess.NetworkQuestion, node *assess.Node) bool {
+func isAnswered(q evidence.NetworkQuestion, node *evidence.Node) bool {
 	if q.MTU == 0 {
 		return node.Network != nil && len(node.Network.Neighbors) > 0
 	}

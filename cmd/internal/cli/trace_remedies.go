@@ -11,22 +11,23 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/internal/netcheck"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/droprules"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // collectForRemedies adds the facts that only remedies need. It costs nothing for an attachment that needs no grant.
-func collectForRemedies(ctx context.Context, from cluster, d daemons, e *assess.Evidence) {
+func collectForRemedies(ctx context.Context, from cluster, d daemons, e *evidence.Evidence) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	d.pluginType = e.PluginType
-	var drops []assess.Drop
+	var drops []evidence.Drop
 	if e.Node != nil {
 		reviewGrants(ctx, d, *e)
 		drops = slices.Concat(e.Node.Drops, e.Node.WouldDrop)
 	}
-	mayGrant := e.Request != nil || slices.ContainsFunc(drops, func(drop assess.Drop) bool { return drop.Request != nil })
+	mayGrant := e.Request != nil || slices.ContainsFunc(drops, func(drop evidence.Drop) bool { return drop.Request != nil })
 	if mayGrant && d.api != nil {
 		// Without the list, the controller and the node's probes still find the nodes on the workload's own VLAN.
 		_ = d.api.EachNode(ctx, "", func(node *corev1.Node) { e.ClusterNodes = append(e.ClusterNodes, node) })
@@ -40,22 +41,22 @@ func collectForRemedies(ctx context.Context, from cluster, d daemons, e *assess.
 }
 
 // reviewGrants asks the controller whether it would accept what the grants for dropped frames are for.
-func reviewGrants(ctx context.Context, d daemons, e assess.Evidence) {
-	for _, drops := range [][]assess.Drop{e.Node.Drops, e.Node.WouldDrop} {
+func reviewGrants(ctx context.Context, d daemons, e evidence.Evidence) {
+	for _, drops := range [][]evidence.Drop{e.Node.Drops, e.Node.WouldDrop} {
 		for i, drop := range drops {
 			if drop.Request == nil {
 				continue
 			}
 			q := e.Question
 			q.Request = drop.Request
-			answer, _ := answered[assess.Controller](d.controller(ctx, e.Subject.Spec.NodeName, q)) // Reviewed says if there is none
-			drops[i] = drop.Reviewed(answer)
+			answer, _ := answered[evidence.Controller](d.controller(ctx, e.Subject.Spec.NodeName, q)) // Reviewed says if there is none
+			drops[i] = droprules.Reviewed(drop, answer)
 		}
 	}
 }
 
 // siblingNADs returns the value of Evidence.SiblingNADs, as far as the user may list NADs.
-func siblingNADs(ctx context.Context, from cluster, e assess.Evidence) map[string]string {
+func siblingNADs(ctx context.Context, from cluster, e evidence.Evidence) map[string]string {
 	own := podnet.NADName(e.NADKey)
 	network := nadconfig.Read(own, e.NADConfig, e.PluginType).Declared
 	if network.Network == "" {

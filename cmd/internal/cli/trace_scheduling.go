@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/source/kube"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -26,20 +27,20 @@ func namedResource(ctx context.Context, from cluster, nadKey string) corev1.Reso
 }
 
 // readPlacement returns the value of Evidence.Placement. It reads nothing for a pod that has a node. api is nil for a directory.
-func readPlacement(ctx context.Context, api *kube.User, pod *corev1.Pod) *assess.Placement {
+func readPlacement(ctx context.Context, api *kube.User, pod *corev1.Pod) *evidence.Placement {
 	if api == nil || !assess.AwaitsPlacement(pod) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	p := &assess.Placement{}
+	p := &evidence.Placement{}
 	p.NodesError = api.EachNode(ctx, "", func(node *corev1.Node) { p.Nodes = append(p.Nodes, node) })
 	if p.NodesError != nil {
 		return p
 	}
 	p.PodsError = api.EachPod(ctx, "", "", func(pods []corev1.Pod) error {
 		for i := range pods {
-			p.Count(&pods[i], pod)
+			assess.CountRequests(p, &pods[i], pod)
 		}
 		return nil
 	})

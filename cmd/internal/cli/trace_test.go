@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -82,10 +82,10 @@ func TestTraceReadsChangedPodAgain(t *testing.T) {
 				}
 				after(w, r)
 			})
-			node := serveAnswers(t, func(context.Context, assess.Question) assess.Node { return assess.Node{Name: "node1"} })
-			controller := serveAnswers(t, func(context.Context, assess.Question) assess.Controller {
+			node := serveAnswers(t, func(context.Context, evidence.Question) evidence.Node { return evidence.Node{Name: "node1"} })
+			controller := serveAnswers(t, func(context.Context, evidence.Question) evidence.Controller {
 				questions.Add(1)
-				return assess.Controller{Port: &assess.Port{Bound: true}}
+				return evidence.Controller{Port: &evidence.Port{Bound: true}}
 			})
 			args := append(strings.Fields("web -o json"+flags), "--node-socket", node, "--controller-socket", controller)
 			out, err := printed(t, func() error { return runTrace(t.Context(), args) })

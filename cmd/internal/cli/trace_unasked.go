@@ -11,11 +11,12 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/internal/traceview"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/status"
 )
 
 // addWhatTheAPIKnows completes the trace of a user who may not ask the daemons with what status shows.
-func addWhatTheAPIKnows(ctx context.Context, d daemons, e assess.Evidence, t *traceview.Attachment) {
+func addWhatTheAPIKnows(ctx context.Context, d daemons, e evidence.Evidence, t *traceview.Attachment) {
 	isForbidden := apierrors.IsForbidden(e.NodeError) || apierrors.IsForbidden(e.ControllerError) // The other may have no pod.
 	if !isForbidden || e.Node != nil || e.Controller != nil {
 		return

@@ -16,7 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/policy"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/connrules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/policyquery"
 )
 
@@ -50,15 +50,15 @@ type Question struct {
 }
 
 // Collect returns the facts about each path of a connection. It returns an error if there is no path.
-func Collect(ctx context.Context, objects Objects, q Question) ([]assess.PathFacts, error) {
+func Collect(ctx context.Context, objects Objects, q Question) ([]connrules.PathFacts, error) {
 	r := newReader(ctx, objects, q)
 	paths, err := r.paths(q)
 	if err != nil {
 		return nil, err
 	}
-	var facts []assess.PathFacts
+	var facts []connrules.PathFacts
 	for _, p := range paths {
-		facts = append(facts, assess.PathFacts{
+		facts = append(facts, connrules.PathFacts{
 			Source:          r.endFacts(p.from, p.to, policy.Egress, q.Service),
 			Destination:     r.endFacts(p.to, p.from, policy.Ingress, q.Service),
 			IsRouted:        p.distance() == routed && p.from.addr.IsValid() && p.to.addr.IsValid(),
@@ -68,8 +68,8 @@ func Collect(ctx context.Context, objects Objects, q Question) ([]assess.PathFac
 	return facts, ctx.Err()
 }
 
-func (r *reader) endFacts(own, peer end, d policy.Direction, service policyquery.Service) assess.EndFacts {
-	facts := assess.EndFacts{Endpoint: own.endpoint(), Unread: own.unread, IsOnlyAudited: own.isOnlyAudited}
+func (r *reader) endFacts(own, peer end, d policy.Direction, service policyquery.Service) connrules.EndFacts {
+	facts := connrules.EndFacts{Endpoint: own.endpoint(), Unread: own.unread, IsOnlyAudited: own.isOnlyAudited}
 	if own.port == nil {
 		return facts
 	}

@@ -12,7 +12,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/connrules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -28,12 +28,12 @@ type end struct {
 	isShared, isOnlyAudited bool
 }
 
-func (e end) endpoint() assess.Endpoint {
+func (e end) endpoint() connrules.Endpoint {
 	if e.port == nil {
-		return assess.Endpoint{Address: e.addr, Namespace: e.namespace}
+		return connrules.Endpoint{Address: e.addr, Namespace: e.namespace}
 	}
 	pod := e.port.pod
-	return assess.Endpoint{Address: e.addr, Namespace: pod.Namespace, Pod: pod.Name, VM: podnet.VMName(pod), Node: pod.Spec.NodeName, Network: e.port.nadKey}
+	return connrules.Endpoint{Address: e.addr, Namespace: pod.Namespace, Pod: pod.Name, VM: podnet.VMName(pod), Node: pod.Spec.NodeName, Network: e.port.nadKey}
 }
 
 func (e end) hasPort() bool { return e.port != nil }

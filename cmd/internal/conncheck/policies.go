@@ -12,7 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/policy"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/connrules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/netsettings"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/policyquery"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/source/kube"
@@ -26,9 +26,9 @@ type parsedPolicy struct {
 }
 
 // policyFacts returns how a policy relates to a port of a pod that it selects, except for its rules.
-func (r *reader) policyFacts(p parsedPolicy, own *port) assess.PolicyFacts {
+func (r *reader) policyFacts(p parsedPolicy, own *port) connrules.PolicyFacts {
 	conditions := kube.PolicyConditionsFor(p.object, own.pod.Spec.NodeName)
-	facts := assess.PolicyFacts{Name: p.Namespace + "/" + p.Name, NADs: p.NADs, Invalid: p.invalid, HasNoCondition: len(conditions) == 0}
+	facts := connrules.PolicyFacts{Name: p.Namespace + "/" + p.Name, NADs: p.NADs, Invalid: p.invalid, HasNoCondition: len(conditions) == 0}
 	facts.OnNetwork = policyquery.If(slices.Contains(p.NADs, own.nad()) || slices.Contains(own.network.retained, p.Name))
 	for _, nad := range p.NADs {
 		if config, _ := r.nad(nad); config.Ours && config.Conf == nil {

@@ -6,13 +6,13 @@ package conncheck
 import (
 	"fmt"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/connrules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/policyquery"
 )
 
 // Text returns the verdicts on a connection for a terminal.
-func Text(result assess.Connection, width int) (text string) {
+func Text(result connrules.Connection, width int) (text string) {
 	service := fmt.Sprintf("%s port %d", result.Protocol, result.Port)
 	if result.Protocol == policyquery.ICMP {
 		service = "ping"
@@ -28,7 +28,7 @@ func Text(result assess.Connection, width int) (text string) {
 	return text + result.Summary() + "\n"
 }
 
-func endpointText(e assess.Endpoint) string {
+func endpointText(e connrules.Endpoint) string {
 	switch {
 	case e.VM != "":
 		return fmt.Sprintf("vm %s/%s (%s on %s)", e.Namespace, e.VM, e.Address, e.Network)

@@ -11,7 +11,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/sets"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/healthrules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -35,7 +35,7 @@ func faultOf(f finding.Finding) fault {
 type group struct {
 	fault
 	// network is nil for findings that belong to none, such as those of a node.
-	network  *assess.NetworkHealth
+	network  *healthrules.NetworkHealth
 	findings []finding.Finding
 	// repeats counts the earlier groups with the same fault.
 	repeats int
@@ -43,8 +43,8 @@ type group struct {
 
 // groupFindings returns the groups, outages first. Within an impact, every fault comes once before any comes again, so that one
 // on many networks hides no other.
-func groupFindings(h assess.Health) (groups []group) {
-	networks := map[string]*assess.NetworkHealth{} // by NAD
+func groupFindings(h healthrules.Health) (groups []group) {
+	networks := map[string]*healthrules.NetworkHealth{} // by NAD
 	for i, n := range h.Networks {
 		for _, nad := range n.NADs {
 			networks[nad] = &h.Networks[i]

@@ -8,16 +8,16 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/healthrules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 )
 
 // NotInstalled is what the commands say about a cluster without the daemons' pods.
 const NotInstalled = "found no pods of the daemons; unless they run outside of pods, or in another namespace, ovn-dhcp-ipam is not installed"
 
-// Result is the result of one check. Its JSON is that of assess.Health.
+// Result is the result of one check. Its JSON is that of healthrules.Health.
 type Result struct {
-	assess.Health
+	healthrules.Health
 	// LacksDaemons says that the daemons' pods could be listed, and that there are none.
 	LacksDaemons bool `json:"-"`
 }
@@ -26,9 +26,9 @@ type Result struct {
 func (r Result) Conclusion() string {
 	var why []string
 	switch r.State {
-	case assess.Unhealthy:
+	case healthrules.Unhealthy:
 		why = append(why, plaintext.FirstFew(reasonsOf(groupFindings(r.Health)), 1))
-	case assess.NotReady:
+	case healthrules.NotReady:
 		why = append(why, plaintext.FirstFew(r.Pending, 1))
 	}
 	if r.LacksDaemons {

@@ -14,7 +14,7 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/healthrules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -26,7 +26,7 @@ const healthLines = 22
 
 // Screen is the text of health.
 type Screen struct {
-	assess.Health
+	healthrules.Health
 	// Version is that of the command.
 	Version string
 	Now     time.Time
@@ -135,7 +135,7 @@ func totalWith(total int, parts []string) string {
 	return fmt.Sprintf("%d (%s)", total, strings.Join(parts, ", "))
 }
 
-func workloadTroubles(n assess.WorkloadCounts) []string {
+func workloadTroubles(n healthrules.WorkloadCounts) []string {
 	return slices.Concat(ifAny(n.Outage, "in outage"), ifAny(n.AtRisk, "at risk"), ifAny(n.Starting, "starting"))
 }
 
@@ -160,11 +160,11 @@ func (s Screen) networks(room int) []string {
 	if len(rest) == 0 {
 		return lines
 	}
-	faulty := len(rest) - len(slices.DeleteFunc(slices.Clone(rest), assess.NetworkHealth.HasFault))
+	faulty := len(rest) - len(slices.DeleteFunc(slices.Clone(rest), healthrules.NetworkHealth.HasFault))
 	return append(lines, fmt.Sprintf("and %d more networks, %d with problems; --full lists all", len(rest), faulty))
 }
 
-func (s Screen) networkRow(n assess.NetworkHealth) []string {
+func (s Screen) networkRow(n healthrules.NetworkHealth) []string {
 	segment := n.PhysicalNetwork
 	if n.VLAN != 0 {
 		segment += fmt.Sprint("/", n.VLAN)

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/healthrules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/source/kube"
 )
@@ -17,19 +18,19 @@ import (
 func TestHealthFitsOneScreen(t *testing.T) {
 	const width = 80
 	hostile := strings.Repeat("\x1b[2J\nforged\t", 50)
-	c := assess.Cluster{
+	c := healthrules.Cluster{
 		Daemons: &assess.Daemons{Nodes: map[string][]assess.DaemonPod{}}, Unread: []string{hostile, hostile},
-		Components: []assess.Component{{Name: kube.NodeApp, Desired: 100, Versions: map[string]int{hostile: 100}}},
+		Components: []healthrules.Component{{Name: kube.NodeApp, Desired: 100, Versions: map[string]int{hostile: 100}}},
 	}
 	for i := range 5000 {
-		a := assess.ListedAttachment{Workload: fmt.Sprint(i), NAD: fmt.Sprint("shop/vlan", i%200), Node: fmt.Sprint("node", i%100), Server: fmt.Sprint("10.0.0.", i%7), Works: true}
+		a := healthrules.ListedAttachment{Workload: fmt.Sprint(i), NAD: fmt.Sprint("shop/vlan", i%200), Node: fmt.Sprint("node", i%100), Server: fmt.Sprint("10.0.0.", i%7), Works: true}
 		if i%200 == 199 {
 			a.Findings = []finding.Finding{{Reason: fmt.Sprint("Reason", i), Impact: finding.Outage, Observations: []finding.Observation{{Text: hostile}}}}
 		}
 		c.Daemons.Nodes[a.Node] = []assess.DaemonPod{{Name: a.Node}}
 		c.Attachments = append(c.Attachments, a)
 	}
-	screen := Screen{Health: assess.OfCluster(c), Width: width}
+	screen := Screen{Health: healthrules.OfCluster(c), Width: width}
 	text := screen.Text()
 	lines := strings.Split(strings.TrimSuffix(text, "\n"), "\n")
 	isUnfit := func(line string) bool { return len([]rune(line)) > width || strings.Contains(line, "\x1b") }
@@ -49,7 +50,7 @@ func TestHealthFitsOneScreen(t *testing.T) {
 
 func TestHealthLeavesNoHoleInMessage(t *testing.T) {
 	message := strings.Repeat("context ", 70) + "vlanID " + strings.Repeat("cause ", 200)
-	h := assess.Health{Findings: []finding.Finding{{Impact: finding.Outage, Observations: []finding.Observation{{Text: message}}}}}
+	h := healthrules.Health{Findings: []finding.Finding{{Impact: finding.Outage, Observations: []finding.Observation{{Text: message}}}}}
 	text := Screen{Health: h, Width: 80}.Text()
 	for _, want := range []string{"vlanID", "…\n", "no policies or grants\n"} {
 		if !strings.Contains(text, want) || strings.Count(text, "\n") > healthLines {
@@ -59,7 +60,7 @@ func TestHealthLeavesNoHoleInMessage(t *testing.T) {
 }
 
 func TestHealthCountsCasesAndNotNodes(t *testing.T) {
-	var h assess.Health
+	var h healthrules.Health
 	for _, network := range []string{"lan", "dmz"} {
 		h.Findings = append(h.Findings, finding.Finding{Subject: finding.Subject{Kind: finding.Segment, Network: network, Node: "n1"}})
 	}
@@ -69,20 +70,20 @@ func TestHealthCountsCasesAndNotNodes(t *testing.T) {
 }
 
 func TestHealthNamesUnmeasuredWorkloads(t *testing.T) {
-	c := assess.Cluster{Attachments: []assess.ListedAttachment{
+	c := healthrules.Cluster{Attachments: []healthrules.ListedAttachment{
 		{Workload: "measured", Works: true},
 		{Workload: "unmeasured", Works: true, IsUnmeasured: true},
 		{Workload: "starting", IsUnmeasured: true},
 	}}
-	h := assess.OfCluster(c)
+	h := healthrules.OfCluster(c)
 	text := Screen{Health: h, Width: 80}.Text()
-	if h.State == assess.Unhealthy || !strings.Contains(text, "grants\nnot known to reach the site: 1 workload; see REACHABILITY in status -o wide\n") {
+	if h.State == healthrules.Unhealthy || !strings.Contains(text, "grants\nnot known to reach the site: 1 workload; see REACHABILITY in status -o wide\n") {
 		t.Errorf("got:\n%s", text)
 	}
 }
 
 func TestHealthGroupsByNetworkAndCause(t *testing.T) {
-	h := assess.Health{Networks: []assess.NetworkHealth{{Name: "lan", NADs: []string{"a/lan", "b/lan"}}}}
+	h := healthrules.Health{Networks: []healthrules.NetworkHealth{{Name: "lan", NADs: []string{"a/lan", "b/lan"}}}}
 	fail := func(nad string, causes ...string) {
 		pod := fmt.Sprint("p", len(h.Findings))
 		f := finding.Finding{
@@ -96,7 +97,7 @@ func TestHealthGroupsByNetworkAndCause(t *testing.T) {
 	}
 	for i := range 7 {
 		nad := fmt.Sprint("a/typo", i)
-		h.Networks = append(h.Networks, assess.NetworkHealth{Name: nad, NADs: []string{nad}})
+		h.Networks = append(h.Networks, healthrules.NetworkHealth{Name: nad, NADs: []string{nad}})
 		fail(nad, "wrong-vlan")
 	}
 	fail("a/lan", "server-down", "relay", "full-pool")

@@ -17,6 +17,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/siterules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podend"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -194,10 +195,10 @@ func SiteRole(pod *corev1.Pod, address Address) string {
 		}
 		var roles []string
 		if slices.Contains(e.Gateways, address.IP) {
-			roles = append(roles, assess.RoleGateway)
+			roles = append(roles, siterules.RoleGateway)
 		}
 		if e.DHCP.Server == address.IP {
-			roles = append(roles, assess.RoleDHCPServer)
+			roles = append(roles, siterules.RoleDHCPServer)
 		}
 		if len(roles) > 0 {
 			return fmt.Sprintf("the %s of network %s", strings.Join(roles, " and "), podnet.NADName(key))

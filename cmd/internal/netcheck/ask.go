@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 )
 
@@ -27,7 +27,7 @@ const nodesOnOtherVLANs = 3
 // Asker says how to ask the nodes.
 type Asker struct {
 	// Ask asks one node's daemon.
-	Ask func(context.Context, Node, assess.Question) (*assess.Node, error)
+	Ask func(context.Context, Node, evidence.Question) (*evidence.Node, error)
 	// Parallel is how many nodes are asked at a time, and Timeout how long each may take.
 	Parallel int
 	Timeout  time.Duration
@@ -131,8 +131,8 @@ func (r *run) ask(ctx context.Context, node *Node) {
 }
 
 // noteServers adapts the next questions to the servers that have answered one node.
-func (r *run) noteServers(q assess.Question, servers []assess.Server) {
-	i := slices.IndexFunc(servers, func(s assess.Server) bool { return s.Offer.IsValid() })
+func (r *run) noteServers(q evidence.Question, servers []evidence.Server) {
+	i := slices.IndexFunc(servers, func(s evidence.Server) bool { return s.Offer.IsValid() })
 	switch {
 	case len(servers) == 0:
 		r.unserved++

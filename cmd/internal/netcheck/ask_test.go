@@ -12,14 +12,14 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 )
 
 // TestAskLargeCluster has 500 nodes, of which the first lacks the VLAN, one hangs, and one misses the first reply.
 func TestAskLargeCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		network := newNetwork(t, localnetConfig)
-		answers := map[string]*assess.Node{}
+		answers := map[string]*evidence.Node{}
 		nodes := healthyNodes(network, 500)
 		for i, node := range nodes {
 			answers[node.Name] = node.Answer
@@ -31,7 +31,7 @@ func TestAskLargeCluster(t *testing.T) {
 		asked := map[string]int{}
 		clients := map[int]int{}
 		// track counts a question that begins (1) or ends (-1), and returns how often its node has been asked.
-		track := func(node string, q assess.Question, n int) int {
+		track := func(node string, q evidence.Question, n int) int {
 			mu.Lock()
 			defer mu.Unlock()
 			running += n
@@ -50,7 +50,7 @@ func TestAskLargeCluster(t *testing.T) {
 			Parallel: 16,
 			Timeout:  15 * time.Second,
 			Progress: func(line string) { progress = append(progress, line) },
-			Ask: func(ctx context.Context, node Node, q assess.Question) (*assess.Node, error) {
+			Ask: func(ctx context.Context, node Node, q evidence.Question) (*evidence.Node, error) {
 				times := track(node.Name, q, 1)
 				defer track(node.Name, q, -1)
 				if node.Name == "node77" {
@@ -101,16 +101,16 @@ func TestQuestionsOnLayer2(t *testing.T) {
 // TestAskServerThatPingsEachTime has a server like ISC dhcpd, which makes no offer to a node that asks for an address
 // that the server is pinging.
 func TestAskServerThatPingsEachTime(t *testing.T) {
-	for name, refusal := range map[string][]assess.Server{"authoritative": {{Address: gateway}}, "silent": nil} {
+	for name, refusal := range map[string][]evidence.Server{"authoritative": {{Address: gateway}}, "silent": nil} {
 		network := newNetwork(t, localnetConfig)
 		nodes := healthyNodes(network, 40)
 		Ask(t.Context(), network, nodes, Asker{
 			Parallel: 4,
 			Timeout:  time.Minute,
 			Progress: func(string) {},
-			Ask: func(_ context.Context, node Node, q assess.Question) (*assess.Node, error) {
+			Ask: func(_ context.Context, node Node, q evidence.Question) (*evidence.Node, error) {
 				answer := *node.Answer
-				answer.Servers.Servers = []assess.Server{offer("10.1.9.2", "10.1.0.77/24")}
+				answer.Servers.Servers = []evidence.Server{offer("10.1.9.2", "10.1.0.77/24")}
 				if q.Network.Offered.IsValid() {
 					answer.Servers.Servers = refusal
 				}

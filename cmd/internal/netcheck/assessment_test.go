@@ -10,25 +10,27 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/siterules"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
 // TestAssessment checks the impact, reason and first cause of the findings, and that the text fits a terminal.
 func TestAssessment(t *testing.T) {
-	untagged := func(a *assess.Node) {
-		a.Elsewhere = map[int]assess.Servers{0: {Servers: []assess.Server{offer("10.9.0.1", "10.9.0.7/24")}}}
+	untagged := func(a *evidence.Node) {
+		a.Elsewhere = map[int]evidence.Servers{0: {Servers: []evidence.Server{offer("10.9.0.1", "10.9.0.7/24")}}}
 	}
 	unused := func(n *Network, _ []Node) { n.Controller.SegmentUnused = true }
-	holderIsServed := func(a *assess.Node) { a.LeaseHolder = &assess.Reply{From: []netip.Addr{gateway}} }
-	passes := func(size int) func(*assess.Node) {
-		return func(a *assess.Node) {
-			a.Reachability = &assess.Reachability{Verdict: "reachable", Reason: podevent.LargePacketsLost, Peer: gateway, Passes: size, Causes: []assess.Cause{assess.GatewayMTU, assess.SwitchMTU}}
+	holderIsServed := func(a *evidence.Node) { a.LeaseHolder = &evidence.Reply{From: []netip.Addr{gateway}} }
+	passes := func(size int) func(*evidence.Node) {
+		return func(a *evidence.Node) {
+			a.Reachability = &evidence.Reachability{Verdict: "reachable", Reason: podevent.LargePacketsLost, Peer: gateway, Passes: size, Causes: []finding.Candidate{finding.GatewayMTU, finding.SwitchMTU}}
 		}
 	}
-	cutOff := func(a *assess.Node) {
+	cutOff := func(a *evidence.Node) {
 		a.Servers.Servers = nil
-		a.Reachability = &assess.Reachability{Verdict: "unreachable", Reason: podevent.SiteUnreachable, Peer: gateway, Silent: true, Causes: []assess.Cause{assess.SwitchPort, assess.GatewayDown}}
+		a.Reachability = &evidence.Reachability{Verdict: "unreachable", Reason: podevent.SiteUnreachable, Peer: gateway, Silent: true, Causes: []finding.Candidate{finding.SwitchPort, finding.GatewayDown}}
 	}
 	for name, test := range map[string]struct {
 		config  string
@@ -41,7 +43,7 @@ func TestAssessment(t *testing.T) {
 		"known clients only":    {localnetConfig, []change{everywhere(noServer), everywhere(untagged), on(2, holderIsServed)}, "advice NoDHCPOffer"},
 		"one node is cut off":   {localnetConfig, []change{on(2, cutOff)}, "outage SiteUnreachable switch-port"},
 		"all nodes are cut off": {localnetConfig, []change{everywhere(cutOff), everywhere(hasLeases)}, "outage SiteUnreachable gateway-down"},
-		"uplink is down":        {localnetConfig, []change{on(3, noServer), on(3, uplinks(assess.Device{Name: "eth1", MTU: 1500, Down: true}))}, "outage SiteUnreachable uplink-down"},
+		"uplink is down":        {localnetConfig, []change{on(3, noServer), on(3, uplinks(evidence.Device{Name: "eth1", MTU: 1500, Down: true}))}, "outage SiteUnreachable uplink-down"},
 		"room for a VLAN tag":   {localnetConfig, []change{everywhere(passes(1400)), on(1, passes(1404))}, "advice LargePacketsLost gateway-mtu"},
 		"another type":          {localnetConfig, []change{func(n *Network, _ []Node) { n.Controller.PluginType = "ovn-dhcp" }}, "outage WrongPluginType"},
 		"standby lacks a VLAN":  {layer2Config, []change{on(2, noNeighbor)}, "at-risk SiteUnreachable switch-port"},
@@ -76,7 +78,7 @@ func TestAssessment(t *testing.T) {
 
 // TestNodeWithoutHostToAsk has a relayed DHCP server that names no gateway, so that no node can test unicast.
 func TestNodeWithoutHostToAsk(t *testing.T) {
-	unmeasured := func(a *assess.Node) { a.Reachability = assess.ReachabilityOf(assess.SiteObservation{}, false) }
+	unmeasured := func(a *evidence.Node) { a.Reachability = siterules.ReachabilityOf(siterules.Observation{}, false) }
 	network := newNetwork(t, localnetConfig)
 	nodes := healthyNodes(network, 3)
 	everywhere(unmeasured)(network, nodes)

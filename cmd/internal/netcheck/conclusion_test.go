@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/uplink"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
@@ -22,13 +22,13 @@ func TestConclusion(t *testing.T) {
 	rejected := func(n *Network, _ []Node) {
 		n.Controller.NADProblems = map[string]string{podevent.InvalidNetworkConfig: "x"}
 	}
-	holder := func(r assess.Reply) change { return on(1, func(a *assess.Node) { a.LeaseHolder = &r }) }
-	cutOff := on(1, func(a *assess.Node) {
-		a.Reachability = &assess.Reachability{Verdict: "unreachable", Reason: podevent.SiteUnreachable}
+	holder := func(r evidence.Reply) change { return on(1, func(a *evidence.Node) { a.LeaseHolder = &r }) }
+	cutOff := on(1, func(a *evidence.Node) {
+		a.Reachability = &evidence.Reachability{Verdict: "unreachable", Reason: podevent.SiteUnreachable}
 	})
-	podWaits := on(1, func(a *assess.Node) { a.Network.Unleased = 1 })
-	noOffer := func(a *assess.Node) { a.Servers.Servers = []assess.Server{{Address: gateway}} }
-	moved := on(3, func(a *assess.Node) { a.MovedFrom = &uplink.Settings{PhysicalNetwork: "physnet"} })
+	podWaits := on(1, func(a *evidence.Node) { a.Network.Unleased = 1 })
+	noOffer := func(a *evidence.Node) { a.Servers.Servers = []evidence.Server{{Address: gateway}} }
+	moved := on(3, func(a *evidence.Node) { a.MovedFrom = &uplink.Settings{PhysicalNetwork: "physnet"} })
 	for name, test := range map[string]struct {
 		changes []change
 		text    string
@@ -39,14 +39,14 @@ func TestConclusion(t *testing.T) {
 		"no controller runs":          {[]change{noAnswer, noControllerPod}, "OUTAGE: ControllerNotReady", true},
 		"embedded controller":         {[]change{noAnswer}, "unknown: controller\n3 nodes: 3 ok", false},
 		"rejected NAD":                {[]change{rejected}, "OUTAGE: InvalidNetworkConfig", true},
-		"known client is ignored":     {[]change{everywhere(noServer), holder(assess.Reply{SilentServer: gateway})}, "AT RISK: DHCPServerSilent", true},
+		"known client is ignored":     {[]change{everywhere(noServer), holder(evidence.Reply{SilentServer: gateway})}, "AT RISK: DHCPServerSilent", true},
 		"stopped server, a pod waits": {[]change{everywhere(noServer), podWaits}, "OUTAGE: DHCPServerSilent", true},
 		"full pool":                   {[]change{everywhere(noOffer)}, "advice: NoDHCPOffer", false},
 		"full pool, a pod waits":      {[]change{everywhere(noOffer), podWaits}, "OUTAGE: NoDHCPOffer", true},
-		"no known client has asked":   {[]change{everywhere(noServer), holder(assess.Reply{})}, "AT RISK: DHCPServerSilent", true},
-		"known client is cut off":     {[]change{everywhere(noServer), holder(assess.Reply{SilentServer: gateway}), cutOff}, "AT RISK: DHCPServerSilent", true},
+		"no known client has asked":   {[]change{everywhere(noServer), holder(evidence.Reply{})}, "AT RISK: DHCPServerSilent", true},
+		"known client is cut off":     {[]change{everywhere(noServer), holder(evidence.Reply{SilentServer: gateway}), cutOff}, "AT RISK: DHCPServerSilent", true},
 		"edited VLAN":                 {[]change{everywhere(noServer), moved}, "from physical network physnet, untagged", true},
-		"no carrier":                  {[]change{on(3, noServer), on(3, uplinks(assess.Device{Name: "eth1", MTU: 1500, Down: true}))}, "FAILED: uplink on node3", true},
+		"no carrier":                  {[]change{on(3, noServer), on(3, uplinks(evidence.Device{Name: "eth1", MTU: 1500, Down: true}))}, "FAILED: uplink on node3", true},
 	} {
 		network := newNetwork(t, localnetConfig)
 		nodes := healthyNodes(network, 3)

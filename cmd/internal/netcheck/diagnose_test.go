@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -33,19 +33,19 @@ func newNetwork(t *testing.T, settings string) *Network {
 		t.Fatal(err)
 	}
 	n := &Network{Source: "NetworkAttachmentDefinition shop/lan", Conf: conf}
-	n.Question = assess.Question{Namespace: "shop", Pod: assess.NoPod, NADKey: "shop/lan"}
+	n.Question = evidence.Question{Namespace: "shop", Pod: evidence.NoPod, NADKey: "shop/lan"}
 	n.Locate(conf)
 	n.NADConfig = config
 	n.PluginType = conf.Type
-	n.Controller = &assess.Controller{
-		Network: &assess.ControllerNetwork{NodePorts: []string{"node1", "node2", "node3"}},
-		Uplink:  &assess.Uplink{Gateways: []assess.GatewayNode{{Name: "node1", Active: true}, {Name: "node2"}}},
+	n.Controller = &evidence.Controller{
+		Network: &evidence.ControllerNetwork{NodePorts: []string{"node1", "node2", "node3"}},
+		Uplink:  &evidence.Uplink{Gateways: []evidence.GatewayNode{{Name: "node1", Active: true}, {Name: "node2"}}},
 	}
 	return n
 }
 
-func offer(server, address string) assess.Server {
-	return assess.Server{Address: netip.MustParseAddr(server), Offer: netip.MustParsePrefix(address), Gateway: netip.MustParseAddr("10.1.0.1")}
+func offer(server, address string) evidence.Server {
+	return evidence.Server{Address: netip.MustParseAddr(server), Offer: netip.MustParsePrefix(address), Gateway: netip.MustParseAddr("10.1.0.1")}
 }
 
 // healthyNodes returns the answers of nodes on which a network works.
@@ -53,20 +53,20 @@ func healthyNodes(network *Network, n int) (nodes []Node) {
 	for i := range n {
 		name := fmt.Sprint("node", i+1)
 		isGatewayNode := network.Overlay != nil && i < 2
-		a := &assess.Node{Name: name, Ports: &assess.PortUsage{Count: 3, Limit: 100, Enforced: true}, Network: &assess.NodeNetwork{}}
+		a := &evidence.Node{Name: name, Ports: &evidence.PortUsage{Count: 3, Limit: 100, Enforced: true}, Network: &evidence.NodeNetwork{}}
 		if network.Overlay == nil || isGatewayNode {
 			a.Bridge = "br-ex"
-			a.Network.Uplinks = []assess.Device{{Name: "eth1", MTU: 1500}}
+			a.Network.Uplinks = []evidence.Device{{Name: "eth1", MTU: 1500}}
 		}
 		if network.Overlay != nil {
-			a.Network.Tunnel = &assess.Device{Name: "eth0", MTU: 1500}
+			a.Network.Tunnel = &evidence.Device{Name: "eth0", MTU: 1500}
 			a.Network.TunnelOverhead = 58
 		}
 		if network.IPv6Only || isGatewayNode {
 			a.Network.Neighbors = []netip.Addr{gateway}
 		}
 		if network.ExpectsServer() {
-			a.Servers.Servers = []assess.Server{offer("10.1.9.2", "10.1.0.77/24")}
+			a.Servers.Servers = []evidence.Server{offer("10.1.9.2", "10.1.0.77/24")}
 		}
 		nodes = append(nodes, Node{Name: name, Daemon: "pod", Answer: a})
 	}
@@ -76,11 +76,11 @@ func healthyNodes(network *Network, n int) (nodes []Node) {
 // change alters a network or the answers of its nodes.
 type change func(*Network, []Node)
 
-func on(node int, alter func(*assess.Node)) change {
+func on(node int, alter func(*evidence.Node)) change {
 	return func(_ *Network, nodes []Node) { alter(nodes[node-1].Answer) }
 }
 
-func everywhere(alter func(*assess.Node)) change {
+func everywhere(alter func(*evidence.Node)) change {
 	return func(_ *Network, nodes []Node) {
 		for _, node := range nodes {
 			alter(node.Answer)
@@ -88,20 +88,20 @@ func everywhere(alter func(*assess.Node)) change {
 	}
 }
 
-func noServer(a *assess.Node)   { a.Servers.Servers = nil }
-func hasLeases(a *assess.Node)  { a.Network.HasLeases = true }
-func noNeighbor(a *assess.Node) { a.Network.Neighbors = nil }
-func neighbor(a *assess.Node)   { a.Network.Neighbors = []netip.Addr{gateway} }
-func unmapped(a *assess.Node) {
-	*a = assess.Node{Name: a.Name, MappingError: "no bridge is mapped", Network: &assess.NodeNetwork{}}
+func noServer(a *evidence.Node)   { a.Servers.Servers = nil }
+func hasLeases(a *evidence.Node)  { a.Network.HasLeases = true }
+func noNeighbor(a *evidence.Node) { a.Network.Neighbors = nil }
+func neighbor(a *evidence.Node)   { a.Network.Neighbors = []netip.Addr{gateway} }
+func unmapped(a *evidence.Node) {
+	*a = evidence.Node{Name: a.Name, MappingError: "no bridge is mapped", Network: &evidence.NodeNetwork{}}
 }
 
-func servers(all ...assess.Server) func(*assess.Node) {
-	return func(a *assess.Node) { a.Servers.Servers = all }
+func servers(all ...evidence.Server) func(*evidence.Node) {
+	return func(a *evidence.Node) { a.Servers.Servers = all }
 }
 
-func uplinks(all ...assess.Device) func(*assess.Node) {
-	return func(a *assess.Node) { a.Network.Uplinks = all }
+func uplinks(all ...evidence.Device) func(*evidence.Node) {
+	return func(a *evidence.Node) { a.Network.Uplinks = all }
 }
 
 func staticRanges(gateway netip.Addr) change {
@@ -136,31 +136,31 @@ func TestDiagnose(t *testing.T) {
 		{"static addresses, VLAN missing", localnetConfig, []change{staticRanges(gateway), everywhere(noServer), on(1, neighbor), on(3, neighbor)}, "warning failed warning", "add VLAN 310", true},
 		{"static addresses, silent gateway", localnetConfig, []change{staticRanges(gateway), everywhere(noServer)}, "failed failed failed", "10.2.0.1 doesn't answer ARP either", true},
 		{"static addresses without a gateway", localnetConfig, []change{staticRanges(netip.Addr{}), everywhere(noServer)}, "unknown unknown unknown", "--gateway", false},
-		{"known clients only", localnetConfig, []change{everywhere(servers(assess.Server{Address: gateway})), on(2, noServer)}, "warning failed warning", "offers no address to an unknown client", true},
+		{"known clients only", localnetConfig, []change{everywhere(servers(evidence.Server{Address: gateway})), on(2, noServer)}, "warning failed warning", "offers no address to an unknown client", true},
 		{"two servers", localnetConfig, []change{everywhere(servers(offer("10.1.9.2", "10.1.0.7/24"), offer("10.1.9.3", "10.1.0.200/24")))}, "ok ok ok", "10.1.9.2, 10.1.9.3", false},
 		{"two subnets", localnetConfig, []change{on(3, servers(offer("10.1.9.2", "10.1.0.7/24"), offer("192.168.0.1", "192.168.0.9/24")))}, "ok ok warning", "different subnets", false},
 		{"another VLAN on one node", localnetConfig, []change{on(1, servers(offer("192.168.0.1", "192.168.0.9/24")))}, "warning ok ok", "but on most nodes 10.1.9.2", false},
 		{"one server with two subnets", localnetConfig, []change{on(1, servers(offer("10.1.9.2", "10.7.0.9/24")))}, "ok ok ok", "3 nodes: 3 ok", false},
-		{"can't send", localnetConfig, []change{on(2, func(a *assess.Node) { a.Servers = assess.Servers{Error: "no port"} })}, "ok failed ok", "can't send on the VLAN: no port", true},
+		{"can't send", localnetConfig, []change{on(2, func(a *evidence.Node) { a.Servers = evidence.Servers{Error: "no port"} })}, "ok failed ok", "can't send on the VLAN: no port", true},
 		{"no mapping", localnetConfig, []change{on(2, unmapped)}, "ok failed ok", "physnet:BRIDGE", true},
 		{"control plane", localnetConfig, []change{on(2, unmapped), second(func(n *Node) { n.ControlPlane = true })}, "ok skipped ok", "control plane node", false},
 		{"named control plane", localnetConfig, []change{on(2, unmapped), second(func(n *Node) { n.ControlPlane, n.Required = true, true })}, "ok failed ok", "physnet:BRIDGE", true},
-		{"small MTU", localnetConfig, []change{on(3, uplinks(assess.Device{Name: "eth1", MTU: 1400}))}, "ok ok failed", "because eth1 has MTU 1400", true},
-		{"small MTU with option 26", localnetConfig, []change{everywhere(servers(smallOffer)), on(3, uplinks(assess.Device{Name: "eth1", MTU: 1400}))}, "ok ok warning", "server's MTU of 1400", false},
-		{"one of two ports is small", localnetConfig, []change{on(3, uplinks(assess.Device{Name: "eth1", MTU: 9000}, assess.Device{Name: "veth", MTU: 1400}))}, "ok ok warning", "port veth has MTU 1400", false},
-		{"uplink down", localnetConfig, []change{on(3, noServer), on(3, uplinks(assess.Device{Name: "eth1", MTU: 1500, Down: true}))}, "ok ok failed", "uplink eth1 has no link", true},
-		{"uplink not set up", localnetConfig, []change{on(3, noServer), on(3, uplinks(assess.Device{Name: "eth1", Down: true}))}, "ok ok failed", "Open vSwitch has not set up uplink eth1", true},
+		{"small MTU", localnetConfig, []change{on(3, uplinks(evidence.Device{Name: "eth1", MTU: 1400}))}, "ok ok failed", "because eth1 has MTU 1400", true},
+		{"small MTU with option 26", localnetConfig, []change{everywhere(servers(smallOffer)), on(3, uplinks(evidence.Device{Name: "eth1", MTU: 1400}))}, "ok ok warning", "server's MTU of 1400", false},
+		{"one of two ports is small", localnetConfig, []change{on(3, uplinks(evidence.Device{Name: "eth1", MTU: 9000}, evidence.Device{Name: "veth", MTU: 1400}))}, "ok ok warning", "port veth has MTU 1400", false},
+		{"uplink down", localnetConfig, []change{on(3, noServer), on(3, uplinks(evidence.Device{Name: "eth1", MTU: 1500, Down: true}))}, "ok ok failed", "uplink eth1 has no link", true},
+		{"uplink not set up", localnetConfig, []change{on(3, noServer), on(3, uplinks(evidence.Device{Name: "eth1", Down: true}))}, "ok ok failed", "Open vSwitch has not set up uplink eth1", true},
 		{"no uplink", localnetConfig, []change{on(3, noServer), on(3, uplinks())}, "ok ok failed", "bridge br-ex has no uplink", true},
 		{"unknown kind of uplink", localnetConfig, []change{on(3, uplinks())}, "ok ok unknown", "no port with a network device", false},
-		{"full", localnetConfig, []change{on(1, func(a *assess.Node) { a.Ports.Count = 100 })}, "warning ok ok", "100/100 (!)", false},
-		{"over the limit", localnetConfig, []change{on(1, func(a *assess.Node) { a.Ports.Count = 101 })}, "failed ok ok", "101/100 (!)", true},
+		{"full", localnetConfig, []change{on(1, func(a *evidence.Node) { a.Ports.Count = 100 })}, "warning ok ok", "100/100 (!)", false},
+		{"over the limit", localnetConfig, []change{on(1, func(a *evidence.Node) { a.Ports.Count = 101 })}, "failed ok ok", "101/100 (!)", true},
 		{"no daemon", localnetConfig, []change{second(func(n *Node) { n.Daemon, n.Answer = "", nil })}, "ok skipped ok", "no pod of the node daemon", false},
 		{"no daemon on a named node", localnetConfig, []change{second(func(n *Node) { n.Daemon, n.Answer, n.Required = "", nil, true })}, "ok failed ok", "no pod of the node daemon", true},
 		{"no daemon anywhere", localnetConfig, []change{func(_ *Network, nodes []Node) { clear(nodes) }}, "skipped skipped skipped", "3 skipped", true},
 		{"unreachable", localnetConfig, []change{second(func(n *Node) { n.Answer, n.Err = nil, errors.New("timed out") })}, "ok failed ok", "does not answer: timed out", true},
-		{"no Open vSwitch", localnetConfig, []change{on(2, func(a *assess.Node) { *a = assess.Node{Name: a.Name, VSwitchError: "no session"} })}, "ok failed ok", "ovsdb-server", true},
-		{"older daemon", localnetConfig, []change{on(2, func(a *assess.Node) { a.Network = nil })}, "ok unknown ok", "older than this command", false},
-		{"older daemon without the VLAN", localnetConfig, []change{on(2, noServer), on(2, func(a *assess.Node) { a.Network = nil })}, "ok failed ok", "add VLAN 310", true},
+		{"no Open vSwitch", localnetConfig, []change{on(2, func(a *evidence.Node) { *a = evidence.Node{Name: a.Name, VSwitchError: "no session"} })}, "ok failed ok", "ovsdb-server", true},
+		{"older daemon", localnetConfig, []change{on(2, func(a *evidence.Node) { a.Network = nil })}, "ok unknown ok", "older than this command", false},
+		{"older daemon without the VLAN", localnetConfig, []change{on(2, noServer), on(2, func(a *evidence.Node) { a.Network = nil })}, "ok failed ok", "add VLAN 310", true},
 		{"no controller", localnetConfig, []change{func(n *Network, _ []Node) { n.Controller = nil }}, "ok ok ok", "unknown: controller", false},
 		{"no northbound database", localnetConfig, []change{func(n *Network, _ []Node) { n.Controller.NorthboundError = "down" }}, "ok ok ok", "FAILED: controller", true},
 
@@ -173,7 +173,7 @@ func TestDiagnose(t *testing.T) {
 		{"layer2, next hop ignores probes", layer2Config, []change{everywhere(noNeighbor)}, "unknown unknown ok", "answers no ARP probe", false},
 		{"layer2, no uplink", layer2Config, []change{everywhere(noNeighbor), everywhere(noServer)}, "failed failed failed", "the site must provide", true},
 		{"layer2, broken tunnel", layer2Config, []change{on(3, noServer)}, "ok ok failed", "UDP port 6081", true},
-		{"layer2, small tunnel", layer2Config, []change{on(3, func(a *assess.Node) { a.Network.Tunnel.MTU = 1450 })}, "ok ok failed", "of the network behind it to 1458", true},
+		{"layer2, small tunnel", layer2Config, []change{on(3, func(a *evidence.Node) { a.Network.Tunnel.MTU = 1450 })}, "ok ok failed", "of the network behind it to 1458", true},
 		{"layer2, wrong scope", layer2Config, []change{everywhere(servers(offer("10.1.9.2", "10.1.0.7/16")))}, "failed failed failed", "wrong subnet mask", true},
 		{"layer2, no pod yet", layer2Config, []change{everywhere(noServer), func(n *Network, _ []Node) { n.Controller.Network.NodePorts = nil }}, "ok ok ok", "start a pod on the network", false},
 		{"layer2, no active gateway", layer2Config, []change{func(n *Network, _ []Node) { n.Controller.Uplink.Gateways[0].Active = false }}, "ok ok ok", "FAILED: gateway node", true},
@@ -206,7 +206,7 @@ func TestSilentHostOfFlag(t *testing.T) {
 	everywhere(noServer)(network, nodes)
 	everywhere(noNeighbor)(network, nodes)
 	for _, n := range nodes {
-		n.Answer.Reachability = &assess.Reachability{Verdict: "unknown", Peer: gateway, Silent: true}
+		n.Answer.Reachability = &evidence.Reachability{Verdict: "unknown", Peer: gateway, Silent: true}
 	}
 	text := Diagnose(network, nodes).Text(false, 1000)
 	if !strings.Contains(text, "its address in --gateway") || strings.Contains(text, "name a host on") {

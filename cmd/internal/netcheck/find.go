@@ -17,7 +17,7 @@ import (
 
 	v1 "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/cudn"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -74,9 +74,9 @@ func (d Definition) Parse(pluginType string) (*Network, error) {
 	if err := config.Refusal(); err != nil {
 		return nil, fmt.Errorf("%s is rejected: %w", d.source(), err)
 	}
-	q := assess.Question{Namespace: d.namespace, Pod: assess.NoPod, NADKey: d.Key(), Network: &assess.NetworkQuestion{Name: config.Conf.Name}}
+	q := evidence.Question{Namespace: d.namespace, Pod: evidence.NoPod, NADKey: d.Key(), Network: &evidence.NetworkQuestion{Name: config.Conf.Name}}
 	q.Locate(config.Conf)
-	evidence := assess.Evidence{Question: q, PluginType: config.PluginType, NADConfig: d.Config, NADOwner: d.owner}
+	evidence := evidence.Evidence{Question: q, PluginType: config.PluginType, NADConfig: d.Config, NADOwner: d.owner}
 	return &Network{Evidence: evidence, Source: d.source(), Conf: config.Conf}, nil
 }
 

@@ -11,16 +11,17 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/auditrules"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/panics"
 )
 
 // describeAudited returns the ports that have open findings of audit mode. It asks who has the addresses in these, as far as
 // the time allows, and for no more addresses at once than a trace does.
-func (c *Collector) describeAudited(ctx context.Context, q assess.AuditQuestion) []assess.AuditedPort {
-	ctx, cancel := context.WithTimeout(ctx, assess.AuditAnswerTime)
+func (c *Collector) describeAudited(ctx context.Context, q evidence.AuditQuestion) []evidence.AuditedPort {
+	ctx, cancel := context.WithTimeout(ctx, auditrules.AuditAnswerTime)
 	defer cancel()
-	ports := []assess.AuditedPort{}
+	ports := []evidence.AuditedPort{}
 	turns := semaphore.NewWeighted(maxHolders)
 	var mu sync.Mutex
 	var all panics.Group
@@ -34,7 +35,7 @@ func (c *Collector) describeAudited(ctx context.Context, q assess.AuditQuestion)
 		}
 		all.Go(func() {
 			port := c.drops.DescribeAudited(a)
-			addrs := slices.Compact(slices.SortedFunc(slices.Values(port.AddressesToCheck(findings)), netip.Addr.Compare))
+			addrs := slices.Compact(slices.SortedFunc(slices.Values(auditrules.AuditedAddresses(port, findings)), netip.Addr.Compare))
 			weight := int64(min(len(addrs), maxHolders))
 			if turns.Acquire(ctx, weight) == nil {
 				defer turns.Release(weight)

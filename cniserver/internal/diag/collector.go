@@ -22,7 +22,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/panics"
 )
 
@@ -54,7 +54,7 @@ type Collector struct {
 	site        *reachability.Monitor
 	prober      *probe.Prober
 	unleased    func(state.Segment) int
-	check       func(context.Context, state.Attachment) *assess.Check
+	check       func(context.Context, state.Attachment) *evidence.Check
 }
 
 // Config is what a Collector needs.
@@ -74,10 +74,10 @@ type Config struct {
 	Drops                 *drops.Monitor
 	Site                  *reachability.Monitor
 	Prober                *probe.Prober
-	// Unleased returns assess.NodeNetwork.Unleased.
+	// Unleased returns evidence.NodeNetwork.Unleased.
 	Unleased func(state.Segment) int
 	// Check runs a CNI CHECK.
-	Check func(context.Context, state.Attachment) *assess.Check
+	Check func(context.Context, state.Attachment) *evidence.Check
 }
 
 // NewCollector returns a Collector for one node.
@@ -106,13 +106,13 @@ func NewCollector(cfg Config) *Collector {
 
 // Answer returns all that the node knows about an attachment, and tests whether its gateway and DHCP servers can be
 // reached.
-func (c *Collector) Answer(ctx context.Context, q assess.Question) (n assess.Node) {
+func (c *Collector) Answer(ctx context.Context, q evidence.Question) (n evidence.Node) {
 	if q.Audit != nil {
-		return assess.Node{Name: c.node, Audit: c.describeAudited(ctx, *q.Audit)}
+		return evidence.Node{Name: c.node, Audit: c.describeAudited(ctx, *q.Audit)}
 	}
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
-	n = assess.Node{Name: c.node, Unprivileged: errorText(c.unprivileged), PluginError: c.pluginLookupError(), Add: c.recent.lastAdd(q)}
+	n = evidence.Node{Name: c.node, Unprivileged: errorText(c.unprivileged), PluginError: c.pluginLookupError(), Add: c.recent.lastAdd(q)}
 	n.OVNVersion = c.ports.OVNVersion()
 	a, attached := c.findAttachment(q)
 	n.Attached = attached
@@ -210,7 +210,7 @@ func (c *Collector) Answer(ctx context.Context, q assess.Question) (n assess.Nod
 
 // segmentOf returns the VLAN or overlay that a request of the trace command names, or else the attachment's. The
 // question takes precedence because it reflects the NAD, and the controller applies changes of the NAD to running pods.
-func segmentOf(q assess.Question, a state.Attachment) state.Segment {
+func segmentOf(q evidence.Question, a state.Attachment) state.Segment {
 	switch {
 	case q.Overlay != nil:
 		return state.Segment{Overlay: q.Overlay.Network}
@@ -221,7 +221,7 @@ func segmentOf(q assess.Question, a state.Attachment) state.Segment {
 }
 
 // probeVLAN sets the fields of n that are about a VLAN of a physical network.
-func (c *Collector) probeVLAN(ctx context.Context, here state.Segment, expectsServer bool, n *assess.Node) {
+func (c *Collector) probeVLAN(ctx context.Context, here state.Segment, expectsServer bool, n *evidence.Node) {
 	var err error
 	n.Bridge, err = c.vswitch.PhysicalBridge(ctx, here.PhysicalNetwork)
 	if err != nil {
@@ -243,7 +243,7 @@ func errorText(err error) string {
 }
 
 // findAttachment returns the newest attachment that a request of the trace command is about, if its ADD has succeeded.
-func (c *Collector) findAttachment(q assess.Question) (found state.Attachment, ok bool) {
+func (c *Collector) findAttachment(q evidence.Question) (found state.Attachment, ok bool) {
 	for _, a := range c.attachments.All() {
 		if a.State == state.Live && a.Namespace == q.Namespace && a.Pod == q.Pod && a.NADKey == q.NADKey && (!ok || a.Replaces(found)) {
 			found, ok = a, true
@@ -266,7 +266,7 @@ func (c *Collector) pluginLookupError() string {
 
 // probeGateway resolves the next hop from the pod's interface and address. It returns nil if no next hop is known, or
 // if a pod in audit mode doesn't have the address there.
-func (c *Collector) probeGateway(ctx context.Context, a state.Attachment, lease dhcp.Lease) *assess.Reply {
+func (c *Collector) probeGateway(ctx context.Context, a state.Attachment, lease dhcp.Lease) *evidence.Reply {
 	netns, err := podif.OpenNetns(a.Netns)
 	if err != nil {
 		return unsent(err)
@@ -294,7 +294,7 @@ func (c *Collector) probeGateway(ctx context.Context, a state.Attachment, lease 
 	}
 	err = errors.Join(err, link.Close())
 	if err != nil {
-		return &assess.Reply{Error: err.Error(), Unsent: obstacleInPod(err)}
+		return &evidence.Reply{Error: err.Error(), Unsent: obstacleInPod(err)}
 	}
-	return &assess.Reply{From: []netip.Addr{hop}, MAC: mac.String()}
+	return &evidence.Reply{From: []netip.Addr{hop}, MAC: mac.String()}
 }

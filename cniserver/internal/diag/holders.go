@@ -12,7 +12,8 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/droprules"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/panics"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -25,18 +26,18 @@ const (
 )
 
 // checkDroppedAddresses asks who has the addresses in an attachment's dropped frames, and completes the node's answer.
-func (c *Collector) checkDroppedAddresses(ctx context.Context, a state.Attachment, n *assess.Node) {
-	present := slices.DeleteFunc(slices.Clone(n.Drops), assess.IsDropOver)
-	n.Holders = c.findHolders(ctx, a, assess.AddressesToCheck(slices.Concat(present, n.WouldDrop)))
-	for _, drops := range [][]assess.Drop{n.Drops, n.WouldDrop} {
+func (c *Collector) checkDroppedAddresses(ctx context.Context, a state.Attachment, n *evidence.Node) {
+	present := slices.DeleteFunc(slices.Clone(n.Drops), droprules.IsDropOver)
+	n.Holders = c.findHolders(ctx, a, droprules.AddressesToCheck(slices.Concat(present, n.WouldDrop)))
+	for _, drops := range [][]evidence.Drop{n.Drops, n.WouldDrop} {
 		for i := range drops {
-			drops[i] = assess.DescribeDrop(drops[i], n.Holders)
+			drops[i] = droprules.DescribeDrop(drops[i], n.Holders)
 		}
 	}
 }
 
 // checkRequestedAddresses asks who has the addresses that a pod without an attachment requests.
-func (c *Collector) checkRequestedAddresses(ctx context.Context, q assess.Question, on state.Segment) map[netip.Addr]string {
+func (c *Collector) checkRequestedAddresses(ctx context.Context, q evidence.Question, on state.Segment) map[netip.Addr]string {
 	sender := podnet.DeriveMAC(c.surveyor.clusterID, c.node, on.String(), "holders")
 	return askEach(ctx, on, q.Request.All(), func(ctx context.Context, addr netip.Addr) probe.Presence {
 		return c.prober.AskSegment(ctx, on, sender, addr)
@@ -55,7 +56,7 @@ func (c *Collector) findHolders(ctx context.Context, a state.Attachment, addrs [
 	})
 }
 
-// askEach returns the value of assess.Node.Holders. A segment without outside hosts needs no question, since the controller
+// askEach returns the value of evidence.Node.Holders. A segment without outside hosts needs no question, since the controller
 // knows all that is there.
 func askEach(ctx context.Context, on state.Segment, addrs []netip.Addr, ask func(context.Context, netip.Addr) probe.Presence) map[netip.Addr]string {
 	holders := map[netip.Addr]string{}

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 )
 
 // droppedTTL is how long the trace command reports that a guest has used an address that isn't its own. It equals the
@@ -15,7 +15,7 @@ import (
 const droppedTTL = time.Hour
 
 // leaseOf returns what the node knows about an attachment's lease, or nil if there is none.
-func (c *Collector) leaseOf(a state.Attachment) *assess.Lease {
+func (c *Collector) leaseOf(a state.Attachment) *evidence.Lease {
 	lease, ok := c.leases.Get(a)
 	if a.UsesObservedGuestAddress() {
 		lease = a.Watched.State.Lease
@@ -23,7 +23,7 @@ func (c *Collector) leaseOf(a state.Attachment) *assess.Lease {
 	if !ok || !lease.Addr.IsValid() {
 		return nil
 	}
-	out := &assess.Lease{Stored: !a.OnStoredLease.IsZero() && !lease.Acquired.After(a.OnStoredLease)}
+	out := &evidence.Lease{Stored: !a.OnStoredLease.IsZero() && !lease.Acquired.After(a.OnStoredLease)}
 	if !a.IsVM() || a.OVNAnswersGuest() && !a.AwaitsMigration() {
 		out.Expires = c.leases.WallClock(lease.Expires)
 		out.Renews = c.leases.WallClock(lease.Renew)
@@ -33,7 +33,7 @@ func (c *Collector) leaseOf(a state.Attachment) *assess.Lease {
 
 // recentlyUsedUnassignedAddress returns the address that a guest has recently used although it isn't assigned to the guest,
 // or nil if there is none.
-func (c *Collector) recentlyUsedUnassignedAddress(a state.Attachment) *assess.Dropped {
+func (c *Collector) recentlyUsedUnassignedAddress(a state.Attachment) *evidence.Dropped {
 	if a.Watched == nil {
 		return nil
 	}
@@ -42,5 +42,5 @@ func (c *Collector) recentlyUsedUnassignedAddress(a state.Attachment) *assess.Dr
 	if !addr.IsValid() || addr == port.Lease.Addr.Addr() || c.leases.Now().Sub(port.Claim.At) > droppedTTL {
 		return nil
 	}
-	return &assess.Dropped{Address: addr, Time: c.leases.WallClock(port.Claim.At)}
+	return &evidence.Dropped{Address: addr, Time: c.leases.WallClock(port.Claim.At)}
 }

@@ -7,11 +7,11 @@ import (
 	"context"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 )
 
 // bottleneckOf returns the device that is too small for an attachment's packets, or nil if none is known to be.
-func (c *Collector) bottleneckOf(ctx context.Context, a state.Attachment) *assess.Bottleneck {
+func (c *Collector) bottleneckOf(ctx context.Context, a state.Attachment) *evidence.Bottleneck {
 	mtu := a.MTU
 	if lease, _ := c.leases.Get(a); lease.MTU > 0 {
 		mtu = min(mtu, lease.MTU)
@@ -20,5 +20,5 @@ func (c *Collector) bottleneckOf(ctx context.Context, a state.Attachment) *asses
 	if err != nil || device.Down || device.MTU == 0 || mtu+overhead <= device.MTU {
 		return nil
 	}
-	return &assess.Bottleneck{Device: assess.Device(device), Overhead: overhead, MTU: mtu}
+	return &evidence.Bottleneck{Device: evidence.Device(device), Overhead: overhead, MTU: mtu}
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/uplink"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/neigh"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
@@ -23,8 +23,8 @@ import (
 )
 
 // checkNetwork fills in n, the node's answer, when the trace command asks about a whole network.
-func (c *Collector) checkNetwork(ctx context.Context, q assess.Question, n *assess.Node) {
-	n.Network = &assess.NodeNetwork{HasLeases: c.hasLeases(q.Network.Name), Unleased: c.unleased(segmentOf(q, state.Attachment{}))}
+func (c *Collector) checkNetwork(ctx context.Context, q evidence.Question, n *evidence.Node) {
+	n.Network = &evidence.NodeNetwork{HasLeases: c.hasLeases(q.Network.Name), Unleased: c.unleased(segmentOf(q, state.Attachment{}))}
 	n.MovedFrom = c.networkMovedFrom(q)
 	var both panics.Group
 	if q.PhysicalNetwork != "" {
@@ -52,7 +52,7 @@ func (c *Collector) checkNetwork(ctx context.Context, q assess.Question, n *asse
 }
 
 // siteRequest returns the test of a localnet network, with the gateway and MTU that a new pod would get.
-func siteRequest(q assess.Question, servers []assess.Server) reachability.Request {
+func siteRequest(q evidence.Question, servers []evidence.Server) reachability.Request {
 	r := reachability.Request{On: segmentOf(q, state.Attachment{}), Peer: q.Network.Neighbor, MTU: q.Network.MTU}
 	for _, s := range servers {
 		r.Peer = cmp.Or(r.Peer, s.Gateway)
@@ -78,7 +78,7 @@ func (c *Collector) hasLeases(network string) bool {
 }
 
 // networkMovedFrom returns where some attachment was before an edit moved it to the network's present VLAN, or nil.
-func (c *Collector) networkMovedFrom(q assess.Question) *uplink.Settings {
+func (c *Collector) networkMovedFrom(q evidence.Question) *uplink.Settings {
 	for _, a := range c.attachments.All() {
 		if a.Network == q.Network.Name && a.MovedFrom != nil && a.Segment() == segmentOf(q, a) {
 			return a.MovedFrom
@@ -88,11 +88,11 @@ func (c *Collector) networkMovedFrom(q assess.Question) *uplink.Settings {
 }
 
 // checkLayer2 finds the MTU of the tunnels, and looks for the DHCP server through the router.
-func (c *Collector) checkLayer2(ctx context.Context, q assess.Question, n *assess.Node) {
+func (c *Collector) checkLayer2(ctx context.Context, q evidence.Question, n *evidence.Node) {
 	device, overhead, err := c.vswitch.TunnelMTUBottleneck(ctx)
 	n.Network.TunnelError = errorText(err)
 	if device.MTU > 0 {
-		n.Network.Tunnel = new(assess.Device(device))
+		n.Network.Tunnel = new(evidence.Device(device))
 		n.Network.TunnelOverhead = overhead
 	}
 	if q.Network.NoNodePort {
@@ -106,7 +106,7 @@ func (c *Collector) checkLayer2(ctx context.Context, q assess.Question, n *asses
 }
 
 // checkVLAN finds the bridge and uplinks of a physical network, and the hosts that answer on one of its VLANs.
-func (c *Collector) checkVLAN(ctx context.Context, q assess.Question, n *assess.Node) {
+func (c *Collector) checkVLAN(ctx context.Context, q evidence.Question, n *evidence.Node) {
 	bridge, err := c.vswitch.PhysicalBridge(ctx, q.PhysicalNetwork)
 	if err != nil {
 		n.MappingError = err.Error()
@@ -116,7 +116,7 @@ func (c *Collector) checkVLAN(ctx context.Context, q assess.Question, n *assess.
 	uplinks, err := c.vswitch.Uplinks(ctx, bridge)
 	n.Network.UplinkError = errorText(err)
 	for _, device := range uplinks {
-		n.Network.Uplinks = append(n.Network.Uplinks, assess.Device(device))
+		n.Network.Uplinks = append(n.Network.Uplinks, evidence.Device(device))
 	}
 	vlan := state.Segment{PhysicalNetwork: q.PhysicalNetwork, VLAN: q.VLAN}
 	if q.Overlay == nil && q.ExpectsServer() {
@@ -150,21 +150,21 @@ func (s *networkProber) withNodeLink(ctx context.Context, on state.Segment, do f
 // findDHCPServers returns the DHCP servers that answer on a link. It uses a client identifier that doesn't depend on the
 // node. Some servers hold an offered address back for minutes, so an identifier for each node would let a large cluster
 // empty the pool.
-func findDHCPServers(ctx context.Context, link *dhcp.Link, q *assess.NetworkQuestion) ([]assess.Server, error) {
+func findDHCPServers(ctx context.Context, link *dhcp.Link, q *evidence.NetworkQuestion) ([]evidence.Server, error) {
 	ctx, cancel := context.WithTimeout(ctx, discoverTimeout)
 	defer cancel()
 	id := fmt.Appendf(nil, "\x00ovn-dhcp-ipam-trace-%d", q.Client)
 	answers, err := dhcp.ListServersForClient(ctx, link, dhcp.Config{HardwareAddr: link.HardwareAddr(), ClientID: id, RequestedAddr: q.Offered})
-	var servers []assess.Server
+	var servers []evidence.Server
 	for _, a := range answers {
-		servers = append(servers, assess.Server{Address: a.Server, Offer: a.Offer, Gateway: a.Gateway, MTU: a.MTU})
+		servers = append(servers, evidence.Server{Address: a.Server, Offer: a.Offer, Gateway: a.Gateway, MTU: a.MTU})
 	}
 	return servers, err
 }
 
 // findNeighbors returns the host that the trace command asks about, if that host answers. On a network without IPv4 it
 // returns the IPv6 routers and the DHCPv6 server.
-func (c *Collector) findNeighbors(ctx context.Context, link *dhcp.Link, on state.Segment, q assess.Question) (found []netip.Addr, err error) {
+func (c *Collector) findNeighbors(ctx context.Context, link *dhcp.Link, on state.Segment, q evidence.Question) (found []netip.Addr, err error) {
 	if q.IPv6Only {
 		hosts, err := dhcp.Survey6(ctx, link)
 		for _, host := range hosts {

@@ -17,7 +17,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 )
 
 // flowsTimeout is how long ovs-vswitchd has to list the flows of a physical bridge.
@@ -25,7 +25,7 @@ const flowsTimeout = 3 * time.Second
 
 // nodePorts returns the ports on which outside hosts can't reach an attachment of a localnet network, or nil if there
 // are none.
-func (c *Collector) nodePorts(ctx context.Context, a state.Attachment) *assess.NodePorts {
+func (c *Collector) nodePorts(ctx context.Context, a state.Attachment) *evidence.NodePorts {
 	ctx, cancel := context.WithTimeout(ctx, flowsTimeout)
 	defer cancel()
 	bridge, err := c.vswitch.PhysicalBridge(ctx, a.Segment().PhysicalNetwork)
@@ -34,7 +34,7 @@ func (c *Collector) nodePorts(ctx context.Context, a state.Attachment) *assess.N
 	}
 	diverted, err := c.vswitch.DivertedPorts(ctx, bridge)
 	if err != nil {
-		return &assess.NodePorts{Error: err.Error()}
+		return &evidence.NodePorts{Error: err.Error()}
 	}
 	if len(diverted) == 0 {
 		return nil
@@ -43,7 +43,7 @@ func (c *Collector) nodePorts(ctx context.Context, a state.Attachment) *assess.N
 	if !a.IsVM() {
 		listening, err = listeningPorts(a.Netns)
 	}
-	found := &assess.NodePorts{Error: errorText(err)}
+	found := &evidence.NodePorts{Error: errorText(err)}
 	for _, port := range diverted {
 		found.Diverted = append(found.Diverted, port.String())
 		if slices.Contains(listening, port) {

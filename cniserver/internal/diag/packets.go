@@ -16,6 +16,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
 )
 
@@ -23,17 +24,17 @@ import (
 const informTimeout = 3 * time.Second
 
 // sendInform sends a DHCPINFORM from the pod's interface, and returns the servers that answer.
-func sendInform(ctx context.Context, a state.Attachment, lease dhcp.Lease) *assess.Reply {
+func sendInform(ctx context.Context, a state.Attachment, lease dhcp.Lease) *evidence.Reply {
 	ctx, cancel := context.WithTimeout(a.WithFrameBudget(ctx), informTimeout)
 	defer cancel()
 	servers, err := dhcp.Inform(ctx, a.Netns, a.IfName, lease)
 	switch {
 	case len(servers) > 0:
-		return &assess.Reply{From: servers}
+		return &evidence.Reply{From: servers}
 	case err != nil:
 		return unsent(err)
 	}
-	reply := &assess.Reply{Error: "no DHCP server answers"}
+	reply := &evidence.Reply{Error: "no DHCP server answers"}
 	if lease.Addr.Contains(lease.Server) { // Some servers never answer a DHCPINFORM that comes through a relay.
 		reply.SilentServer = lease.Server
 	}
@@ -41,19 +42,19 @@ func sendInform(ctx context.Context, a state.Attachment, lease dhcp.Lease) *asse
 }
 
 // pingNextHop sends ICMP echo requests through the pod's kernel, from the leased address to the next hop.
-func pingNextHop(ctx context.Context, a state.Attachment, lease dhcp.Lease, hop netip.Addr) *assess.Reply {
+func pingNextHop(ctx context.Context, a state.Attachment, lease dhcp.Lease, hop netip.Addr) *evidence.Reply {
 	switch err := probe.PingFromPod(ctx, a, lease.Addr.Addr(), hop); {
 	case errors.Is(err, rawlink.ErrNoAnswer):
-		return &assess.Reply{Error: err.Error()}
+		return &evidence.Reply{Error: err.Error()}
 	case err != nil:
 		return unsent(err)
 	}
-	return &assess.Reply{From: []netip.Addr{hop}}
+	return &evidence.Reply{From: []netip.Addr{hop}}
 }
 
 // unsent returns the result of a request that could not be sent.
-func unsent(err error) *assess.Reply {
-	return &assess.Reply{Error: err.Error(), Unsent: cmp.Or(obstacleInPod(err), assess.UnsentOther)}
+func unsent(err error) *evidence.Reply {
+	return &evidence.Reply{Error: err.Error(), Unsent: cmp.Or(obstacleInPod(err), assess.UnsentOther)}
 }
 
 // obstacleInPod returns the value of Reply.Unsent for an error of the pod's kernel, or "" for any other error.

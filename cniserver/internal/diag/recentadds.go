@@ -17,7 +17,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/portlimit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -43,12 +43,12 @@ type recentAdd struct {
 	nad                    string // namespace/name
 	// nadKey is set by the first step, so it stays empty for an ADD that failed during its preparation.
 	nadKey string
-	assess.Add
+	evidence.Add
 }
 
 // matchesQuestion reports whether the ADD was for the attachment that the trace command asks about. A pod can have
 // several on one NAD.
-func (add recentAdd) matchesQuestion(q assess.Question) bool {
+func (add recentAdd) matchesQuestion(q evidence.Question) bool {
 	if add.namespace != q.Namespace || add.pod != q.Pod || add.nad != podnet.NADName(q.NADKey) {
 		return false
 	}
@@ -63,7 +63,7 @@ func (r *RecentAdds) Begin(args map[string]string, ifname string, conf *podnet.N
 	now := time.Now()
 	add := recentAdd{
 		namespace: args["K8S_POD_NAMESPACE"], pod: args["K8S_POD_NAME"], ifname: ifname, nad: conf.NADName,
-		Add: assess.Add{UID: ktypes.UID(args["K8S_POD_UID"]), Began: now},
+		Add: evidence.Add{UID: ktypes.UID(args["K8S_POD_UID"]), Began: now},
 	}
 	if err != nil {
 		add.Ended, add.Error = now, err.Error()
@@ -85,7 +85,7 @@ func (r *RecentAdds) Begin(args map[string]string, ifname string, conf *podnet.N
 
 // BeginStep records that a step of an ADD has begun.
 func (r *RecentAdds) BeginStep(a *state.Add, name string) {
-	r.update(a, func(add *assess.Add) {
+	r.update(a, func(add *evidence.Add) {
 		add.Step = name
 		add.MAC = a.MAC
 		add.VF = a.DHCPPath().String()
@@ -94,26 +94,26 @@ func (r *RecentAdds) BeginStep(a *state.Add, name string) {
 
 // EndStep records that a step has ended. An error, or the last step, ends the ADD, too.
 func (r *RecentAdds) EndStep(a *state.Add, name string, took time.Duration, err error) {
-	r.update(a, func(add *assess.Add) {
-		if err == nil && name == assess.StepAcquireLease && !a.Offline {
+	r.update(a, func(add *evidence.Add) {
+		if err == nil && name == evidence.StepAcquireLease && !a.Offline {
 			add.Leased = took
 		}
-		if err == nil && name != assess.StepLast {
+		if err == nil && name != evidence.StepLast {
 			return
 		}
 		add.Ended, add.Error = time.Now(), errorText(leases.WithoutConclusion(err))
 		add.ReportedOnPod = new(errors.Is(err, ErrReportedOnPod))
 		add.InvalidSelection = new(selection.IsBlamed(err))
 		if leases.IsAddressMismatch(err) {
-			add.DHCP = &assess.Exchange{Mismatch: add.Error}
+			add.DHCP = &evidence.Exchange{Mismatch: add.Error}
 		}
 		if silence, ok := errors.AsType[*dhcp.SilenceError](err); ok {
-			add.DHCP = &assess.Exchange{Refusals: silence.NAKs, Refusal: silence.NAK, Conflict: silence.Conflict, Received: silence.Received, Former: a.Preferred}
+			add.DHCP = &evidence.Exchange{Refusals: silence.NAKs, Refusal: silence.NAK, Conflict: silence.Conflict, Received: silence.Received, Former: a.Preferred}
 		}
 	})
 }
 
-func (r *RecentAdds) update(a *state.Add, change func(*assess.Add)) {
+func (r *RecentAdds) update(a *state.Add, change func(*evidence.Add)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for i, add := range slices.Backward(r.adds) {
@@ -126,7 +126,7 @@ func (r *RecentAdds) update(a *state.Add, change func(*assess.Add)) {
 }
 
 // lastAdd returns the last ADD of the attachment that the trace command asks about, or nil if there was none.
-func (r *RecentAdds) lastAdd(q assess.Question) *assess.Add {
+func (r *RecentAdds) lastAdd(q evidence.Question) *evidence.Add {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, add := range slices.Backward(r.adds) {

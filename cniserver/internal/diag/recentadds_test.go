@@ -11,16 +11,16 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 func TestRecentAdds(t *testing.T) {
 	var r RecentAdds
-	of := func(pod string) (map[string]string, *state.Add, assess.Question) {
+	of := func(pod string) (map[string]string, *state.Add, evidence.Question) {
 		args := map[string]string{"K8S_POD_NAMESPACE": "ns", "K8S_POD_NAME": pod, "K8S_POD_UID": "u"}
-		return args, &state.Add{Attachment: state.Attachment{Namespace: "ns", Pod: pod, IfName: "net1"}}, assess.Question{Namespace: "ns", Pod: pod, NADKey: "default/lan/1"}
+		return args, &state.Add{Attachment: state.Attachment{Namespace: "ns", Pod: pod, IfName: "net1"}}, evidence.Question{Namespace: "ns", Pod: pod, NADKey: "default/lan/1"}
 	}
 	conf := &podnet.NetConf{NADName: "default/lan"}
 	args, a, q := of("web")
@@ -28,11 +28,11 @@ func TestRecentAdds(t *testing.T) {
 		t.Errorf("before there was any: %+v", got)
 	}
 	r.Begin(args, "net1", conf, nil)
-	r.BeginStep(a, assess.StepAcquireLease)
-	if got := r.lastAdd(q); got == nil || got.Step != assess.StepAcquireLease || !got.Ended.IsZero() {
+	r.BeginStep(a, evidence.StepAcquireLease)
+	if got := r.lastAdd(q); got == nil || got.Step != evidence.StepAcquireLease || !got.Ended.IsZero() {
 		t.Errorf("under way: %+v", got)
 	}
-	r.EndStep(a, assess.StepAcquireLease, time.Second, fmt.Errorf("no lease: %w", &dhcp.SilenceError{NAKs: 2, NAK: "no", Err: errors.New("late")}))
+	r.EndStep(a, evidence.StepAcquireLease, time.Second, fmt.Errorf("no lease: %w", &dhcp.SilenceError{NAKs: 2, NAK: "no", Err: errors.New("late")}))
 	if got := r.lastAdd(q); got.Ended.IsZero() || got.Error == "" || got.DHCP == nil || got.DHCP.Refusals != 2 {
 		t.Errorf("failed: %+v", got)
 	}
@@ -40,8 +40,8 @@ func TestRecentAdds(t *testing.T) {
 	if got := r.lastAdd(q); got.Error != "" || got.DHCP == nil {
 		t.Errorf("tried again: %+v", got)
 	}
-	r.EndStep(a, assess.StepAcquireLease, time.Second, nil)
-	r.EndStep(a, assess.StepLast, 0, nil)
+	r.EndStep(a, evidence.StepAcquireLease, time.Second, nil)
+	r.EndStep(a, evidence.StepLast, 0, nil)
 	if got := r.lastAdd(q); got.Ended.IsZero() || got.Error != "" || got.Leased != time.Second {
 		t.Errorf("succeeded: %+v", got)
 	}
@@ -65,7 +65,7 @@ func TestReportedOnPod(t *testing.T) {
 	} {
 		var r RecentAdds
 		r.Begin(nil, "", &podnet.NetConf{}, nil)
-		r.EndStep(a, assess.StepAwaitOVN, time.Second, err)
+		r.EndStep(a, evidence.StepAwaitOVN, time.Second, err)
 		if got := r.adds[0].ReportedOnPod; got == nil || *got != want {
 			t.Errorf("%v: ReportedOnPod is not %v", err, want)
 		}
@@ -76,7 +76,7 @@ func TestReportedOnPod(t *testing.T) {
 func TestOfflineStartIsNoSlowLease(t *testing.T) {
 	var r RecentAdds
 	r.Begin(nil, "", &podnet.NetConf{}, nil)
-	r.EndStep(&state.Add{Offline: true}, assess.StepAcquireLease, time.Minute, nil)
+	r.EndStep(&state.Add{Offline: true}, evidence.StepAcquireLease, time.Minute, nil)
 	if got := r.adds[0].Leased; got != 0 {
 		t.Errorf("Leased = %v, want 0", got)
 	}
@@ -90,9 +90,9 @@ func TestRecentAddsOfOneNAD(t *testing.T) {
 	first := &state.Add{Attachment: state.Attachment{Namespace: "ns", Pod: "vm", IfName: "pod1"}}
 	first.NADKey = "ns/lan"
 	r.Begin(args, "pod1", conf, nil)
-	r.EndStep(first, assess.StepLast, 0, nil)
-	of := func(key, ifname string) *assess.Add {
-		return r.lastAdd(assess.Question{Namespace: "ns", Pod: "vm", NADKey: key, Interface: ifname})
+	r.EndStep(first, evidence.StepLast, 0, nil)
+	of := func(key, ifname string) *evidence.Add {
+		return r.lastAdd(evidence.Question{Namespace: "ns", Pod: "vm", NADKey: key, Interface: ifname})
 	}
 	for _, ifname := range []string{"pod2", ""} {
 		if got := of("ns/lan/1", ifname); got != nil {

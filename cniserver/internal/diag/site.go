@@ -10,32 +10,33 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/reachability"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/siterules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/outcome"
 )
 
 // examineSite tests the way to the site, and puts the result into the node's answer.
-func (c *Collector) examineSite(ctx context.Context, r reachability.Request, n *assess.Node) {
+func (c *Collector) examineSite(ctx context.Context, r reachability.Request, n *evidence.Node) {
 	o, isOwn, err := c.site.Examine(ctx, r)
 	if err != nil {
 		n.SiteUntested = err.Error()
 		return
 	}
-	j := assess.JudgeSite(o)
-	n.Reachability = assess.ReachabilityOf(o, isOwn)
+	j := siterules.Judge(o)
+	n.Reachability = siterules.ReachabilityOf(o, isOwn)
 	// Commands up to v0.5.0 read only Site.
 	switch {
 	case o.Reply == outcome.Passed:
-		n.Site = &assess.Reply{From: []netip.Addr{o.Peer}}
+		n.Site = &evidence.Reply{From: []netip.Addr{o.Peer}}
 	case j.Verdict == sitereport.Unreachable:
-		n.Site = &assess.Reply{Error: j.Message()}
+		n.Site = &evidence.Reply{Error: j.Message()}
 	}
 }
 
 // findOtherHolder asks whether another host has an attachment's address.
-func (c *Collector) findOtherHolder(ctx context.Context, a state.Attachment) *assess.Reply {
+func (c *Collector) findOtherHolder(ctx context.Context, a state.Attachment) *evidence.Reply {
 	mac, err := c.site.FindOtherHolder(ctx, a)
-	return &assess.Reply{MAC: mac, Error: errorText(err)}
+	return &evidence.Reply{MAC: mac, Error: errorText(err)}
 }
 
 // AskRelay reports whether a DHCP server answers the node on a segment.
@@ -49,8 +50,8 @@ func (c *Collector) AskRelay(ctx context.Context, on state.Segment) outcome.Resu
 
 // askAsLeaseHolder sends a DHCPINFORM from a pod that has a lease on a segment. It returns nil if no workload is known to have got
 // a lease there. After an edit of the network, only an answer shows that, since the lease may be from another VLAN.
-func (c *Collector) askAsLeaseHolder(ctx context.Context, on state.Segment) (reply *assess.Reply) {
-	var askAsMoved func() *assess.Reply
+func (c *Collector) askAsLeaseHolder(ctx context.Context, on state.Segment) (reply *evidence.Reply) {
+	var askAsMoved func() *evidence.Reply
 	for _, a := range c.attachments.All() {
 		lease, ok := c.leases.Get(a)
 		if !ok || !a.IsLive() || a.Segment() != on || !a.LeasesIPv4() || !lease.Server.IsValid() {
@@ -60,9 +61,9 @@ func (c *Collector) askAsLeaseHolder(ctx context.Context, on state.Segment) (rep
 		case !a.IsVM() && !a.HasFollowedEdit():
 			return sendInform(ctx, a, lease)
 		case !a.IsVM():
-			askAsMoved = func() *assess.Reply { return sendInform(ctx, a, lease) }
+			askAsMoved = func() *evidence.Reply { return sendInform(ctx, a, lease) }
 		case !a.HasFollowedEdit():
-			reply = &assess.Reply{Error: "the node sends no DHCPINFORM for a guest"}
+			reply = &evidence.Reply{Error: "the node sends no DHCPINFORM for a guest"}
 		}
 	}
 	if askAsMoved == nil {

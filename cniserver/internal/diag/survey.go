@@ -13,7 +13,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/keylock"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/panics"
@@ -37,31 +37,31 @@ type networkProber struct {
 	vswitch   *vswitch.Switch
 	node      string
 	locks     keylock.Locks // by network
-	known     sync.Map      // segment to assess.Servers, for probeCacheTTL
+	known     sync.Map      // segment to evidence.Servers, for probeCacheTTL
 }
 
 // dhcpServersOn returns the DHCP servers that answer on a segment. It asks through the node's own port on that segment.
-func (s *networkProber) dhcpServersOn(ctx context.Context, on state.Segment) assess.Servers {
+func (s *networkProber) dhcpServersOn(ctx context.Context, on state.Segment) evidence.Servers {
 	unlock, err := s.locks.Lock(ctx, on.String(), nil)
 	if err != nil {
-		return assess.Servers{Error: err.Error()}
+		return evidence.Servers{Error: err.Error()}
 	}
 	defer unlock()
 	if known, ok := s.known.Load(on); ok {
-		return known.(assess.Servers)
+		return known.(evidence.Servers)
 	}
-	var found assess.Servers
+	var found evidence.Servers
 	err = s.vswitch.NodeAccessTo(on).WithLink(ctx, s.probeSourceMAC(on), func(link *dhcp.Link) error {
 		ctx, cancel := context.WithTimeout(framebudget.For(ctx, on.Label(), ""), discoverTimeout)
 		defer cancel()
 		answers, err := dhcp.ListServersForClient(ctx, link, surveyClient(on, link))
 		for _, a := range answers {
-			found.Servers = append(found.Servers, assess.Server{Address: a.Server, Offer: a.Offer, Gateway: a.Gateway})
+			found.Servers = append(found.Servers, evidence.Server{Address: a.Server, Offer: a.Offer, Gateway: a.Gateway})
 		}
 		return err
 	})
 	if err != nil {
-		return assess.Servers{Error: err.Error()}
+		return evidence.Servers{Error: err.Error()}
 	}
 	s.known.Store(on, found)
 	time.AfterFunc(probeCacheTTL, func() { s.known.Delete(on) })
@@ -85,7 +85,7 @@ func (s *networkProber) probeSourceMAC(on state.Segment) net.HardwareAddr {
 
 // dhcpServersOnOtherVLANs returns the DHCP servers on other VLANs of a physical network, by VLAN. It asks
 // untagged, and on the VLANs that attachments of the node use.
-func (s *networkProber) dhcpServersOnOtherVLANs(ctx context.Context, but state.Segment, attachments map[string]state.Attachment) map[int]assess.Servers {
+func (s *networkProber) dhcpServersOnOtherVLANs(ctx context.Context, but state.Segment, attachments map[string]state.Attachment) map[int]evidence.Servers {
 	vlans := map[int]bool{0: true}
 	for _, a := range attachments {
 		if on := a.Segment(); on.PhysicalNetwork == but.PhysicalNetwork && len(vlans) < maxOtherVLANs {
@@ -95,7 +95,7 @@ func (s *networkProber) dhcpServersOnOtherVLANs(ctx context.Context, but state.S
 	delete(vlans, but.VLAN)
 	var mu sync.Mutex
 	var all panics.Group
-	found := map[int]assess.Servers{}
+	found := map[int]evidence.Servers{}
 	for vlan := range vlans {
 		all.Go(func() {
 			if there := s.dhcpServersOn(ctx, state.Segment{PhysicalNetwork: but.PhysicalNetwork, VLAN: vlan}); len(there.Servers) > 0 {

@@ -10,7 +10,8 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/droprules"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/sampler"
 )
 
@@ -132,10 +133,10 @@ func (m *Monitor) ForgetFindings(a state.Attachment) {
 }
 
 // DescribeAudited returns the facts from which the audit command concludes what an attachment's findings need.
-func (m *Monitor) DescribeAudited(a state.Attachment) assess.AuditedPort {
+func (m *Monitor) DescribeAudited(a state.Attachment) evidence.AuditedPort {
 	m.readClusterNetwork(a)
 	p := m.portOf(a)
-	described := assess.AuditedPort{Pod: a.Pod, AdoptionRejections: map[netip.Addr]string{}}
+	described := evidence.AuditedPort{Pod: a.Pod, AdoptionRejections: map[netip.Addr]string{}}
 	m.update(a, func(w *watch) {
 		described.DropPort = m.describePort(p)
 		for _, r := range w.findings {
@@ -153,7 +154,7 @@ func (m *Monitor) DescribeAudited(a state.Attachment) assess.AuditedPort {
 }
 
 // TraceFindings is like Trace, but for the frames that pass only because of audit mode.
-func (m *Monitor) TraceFindings(a state.Attachment) (findings []assess.Drop) {
+func (m *Monitor) TraceFindings(a state.Attachment) (findings []evidence.Drop) {
 	p := m.portOf(a)
 	m.update(a, func(w *watch) {
 		now := time.Now()
@@ -161,7 +162,7 @@ func (m *Monitor) TraceFindings(a state.Attachment) (findings []assess.Drop) {
 			if r := w.findings[reason]; r.isIncomplete && len(r.samples) == 0 {
 				continue // Nothing is left to describe. The entry still has the finding.
 			}
-			findings = append(findings, assess.DescribeDrop(m.dropOf(now, p, reason, w.findings[reason]), nil))
+			findings = append(findings, droprules.DescribeDrop(m.dropOf(now, p, reason, w.findings[reason]), nil))
 		}
 	})
 	return findings

@@ -10,26 +10,26 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 )
 
 // dropOf returns the facts about the drops of one reason. The caller holds m.mu.
-func (m *Monitor) dropOf(now time.Time, p port, reason Reason, r *record) assess.Drop {
+func (m *Monitor) dropOf(now time.Time, p port, reason Reason, r *record) evidence.Drop {
 	facts := p.factsOf(now, reason, r)
 	facts.StationRejection, _ = m.cfg.Guests.DecisionOn(p.Attachment, r.newest())
 	if reason == ForeignAddress {
 		facts.AdoptionRejection = m.adoptionRejection(p, r.newest().Source)
 	}
 	facts.Port = m.describePort(p)
-	drop := assess.Drop{Reason: string(reason), Frames: r.frames, Last: r.last, Ended: r.hasEnded(now), Facts: facts}
+	drop := evidence.Drop{Reason: string(reason), Frames: r.frames, Last: r.last, Ended: r.hasEnded(now), Facts: facts}
 	for _, s := range r.samples[max(0, len(r.samples)-maxSamples):] {
-		drop.Samples = append(drop.Samples, assess.Frame(s))
+		drop.Samples = append(drop.Samples, evidence.Frame(s))
 	}
 	return drop
 }
 
 // describePort returns the facts about a port and its surroundings. The caller holds m.mu.
-func (m *Monitor) describePort(p port) assess.DropPort {
+func (m *Monitor) describePort(p port) evidence.DropPort {
 	facts := p.facts()
 	for _, other := range m.cfg.Attachments.OtherInterfaces(p.Attachment) {
 		facts.OtherNICs = append(facts.OtherNICs, m.portOf(other).nic())
@@ -50,13 +50,13 @@ func (m *Monitor) describePort(p port) assess.DropPort {
 }
 
 // factsOf returns the facts that follow from the port and its frames alone.
-func (p port) factsOf(now time.Time, reason Reason, r *record) *assess.DropFacts {
+func (p port) factsOf(now time.Time, reason Reason, r *record) *evidence.DropFacts {
 	sample := r.newest()
 	addr := sample.Source
 	if reason == OtherDestination {
 		addr = sample.Destination
 	}
-	facts := &assess.DropFacts{
+	facts := &evidence.DropFacts{
 		Since: r.began, Lasting: r.isLasting(now), ToPeer: now.Sub(r.lastToPeer) <= quietTime,
 		Claimed: sample.ClaimsSource() || addr.IsValid() && addr == r.claimed, OffLink: addr.IsValid() && p.isBehindRouter(addr), Port: p.facts(),
 	}
@@ -69,12 +69,12 @@ func (p port) factsOf(now time.Time, reason Reason, r *record) *assess.DropFacts
 	return facts
 }
 
-func (p port) nic() assess.NIC {
-	return assess.NIC{Network: p.Network, MAC: p.MAC, Addrs: p.addrs.Addrs()}
+func (p port) nic() evidence.NIC {
+	return evidence.NIC{Network: p.Network, MAC: p.MAC, Addrs: p.addrs.Addrs()}
 }
 
-func (p port) facts() assess.DropPort {
-	facts := assess.DropPort{
+func (p port) facts() evidence.DropPort {
+	facts := evidence.DropPort{
 		NIC: p.nic(), Namespace: p.Namespace, NADKey: p.NADKey, VLAN: p.VLAN,
 		IsVM: p.IsVM(), IsWatched: p.Watched != nil, IsAudited: p.IsAudited(), HasVF: p.HasVF(), IsRouted: p.Segment().IsRouted(),
 		HasDHCP: p.HasIPv4() && !p.StaticOnly, LeasesIPv4: p.LeasesIPv4(),
@@ -120,5 +120,5 @@ func (m *Monitor) readClusterNetwork(a state.Attachment) {
 		m.cfg.Log.Debug("can't read a pod's addresses on the cluster network", "key", a.Key(), "err", err)
 		return
 	}
-	m.update(a, func(w *watch) { w.cluster = &assess.ClusterNetwork{Own: own, Prefixes: prefixes} })
+	m.update(a, func(w *watch) { w.cluster = &evidence.ClusterNetwork{Own: own, Prefixes: prefixes} })
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/droprules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/metrics"
 )
 
@@ -39,7 +39,7 @@ func (m *Monitor) LastingDrops() prometheus.Collector {
 
 // createSeries starts the counts of an attachment's network at zero. Prometheus sees no increase in a series' first value.
 func (m *Monitor) createSeries(a state.Attachment) {
-	for _, reason := range assess.DropReasons() {
+	for _, reason := range droprules.DropReasons() {
 		m.frames.WithLabelValues(a.Segment().Label(), string(reason))
 	}
 }

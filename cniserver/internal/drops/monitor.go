@@ -16,7 +16,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/reconcile"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/sampler"
 )
 
@@ -74,7 +74,7 @@ type watch struct {
 	findings    history
 	stopInbound context.CancelFunc
 	// cluster is nil until it has been read.
-	cluster *assess.ClusterNetwork
+	cluster *evidence.ClusterNetwork
 	// isReportDue says that a report has been scheduled.
 	isReportDue bool
 	inbound     inboundCounter

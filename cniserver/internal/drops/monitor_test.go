@@ -22,7 +22,8 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/droprules"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/sampler"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -254,7 +255,7 @@ func TestEventForReceivedPackets(t *testing.T) {
 }
 
 // receive lets port security drop a packet for the port each second, and returns what trace then gets.
-func (n *testNode) receive(seconds int) []assess.Drop {
+func (n *testNode) receive(seconds int) []evidence.Drop {
 	for range seconds {
 		time.Sleep(time.Second)
 		n.locked(func() { n.inbound++ })
@@ -360,7 +361,7 @@ func TestAnswersToProbesDoNotHideOrProlongDrops(t *testing.T) {
 		n.send(packet, 1)
 		n.send(sampler.Sample{SourceMAC: ownMAC, Protocol: "ARP", Source: packet.Source, Destination: netip.IPv4Unspecified()}, 30)
 		n.want("after the answers", 0, 0, "")
-		if got := n.Trace(n.t.Context(), n.a)[0].Samples; len(got) != 1 || got[0] != assess.Frame(packet) {
+		if got := n.Trace(n.t.Context(), n.a)[0].Samples; len(got) != 1 || got[0] != evidence.Frame(packet) {
 			n.t.Errorf("got the samples %v, want the packet", got)
 		}
 	})
@@ -379,10 +380,10 @@ func TestLastingFilteredFramesAreAProblem(t *testing.T) {
 
 func TestSeriesExistBeforeTheFirstDrop(t *testing.T) {
 	runNode(t, func(n *testNode) {
-		series := make(chan prometheus.Metric, len(assess.DropReasons()))
+		series := make(chan prometheus.Metric, len(droprules.DropReasons()))
 		n.FrameCounter().Collect(series)
-		if len(series) != len(assess.DropReasons()) {
-			n.t.Errorf("got %d series, want %d", len(series), len(assess.DropReasons()))
+		if len(series) != len(droprules.DropReasons()) {
+			n.t.Errorf("got %d series, want %d", len(series), len(droprules.DropReasons()))
 		}
 	})
 }

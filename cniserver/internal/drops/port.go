@@ -11,7 +11,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/droprules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/addrspan"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/sampler"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -153,7 +153,7 @@ func (p port) reasonForARPSender(s sampler.Sample) Reason {
 		return ForeignMACInARP
 	case !p.allowed().HasMAC(mac):
 		return VirtualMAC
-	case p.ovnVersion != "" && p.ovnVersion < assess.FirstOVNWithVirtualARP:
+	case p.ovnVersion != "" && p.ovnVersion < droprules.FirstOVNWithVirtualARP:
 		return VirtualMACInARP
 	}
 	s.ARPSenderMAC = "" // the IP address must be allowed too

@@ -11,7 +11,8 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/droprules"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/sampler"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -21,12 +22,12 @@ func packetTo(source, destination, protocol string) sampler.Sample {
 }
 
 // remedyIfFree returns the remedy that an older command gets if no other host answers.
-func remedyIfFree(d assess.Drop) string {
+func remedyIfFree(d evidence.Drop) string {
 	holders := map[netip.Addr]string{}
-	for _, addr := range assess.AddressesToCheck([]assess.Drop{d}) {
+	for _, addr := range droprules.AddressesToCheck([]evidence.Drop{d}) {
 		holders[addr] = ""
 	}
-	return assess.DescribeDrop(d, holders).Remedy
+	return droprules.DescribeDrop(d, holders).Remedy
 }
 
 func TestReasonsAndRemedies(t *testing.T) {
@@ -122,7 +123,7 @@ func TestReasonsAndRemedies(t *testing.T) {
 			continue
 		}
 		facts := c.port.factsOf(time.Now(), got, &record{samples: []sampler.Sample{c.sample}})
-		drop := assess.Drop{Reason: string(got), Samples: []assess.Frame{assess.Frame(c.sample)}, Facts: facts}
+		drop := evidence.Drop{Reason: string(got), Samples: []evidence.Frame{evidence.Frame(c.sample)}, Facts: facts}
 		if remedy := remedyIfFree(drop); !strings.Contains(remedy, c.remedy) {
 			t.Errorf("%s: the remedy %q lacks %q", name, remedy, c.remedy)
 		}

@@ -3,37 +3,39 @@
 
 package drops
 
-import "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+import (
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/droprules"
+)
 
 // Reason says why frames are dropped.
-type Reason = assess.DropReason
+type Reason = droprules.DropReason
 
 // These are the reasons of port security.
 const (
-	VLANTag          = assess.DropVLANTag
-	ForeignMAC       = assess.DropForeignMAC
-	VirtualMAC       = assess.DropVirtualMAC
-	UnknownStation   = assess.DropUnknownStation
-	ForeignMACInARP  = assess.DropForeignMACInARP
-	VirtualMACInARP  = assess.DropVirtualMACInARP
-	ForeignAddress   = assess.DropForeignAddress
-	AddressFamily    = assess.DropAddressFamily
-	OtherProtocol    = assess.DropOtherProtocol
-	Forwarded        = assess.DropForwarded
-	OtherDestination = assess.DropOtherDestination
+	VLANTag          = droprules.DropVLANTag
+	ForeignMAC       = droprules.DropForeignMAC
+	VirtualMAC       = droprules.DropVirtualMAC
+	UnknownStation   = droprules.DropUnknownStation
+	ForeignMACInARP  = droprules.DropForeignMACInARP
+	VirtualMACInARP  = droprules.DropVirtualMACInARP
+	ForeignAddress   = droprules.DropForeignAddress
+	AddressFamily    = droprules.DropAddressFamily
+	OtherProtocol    = droprules.DropOtherProtocol
+	Forwarded        = droprules.DropForwarded
+	OtherDestination = droprules.DropOtherDestination
 )
 
 // These are the reasons of the node's nftables rules.
 const (
-	EndedLease          = assess.DropEndedLease
-	SiblingAddress      = assess.DropSiblingAddress
-	NodeAddress         = assess.DropNodeAddress
-	DHCPServer          = assess.DropDHCPServer
-	DHCPRelay           = assess.DropDHCPRelay
-	InvalidDHCP         = assess.DropInvalidDHCP
-	RouterAdvertisement = assess.DropRouterAdvertisement
-	HiddenHeader        = assess.DropHiddenHeader
-	DHCPRate            = assess.DropDHCPRate
-	NeighborRate        = assess.DropNeighborRate
-	NeighborAnswerRate  = assess.DropNeighborAnswerRate
+	EndedLease          = droprules.DropEndedLease
+	SiblingAddress      = droprules.DropSiblingAddress
+	NodeAddress         = droprules.DropNodeAddress
+	DHCPServer          = droprules.DropDHCPServer
+	DHCPRelay           = droprules.DropDHCPRelay
+	InvalidDHCP         = droprules.DropInvalidDHCP
+	RouterAdvertisement = droprules.DropRouterAdvertisement
+	HiddenHeader        = droprules.DropHiddenHeader
+	DHCPRate            = droprules.DropDHCPRate
+	NeighborRate        = droprules.DropNeighborRate
+	NeighborAnswerRate  = droprules.DropNeighborAnswerRate
 )

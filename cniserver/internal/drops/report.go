@@ -14,7 +14,8 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/droprules"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 )
@@ -70,7 +71,7 @@ func (m *Monitor) takeEvents(now time.Time, p port, h history) (events []event) 
 			continue
 		}
 		r.hasEvent = true
-		eventReason, message := assess.DropNotice(m.dropOf(now, p, reason, r))
+		eventReason, message := droprules.DropNotice(m.dropOf(now, p, reason, r))
 		e := event{reason: eventReason, message: fmt.Sprintf("network %s: %s", p.Network, message)}
 		if mac := cmp.Or(sample.ARPSenderMAC, sample.SourceMAC); mac != p.MAC {
 			e.mac = mac
@@ -83,7 +84,7 @@ func (m *Monitor) takeEvents(now time.Time, p port, h history) (events []event) 
 // updateProblem keeps a problem for as long as drops are an outage.
 func (m *Monitor) updateProblem(now time.Time, p port, w *watch) {
 	outages := slices.DeleteFunc(w.history.lasting(now), func(reason Reason) bool {
-		return assess.DropImpact(assess.Drop{Reason: string(reason), Facts: p.factsOf(now, reason, w.history[reason])}) != finding.Outage
+		return droprules.DropImpact(evidence.Drop{Reason: string(reason), Facts: p.factsOf(now, reason, w.history[reason])}) != finding.Outage
 	})
 	switch old := w.problem; {
 	case old.reason != "" && !slices.Contains(outages, old.reason):
@@ -91,7 +92,7 @@ func (m *Monitor) updateProblem(now time.Time, p port, w *watch) {
 	case old.reason == "" && len(outages) > 0 && !now.Before(old.notBefore):
 		reason := outages[0]
 		w.problem.reason = reason
-		w.problem.recorded.Reason, w.problem.recorded.Message = assess.DropNotice(m.dropOf(now, p, reason, w.history[reason]))
+		w.problem.recorded.Reason, w.problem.recorded.Message = droprules.DropNotice(m.dropOf(now, p, reason, w.history[reason]))
 	}
 }
 
@@ -106,17 +107,17 @@ func (m *Monitor) Problems(a state.Attachment) (problems []entryproblem.Problem)
 }
 
 // Trace returns all that is remembered of an attachment's drops. The result is never nil.
-func (m *Monitor) Trace(ctx context.Context, a state.Attachment) []assess.Drop {
+func (m *Monitor) Trace(ctx context.Context, a state.Attachment) []evidence.Drop {
 	m.readFiltered(a)
 	m.readInbound(ctx, a)
 	m.readClusterNetwork(a)
 	p := m.portOf(a)
-	drops := []assess.Drop{}
+	drops := []evidence.Drop{}
 	m.update(a, func(w *watch) {
 		now := time.Now()
 		w.history.prune(now, p)
 		for _, reason := range w.history.settled(now) {
-			drops = append(drops, assess.DescribeDrop(m.dropOf(now, p, reason, w.history[reason]), nil))
+			drops = append(drops, droprules.DescribeDrop(m.dropOf(now, p, reason, w.history[reason]), nil))
 		}
 	})
 	return drops
@@ -132,14 +133,14 @@ func (m *Monitor) IsUnsettled(a state.Attachment) (is bool) {
 }
 
 // ForOlderCommands returns the part of the result of Trace that the trace command of v0.4.0 understands, or nil.
-func ForOlderCommands(drops []assess.Drop) *assess.Forwarded {
+func ForOlderCommands(drops []evidence.Drop) *evidence.Forwarded {
 	for _, d := range drops {
 		switch {
 		case d.Ended:
 		case Reason(d.Reason) == Forwarded:
-			return &assess.Forwarded{Source: d.Samples[len(d.Samples)-1].Source, Time: d.Last}
+			return &evidence.Forwarded{Source: d.Samples[len(d.Samples)-1].Source, Time: d.Last}
 		case Reason(d.Reason) == OtherDestination:
-			return &assess.Forwarded{Time: d.Last}
+			return &evidence.Forwarded{Time: d.Last}
 		}
 	}
 	return nil

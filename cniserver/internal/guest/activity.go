@@ -14,16 +14,16 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/leaserules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // activity is what a guest or station has done since it last got a lease. It only serves reports, and is not stored.
-// assess.DHCPClient explains the fields.
+// leaserules.DHCPClient explains the fields.
 type activity struct {
 	// lease is the latest one that the client has used. It stays when it ends.
 	lease                                  dhcp.Lease
-	renewals, rebindings, requests, claims assess.Series
+	renewals, rebindings, requests, claims leaserules.Series
 	wasRebound                             bool
 	claimed                                netip.Addr
 	lastUse, lastHeld                      time.Time
@@ -80,7 +80,7 @@ func (p *guestPort) forgetOldStations(now time.Time) {
 	clients := p.clients()
 	isFull := len(p.activities) > 1+2*p.record.MaxStations()
 	maps.DeleteFunc(p.activities, func(client string, c *activity) bool {
-		return clients[client] == nil && (isFull || now.Sub(c.requests.Last) > assess.LongestRequestPause)
+		return clients[client] == nil && (isFull || now.Sub(c.requests.Last) > leaserules.LongestRequestPause)
 	})
 }
 
@@ -106,9 +106,9 @@ func (p *guestPort) noteActivity(now time.Time, client string, seen watcher.Sigh
 			c.requests = c.requests.With(now)
 		}
 	case watcher.Ack, watcher.UnprovenAck:
-		c.requests = assess.Series{}
+		c.requests = leaserules.Series{}
 	case watcher.Nak:
-		c.renewals = assess.Series{} // They were answered.
+		c.renewals = leaserules.Series{} // They were answered.
 	case watcher.ARP:
 		c.noteSender(now, seen.Sender, s)
 	}
@@ -142,14 +142,14 @@ func (p *guestPort) noteUnansweredCheck(now, began time.Time, client string) {
 }
 
 // describeClient returns the facts about the guest or a station. s is nil for a station that has been removed.
-func (p *guestPort) describeClient(now time.Time, client string, s *watcher.State) assess.DHCPClient {
+func (p *guestPort) describeClient(now time.Time, client string, s *watcher.State) leaserules.DHCPClient {
 	s = cmp.Or(s, &watcher.State{})
 	c := p.activityOf(now, client, s)
 	lease := s.Lease
 	if !lease.Addr.IsValid() {
 		lease = c.lease
 	}
-	facts := assess.DHCPClient{
+	facts := leaserules.DHCPClient{
 		Station: client, Standing: standingOf(now, s), HasUsedLease: c.lease.Addr.IsValid() || s.Lapsed.IsValid(),
 		History: entryproblem.DHCPHistory{
 			Address: cmp.Or(lease.Addr.Addr(), s.Lapsed), Server: cmp.Or(lease.Server, s.Renewal.LapsedServer),
@@ -163,7 +163,7 @@ func (p *guestPort) describeClient(now time.Time, client string, s *watcher.Stat
 	if client != ownClient {
 		return facts
 	}
-	if facts.Standing == assess.Lost {
+	if facts.Standing == leaserules.Lost {
 		facts.LastHeld = c.lastHeld
 	}
 	facts.OtherUse = p.otherUse
@@ -175,25 +175,25 @@ func (p *guestPort) describeClient(now time.Time, client string, s *watcher.Stat
 	return facts
 }
 
-func standingOf(now time.Time, s *watcher.State) assess.LeaseStanding {
+func standingOf(now time.Time, s *watcher.State) leaserules.LeaseStanding {
 	hasLease := s.Confirmed && s.Lease.Addr.IsValid()
 	wasGivenBack := s.Renewal.Doubted && s.Renewal.Why == watcher.EndedByGuest
 	switch {
 	case now.Before(s.Renewal.GivenUntil):
-		return assess.Leased
+		return leaserules.Leased
 	case hasLease && s.Renewal.Pending && isDue(now, s.Lease.Expires):
-		return assess.Overdue
+		return leaserules.Overdue
 	case hasLease:
-		return assess.Leased
+		return leaserules.Leased
 	case s.Lapsed.IsValid() && !s.Lease.Addr.IsValid() && !s.HasAdopted && !wasGivenBack:
-		return assess.Lost
+		return leaserules.Lost
 	}
-	return assess.Unleased
+	return leaserules.Unleased
 }
 
 // DHCPClients returns the facts about an attachment's guest, and then about its stations. It returns none unless the node follows
 // the guest. The times are by the Keeper's clock.
-func (g *Tracker) DHCPClients(a state.Attachment) []assess.DHCPClient {
+func (g *Tracker) DHCPClients(a state.Attachment) []leaserules.DHCPClient {
 	clients := g.ports.describeClients(a.Key())
 	if len(clients) == 0 || !clients[0].Claimed.IsValid() {
 		return clients
@@ -202,13 +202,13 @@ func (g *Tracker) DHCPClients(a state.Attachment) []assess.DHCPClient {
 	ports := state.Ports{Records: g.attachments, LeaseOf: g.leases.Get}
 	for _, other := range g.attachments.OtherInterfaces(a) {
 		if slices.Contains(ports.Of(other).Sources().Addrs(), clients[0].Claimed) {
-			clients[0].Claims = assess.Series{}
+			clients[0].Claims = leaserules.Series{}
 		}
 	}
 	return clients
 }
 
-func (g *guestPorts) describeClients(key string) (clients []assess.DHCPClient) {
+func (g *guestPorts) describeClients(key string) (clients []leaserules.DHCPClient) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	p := g.ports[key]

@@ -22,7 +22,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/leaserules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/neigh"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -132,12 +132,12 @@ func (g *Tracker) takeOverGuest(ctx context.Context, a state.Attachment) error {
 
 // withLeaseProblems adds a source's problems with leases to an entry. This node would need up to hours to find them again.
 func withLeaseProblems(annotation, nadKey string, ofSource []entryproblem.Problem) (string, error) {
-	if !slices.ContainsFunc(ofSource, assess.IsAboutDHCPClient) {
+	if !slices.ContainsFunc(ofSource, leaserules.IsAboutDHCPClient) {
 		return annotation, nil
 	}
-	problems := slices.DeleteFunc(entryproblem.Node.Read(annotation)[nadKey].Problems, assess.IsAboutDHCPClient)
+	problems := slices.DeleteFunc(entryproblem.Node.Read(annotation)[nadKey].Problems, leaserules.IsAboutDHCPClient)
 	for _, p := range ofSource {
-		if assess.IsAboutDHCPClient(p) {
+		if leaserules.IsAboutDHCPClient(p) {
 			p.Fact.Attachment = nadKey
 			problems = append(problems, p)
 		}

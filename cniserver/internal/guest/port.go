@@ -38,7 +38,7 @@ type guestPort struct {
 	renewals map[string]*renewalProgress
 	// activities has an item for the keys of clients, and for stations that were removed while they asked for a lease.
 	activities map[string]*activity
-	// otherUse and isAudited are as in assess.DHCPClient, according to the last update of the pod.
+	// otherUse and isAudited are as in leaserules.DHCPClient, according to the last update of the pod.
 	otherUse  string
 	isAudited bool
 	// arrived is when the guest has migrated to the port, if this daemon has seen that.

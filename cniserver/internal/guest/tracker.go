@@ -24,7 +24,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/audit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/leaserules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -244,7 +244,7 @@ func (g *Tracker) OnPodUpdate(pod *corev1.Pod) {
 	arrived := podnet.LauncherOf(pod, networks).Arrived
 	absent := g.pods.GuestAbsent(pod)
 	annotation := g.pods.Annotation().Value(pod)
-	otherUses := assess.OtherUses(annotation)
+	otherUses := leaserules.OtherUses(annotation)
 	audits := audit.Read(annotation)
 	recorded := entryproblem.Node.Read(annotation)
 	for _, a := range g.attachments.OfPod(pod) {

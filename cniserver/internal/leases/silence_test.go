@@ -14,7 +14,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/dhcpreply"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -38,7 +38,7 @@ func TestExplainSilence(t *testing.T) {
 		reason  string
 	}{
 		"(2) vlanID is wrong":                            {fresh, sitereport.Unknown, ""},
-		"(1) " + assess.ServerDown.Text:                  {restarted, sitereport.Reachable, ""},
+		"(1) " + finding.ServerDown.Text:                 {restarted, sitereport.Reachable, ""},
 		"ipam.provide":                                   {vm, sitereport.Unknown, ""},
 		"don't reach the site either":                    {restarted, sitereport.Unreachable, podevent.SiteUnreachable},
 		"no offer comes from 10.2.0.2 through the relay": {relayedAdd(), sitereport.Unknown, ""},

@@ -11,13 +11,13 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/leaserules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // clientsOf returns the facts about all of an attachment's DHCP clients that the node runs or sees.
-func (i *Inspector) clientsOf(a state.Attachment) (clients []assess.DHCPClient) {
-	var guest assess.DHCPClient
+func (i *Inspector) clientsOf(a state.Attachment) (clients []leaserules.DHCPClient) {
+	var guest leaserules.DHCPClient
 	watched := i.cfg.Guests(a)
 	if len(watched) > 0 {
 		guest = watched[0]
@@ -29,9 +29,9 @@ func (i *Inspector) clientsOf(a state.Attachment) (clients []assess.DHCPClient) 
 	case a.NeedsLeaseKeeper() && !a.LeaseUnused:
 		c := i.keptClient(i.cfg.Keeper, a)
 		c.Arrived = guest.Arrived
-		if c.Standing == assess.Lost && !c.History.Address.IsValid() {
+		if c.Standing == leaserules.Lost && !c.History.Address.IsValid() {
 			c = guest // No lease is known, so only a guest's own requests show that one is missing.
-			c.Standing = assess.Unleased
+			c.Standing = leaserules.Unleased
 			c.History = entryproblem.DHCPHistory{} // The port still knows the lease with which the guest has migrated here.
 		}
 		clients = append(clients, c)
@@ -45,7 +45,7 @@ func (i *Inspector) awaitsKeeper(a state.Attachment) bool {
 }
 
 // dhcpv6Client returns the client of a pod that has or had an address from DHCPv6, or none.
-func (i *Inspector) dhcpv6Client(a state.Attachment) []assess.DHCPClient {
+func (i *Inspector) dhcpv6Client(a state.Attachment) []leaserules.DHCPClient {
 	if a.IPv6 == nil || a.IsVM() || i.cfg.Keeper6 == nil {
 		return nil
 	}
@@ -54,22 +54,22 @@ func (i *Inspector) dhcpv6Client(a state.Attachment) []assess.DHCPClient {
 		return nil
 	}
 	if slices.ContainsFunc(a.IPv6.Addrs, func(p netip.Prefix) bool { return p.Addr().IsGlobalUnicast() && p.Addr() != c.History.Address }) {
-		c.OtherUse = assess.UseOfIPv6
+		c.OtherUse = leaserules.UseOfIPv6
 	}
-	return []assess.DHCPClient{c}
+	return []leaserules.DHCPClient{c}
 }
 
 // keptClient returns the facts about a lease that a Keeper renews. The times are by the clock of Config.Keeper.
-func (i *Inspector) keptClient(keeper *dhcp.Keeper, a state.Attachment) assess.DHCPClient {
+func (i *Inspector) keptClient(keeper *dhcp.Keeper, a state.Attachment) leaserules.DHCPClient {
 	convert := func(t time.Time) time.Time { return i.cfg.Keeper.FromWallClock(keeper.WallClock(t)) }
 	r := keeper.Renewals(a.Key())
 	lease := r.Lease
-	c := assess.DHCPClient{
+	c := leaserules.DHCPClient{
 		History:      entryproblem.DHCPHistory{Address: lease.Addr.Addr(), Server: lease.Server, Granted: convert(lease.Acquired), Expires: convert(lease.Expires)},
-		Standing:     assess.Leased,
+		Standing:     leaserules.Leased,
 		HasUsedLease: true, WasRebound: r.WasRebound,
-		Renewals:   assess.Series{Count: r.Unanswered, Since: convert(r.Since)},
-		Rebindings: assess.Series{Count: r.UnansweredByAll},
+		Renewals:   leaserules.Series{Count: r.Unanswered, Since: convert(r.Since)},
+		Rebindings: leaserules.Series{Count: r.UnansweredByAll},
 	}
 	c.IsRefused = lease.IsRefused()
 	c.History.Refusal = podnet.Refusal(lease.Refusal)
@@ -81,9 +81,9 @@ func (i *Inspector) keptClient(keeper *dhcp.Keeper, a state.Attachment) assess.D
 	}
 	switch current, ok := keeper.Lease(a.Key()); {
 	case !ok:
-		c.Standing = assess.Lost
+		c.Standing = leaserules.Lost
 	case a.IsVM() && !current.Expires.IsZero() && !keeper.Now().Before(current.Expires):
-		c.Standing = assess.Overdue
+		c.Standing = leaserules.Overdue
 	}
 	return c
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/leaserules"
 )
 
 // LongestRenewalWait is the setting for the Keepers of an Inspector. A problem about unanswered renewals lasts until the next one
@@ -29,7 +29,7 @@ type Config struct {
 	// Keeper holds the DHCPv4 leases, and Keeper6, unless it is nil, those of DHCPv6.
 	Keeper, Keeper6 *dhcp.Keeper
 	// Guests is guest.Tracker.DHCPClients.
-	Guests func(state.Attachment) []assess.DHCPClient
+	Guests func(state.Attachment) []leaserules.DHCPClient
 	Leases *leases.Manager
 	// Reconciler must have the Inspector's Check.
 	Reconciler *reconcile.Reconciler
@@ -70,7 +70,7 @@ func (i *Inspector) Problems(a state.Attachment, recorded []entryproblem.Problem
 		}
 	}
 	stored := func(t time.Time) time.Time { return keeper.WallClock(t).UTC().Truncate(time.Second) }
-	problems := withTimes(assess.LeaseProblems(now, a.NADKey, clients), stored)
+	problems := withTimes(leaserules.LeaseProblems(now, a.NADKey, clients), stored)
 	for n, p := range problems {
 		if same := slices.IndexFunc(recorded, func(old entryproblem.Problem) bool { return isSame(old, p) }); same >= 0 {
 			problems[n] = recorded[same]

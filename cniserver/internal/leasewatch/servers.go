@@ -13,7 +13,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/reconcile"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/leaserules"
 )
 
 const (
@@ -36,7 +36,7 @@ type dueTest struct {
 
 // addServerStatus adds what the node knows about a client's server to its facts, and has the server tested if that is due. It
 // returns false if the client has to wait for the result.
-func (i *Inspector) addServerStatus(now time.Time, a state.Attachment, c *assess.DHCPClient) bool {
+func (i *Inspector) addServerStatus(now time.Time, a state.Attachment, c *leaserules.DHCPClient) bool {
 	servers := i.cfg.Leases.Servers
 	s := dhcpservers.Server{Segment: a.Segment(), Addr: c.History.Server}
 	status := servers.StatusOf(s)
@@ -52,7 +52,7 @@ func (i *Inspector) addServerStatus(now time.Time, a state.Attachment, c *assess
 	if !status.IsSilent() {
 		return status.Tested.After(since) // The node could not send that test.
 	}
-	if c.Standing == assess.Lost && c.Station == "" && a.NeedsLeaseKeeper() && servers.TakeTurn(s, a.MAC) == dhcpservers.AskForAll {
+	if c.Standing == leaserules.Lost && c.Station == "" && a.NeedsLeaseKeeper() && servers.TakeTurn(s, a.MAC) == dhcpservers.AskForAll {
 		i.cfg.Keeper.Retry(a.Key()) // Its own attempts are minutes apart.
 	}
 	if c.History.ServerTest != entryproblem.ServerFellSilent { // An earlier daemon may have known the server better.
@@ -63,7 +63,7 @@ func (i *Inspector) addServerStatus(now time.Time, a state.Attachment, c *assess
 }
 
 // doubtedSince returns the time after which a server must have answered, for a client's unanswered requests not to be its fault.
-func doubtedSince(now time.Time, c assess.DHCPClient, status dhcpservers.Status) time.Time {
+func doubtedSince(now time.Time, c leaserules.DHCPClient, status dhcpservers.Status) time.Time {
 	doubts := []time.Time{now.Add(-dhcpservers.LongestTestGap), c.Requests.Since}
 	if !c.IsIgnored && !status.MayBeRecovering {
 		doubts = append(doubts, c.Rebindings.Last)

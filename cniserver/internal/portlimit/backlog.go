@@ -13,7 +13,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 )
 
@@ -36,12 +36,12 @@ const (
 
 // backlogWarning returns a warning if a netdev_max_backlog of this size is too small for the ports, and otherwise nil.
 // The recommended value is a power of two, so that it doesn't change with each pod.
-func backlogWarning(ports, size int) *assess.SmallBacklog {
+func backlogWarning(ports, size int) *evidence.SmallBacklog {
 	copies := ports + nodeCopies
 	if ports == 0 || copies*leastBurst <= size {
 		return nil
 	}
-	return &assess.SmallBacklog{Ports: ports, Value: size, Recommended: 1 << bits.Len(uint(copies*fullBurst-1))}
+	return &evidence.SmallBacklog{Ports: ports, Value: size, Recommended: 1 << bits.Len(uint(copies*fullBurst-1))}
 }
 
 // portsPerSegment returns how many copies of a broadcast each segment makes. Unlike in broadcastCosts, OVN's batching of
@@ -72,14 +72,14 @@ func (g *Gate) backlogSize(ctx context.Context) (int, bool) {
 
 // Backlog returns a warning if net.core.netdev_max_backlog is known to be too small for the node's ports on a VLAN or
 // overlay, including those of ADDs in progress. Otherwise it returns nil.
-func (g *Gate) Backlog(ctx context.Context, on state.Segment) *assess.SmallBacklog {
+func (g *Gate) Backlog(ctx context.Context, on state.Segment) *evidence.SmallBacklog {
 	return g.backlogWarningFor(ctx, func(inventory vswitch.Inventory, ports map[segment]int) int {
 		return ports[segmentOf(inventory, on)]
 	})
 }
 
 // backlogWarningOfFullestSegment is Backlog for the segment with the most ports.
-func (g *Gate) backlogWarningOfFullestSegment(ctx context.Context) *assess.SmallBacklog {
+func (g *Gate) backlogWarningOfFullestSegment(ctx context.Context) *evidence.SmallBacklog {
 	return g.backlogWarningFor(ctx, func(_ vswitch.Inventory, ports map[segment]int) int {
 		most := 0
 		for _, count := range ports {
@@ -90,7 +90,7 @@ func (g *Gate) backlogWarningOfFullestSegment(ctx context.Context) *assess.Small
 }
 
 // backlogWarningFor is like Backlog, but choose selects the number of ports from the counts of all segments.
-func (g *Gate) backlogWarningFor(ctx context.Context, choose func(vswitch.Inventory, map[segment]int) int) *assess.SmallBacklog {
+func (g *Gate) backlogWarningFor(ctx context.Context, choose func(vswitch.Inventory, map[segment]int) int) *evidence.SmallBacklog {
 	size, ok := g.backlogSize(ctx)
 	if !ok {
 		return nil
@@ -106,11 +106,11 @@ func (g *Gate) backlogWarningFor(ctx context.Context, choose func(vswitch.Invent
 // WatchBacklog logs a warning when net.core.netdev_max_backlog is too small, until ctx ends. It covers the nodes that
 // get no new pod, and so no Event. It repeats the warning only when the sysctl or the recommended value has changed.
 func (g *Gate) WatchBacklog(ctx context.Context) error {
-	var logged *assess.SmallBacklog
+	var logged *evidence.SmallBacklog
 	for {
 		small := g.backlogWarningOfFullestSegment(ctx)
 		if small != nil && (logged == nil || logged.Value != small.Value || logged.Recommended != small.Recommended) {
-			g.cfg.Log.Warn("pods may miss broadcasts; raise the node's sysctl "+assess.BacklogSysctl,
+			g.cfg.Log.Warn("pods may miss broadcasts; raise the node's sysctl "+evidence.BacklogSysctl,
 				"value", small.Value, "recommended", small.Recommended, "ports", small.Ports)
 		}
 		logged = small

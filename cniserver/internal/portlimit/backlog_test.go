@@ -6,7 +6,7 @@ package portlimit
 import (
 	"testing"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 )
 
 func TestSmallBacklog(t *testing.T) {
@@ -21,7 +21,7 @@ func TestSmallBacklog(t *testing.T) {
 		{310, 8192, 0},
 		{1, 0, 256},
 	} {
-		var got assess.SmallBacklog
+		var got evidence.SmallBacklog
 		if small := backlogWarning(c.ports, c.size); small != nil {
 			got = *small
 		}

@@ -13,7 +13,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -143,12 +143,12 @@ func (g *Gate) currentNetworks(inventory vswitch.Inventory) map[string]network {
 }
 
 // Usage returns how close a VLAN or overlay is to the node's port limit, or nil if Open vSwitch doesn't answer.
-func (g *Gate) Usage(ctx context.Context, on state.Segment) *assess.PortUsage {
+func (g *Gate) Usage(ctx context.Context, on state.Segment) *evidence.PortUsage {
 	return g.UsageOfAll(ctx, map[state.Segment]bool{on: true})[on]
 }
 
 // UsageOfAll is Usage for a set of segments.
-func (g *Gate) UsageOfAll(ctx context.Context, segments map[state.Segment]bool) map[state.Segment]*assess.PortUsage {
+func (g *Gate) UsageOfAll(ctx context.Context, segments map[state.Segment]bool) map[state.Segment]*evidence.PortUsage {
 	inventory, err := g.cfg.Switch.Inventory(ctx)
 	if err != nil {
 		return nil
@@ -158,10 +158,10 @@ func (g *Gate) UsageOfAll(ctx context.Context, segments map[state.Segment]bool) 
 	counts := l.broadcastCosts(networks)
 	ports := portsPerSegment(networks)
 	backlog, isBacklogKnown := g.backlogSize(ctx)
-	all := map[state.Segment]*assess.PortUsage{}
+	all := map[state.Segment]*evidence.PortUsage{}
 	for on := range segments {
 		key := segmentOf(inventory, on)
-		all[on] = &assess.PortUsage{Count: counts[key], Limit: l.ports, Enforced: l.enforced, Origin: l.origin}
+		all[on] = &evidence.PortUsage{Count: counts[key], Limit: l.ports, Enforced: l.enforced, Origin: l.origin}
 		if isBacklogKnown {
 			all[on].Backlog = backlogWarning(ports[key], backlog)
 		}

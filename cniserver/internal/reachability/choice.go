@@ -12,7 +12,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/siterules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/outcome"
 )
 
@@ -70,7 +70,7 @@ func compareBools(a, b bool) int {
 func (s *subnet) backgroundOf(w workload) background {
 	now := time.Now()
 	b := background{hasAnsweredItself: s.hasAnsweredItself, wasCutOff: s.isCutOff(), sizes: s.sizes, server: w.server, otherSubnet: s.siblingSender()}
-	b.known = assess.SiteObservation{
+	b.known = siterules.Observation{
 		Peer: w.peer(), PeerRole: w.peerRole(), IsRouted: s.on.IsRouted(),
 		HasAnswered: s.hasAnswered, SilentSince: s.silentSince, HadUplink: s.hadUplink, AnswersSource: s.answersSource, IsQuiet: s.isQuiet(now),
 	}

@@ -13,7 +13,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/siterules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/panics"
@@ -47,7 +47,7 @@ func (m *Monitor) runHostTest(ctx context.Context, t *hostTest) {
 // adds nothing if the uplinks can't be watched.
 func (m *Monitor) compareAtUplink(ctx context.Context, w workload, b background, e *examination) (err error) {
 	var packets []probe.ARP
-	var probes assess.SiteComparison
+	var probes siterules.Comparison
 	var isAnswered bool
 	askPeer := func() {
 		if e.Peer.IsValid() && err == nil && !isAnswered {
@@ -128,7 +128,7 @@ func hasRequestLeft(packets []probe.ARP, w workload) (onVLAN outcome.Result, isR
 }
 
 // compareIdentities finds out from which MAC addresses a peer can be asked.
-func compareIdentities(ctx context.Context, c *probe.Capture, peer probe.Neighbor) (found assess.SiteComparison) {
+func compareIdentities(ctx context.Context, c *probe.Capture, peer probe.Neighbor) (found siterules.Comparison) {
 	isAnswered := func(as probe.Identity) outcome.Result {
 		return outcome.Of(c.Probe(ctx, comparing, as, peer, 0) != nil)
 	}
@@ -154,16 +154,16 @@ func (m *Monitor) examineFromNode(ctx context.Context, on state.Segment, peer ne
 		untested.Relay = m.cfg.AskRelay(ctx, on)
 	}
 	if on.IsRouted() || !peer.Is4() {
-		return examination{SiteObservation: untested}, ctx.Err()
+		return examination{Observation: untested}, ctx.Err()
 	}
-	e := examination{SiteObservation: untested}
+	e := examination{Observation: untested}
 	err := m.prober.WithCapture(ctx, on, []netip.Addr{peer}, func(c *probe.Capture) {
 		e.hop = probe.Neighbor{Addr: peer, MAC: c.Probe(ctx, quick, c.AsStranger, probe.Neighbor{Addr: peer}, 0)}
 		if e.hop.MAC == nil {
 			e.hop.MAC = c.LookUp(ctx, quick, peer)
 		}
 		if e.hop.MAC == nil || c.Probe(ctx, quick, c.AsStranger, e.hop, 0) == nil { // A switch may have answered the broadcast.
-			e.SiteComparison = compareIdentities(ctx, c, e.hop)
+			e.Comparison = compareIdentities(ctx, c, e.hop)
 			e.Reply = e.OtherMAC
 			return
 		}
@@ -173,7 +173,7 @@ func (m *Monitor) examineFromNode(ctx context.Context, on state.Segment, peer ne
 		}
 	})
 	if err != nil {
-		return examination{SiteObservation: untested}, ctx.Err()
+		return examination{Observation: untested}, ctx.Err()
 	}
 	if e.Reply == outcome.Failed && e.AnswersSource && b.expectsDHCP {
 		e.Relay = m.cfg.AskRelay(ctx, on)

@@ -15,7 +15,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/siterules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/panics"
@@ -79,7 +79,7 @@ func (m *Monitor) testConflicts(ctx context.Context, s *subnet) {
 		tests.Go(func() {
 			other, _ := m.findOtherHolder(ctx, suspect.workload, suspect.nextHolderSearch()) // a test that can't run finds nothing
 			m.withMember(s, suspect.workload, func(tested *member) {
-				tested.conflict.recordProblem(time.Now(), assess.ConflictProblem(other, suspect.exclusive.Addr()))
+				tested.conflict.recordProblem(time.Now(), siterules.ConflictProblem(other, suspect.exclusive.Addr()))
 				tested.rival = other
 				tested.conflictTests++
 			})

@@ -9,7 +9,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/siterules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/outcome"
 )
 
@@ -70,7 +70,7 @@ func (s *subnet) suspectsDouble(now time.Time) bool {
 // conflictProblem returns the problem of a member whose address another host has, or the zero value.
 func (m member) conflictProblem(now time.Time) entryproblem.Problem {
 	if m.hasLiveDouble(now) && m.source.IsValid() {
-		return assess.DoubleProblem(m.sourceMAC(), m.source)
+		return siterules.DoubleProblem(m.sourceMAC(), m.source)
 	}
 	return m.conflict.problem
 }

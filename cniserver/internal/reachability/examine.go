@@ -13,7 +13,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/siterules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/panics"
 )
@@ -25,7 +25,7 @@ type background struct {
 	// peer has its last MAC address, if that is known. Some leaves drop the probes that are broadcast.
 	peer probe.Neighbor
 	// known is what the observation has before any probe.
-	known             assess.SiteObservation
+	known             siterules.Observation
 	hasAnsweredItself bool
 	// expectsDHCP says that a workload has its address from a DHCP server.
 	expectsDHCP bool
@@ -60,7 +60,7 @@ func (b background) otherHosts(isWorse bool) (hosts []netip.Addr) {
 
 // examination is an observation, with what it takes to confirm it later with one frame.
 type examination struct {
-	assess.SiteObservation
+	siterules.Observation
 	// sender is the key of the workload, or "" if the node has asked by itself.
 	sender string
 	hop    probe.Neighbor
@@ -73,11 +73,11 @@ type examination struct {
 // examine asks the site in a workload's name, and compares other senders and hosts if it is silent.
 func (m *Monitor) examine(ctx context.Context, w workload, b background) (e examination, err error) {
 	e.sender = w.Key()
-	e.SiteObservation = b.known
+	e.Observation = b.known
 	if b.wasCutOff && !m.maySendFor(ctx, w, b) {
 		return e, errUnsound
 	}
-	m.readUplink(ctx, w.Segment(), &e.SiteObservation)
+	m.readUplink(ctx, w.Segment(), &e.Observation)
 	err = m.withSender(w, func(s *sender) {
 		e.MTU = s.mtu
 		if e.Peer.IsValid() && w.nextHop.IsValid() {
@@ -241,7 +241,7 @@ func (m *Monitor) askAsNeighbors(ctx context.Context, b background) outcome.Resu
 }
 
 // readUplink adds what Open vSwitch knows about a segment's way out of the node.
-func (m *Monitor) readUplink(ctx context.Context, on state.Segment, o *assess.SiteObservation) {
+func (m *Monitor) readUplink(ctx context.Context, on state.Segment, o *siterules.Observation) {
 	device, overhead, err := m.cfg.Links.WayOut(ctx, on)
 	if err != nil {
 		return
@@ -262,7 +262,7 @@ func (m *Monitor) hasUplinkChanged(ctx context.Context, on state.Segment, e exam
 	if e.Passes > 0 && e.Passes >= e.MTU {
 		return false
 	}
-	now := e.SiteObservation
+	now := e.Observation
 	m.readUplink(ctx, on, &now)
-	return now != e.SiteObservation
+	return now != e.Observation
 }

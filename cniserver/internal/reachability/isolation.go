@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/siterules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/panics"
 )
@@ -61,7 +61,7 @@ func (m *Monitor) findIsolation(ctx context.Context, s *subnet, suspect member) 
 		m.locked(func() { s.examineSoon(time.Now()) })
 		return none
 	}
-	return assess.IsolationProblem(e.SiteObservation)
+	return siterules.IsolationProblem(e.Observation)
 }
 
 // recordIsolation notes the result of a member's test. The first member that is cut off makes all others suspects.

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/siterules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/outcome"
@@ -116,7 +116,7 @@ func (m *Monitor) measure(ctx context.Context, s *subnet) {
 			s.tryOtherSenders(now, sender)
 			return
 		}
-		s.recordIsolation(now, sender, assess.IsolationProblem(e.SiteObservation))
+		s.recordIsolation(now, sender, siterules.IsolationProblem(e.Observation))
 	default:
 		s.record(now, e)
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
@@ -171,12 +171,12 @@ func (s *subnet) inherit(now time.Time, m *member, report sitereport.Report, pro
 		switch p.Reason {
 		case podevent.SiteUnreachable:
 			s.wasCutOff = true
-			if p.Causes == assess.Reflection.Name {
+			if p.Causes == finding.Reflection.Name {
 				s.reflection.due = now
 			}
 			m.isolation.raise(now)
 		case podevent.DuplicateAddress:
-			if p.Causes == assess.MACInUse.Name {
+			if p.Causes == finding.MACInUse.Name {
 				m.sightings = sightings{count: sightingsOfDouble, last: now}
 				continue
 			}
@@ -191,7 +191,7 @@ func hadAnswered(report sitereport.Report, problems []entryproblem.Problem) bool
 	for _, p := range problems {
 		switch p.Reason {
 		case podevent.GatewaySilent:
-			return p.SilentPeer.IsValid() || !p.Advisory || p.Causes == assess.GatewayDown.Name // Older daemons store only the cause.
+			return p.SilentPeer.IsValid() || !p.Advisory || p.Causes == finding.GatewayDown.Name // Older daemons store only the cause.
 		case podevent.HostSilent:
 			return true
 		}

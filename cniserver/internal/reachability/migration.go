@@ -21,7 +21,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitesurvey"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/siterules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/outcome"
 )
@@ -166,15 +166,15 @@ func (m *Monitor) repeat(ctx context.Context, on state.Segment, passed sitesurve
 func (m *Monitor) explain(ctx context.Context, a *state.Add, lost sitesurvey.Question, reachesSite bool) string {
 	ctx, cancel := withPartOfDeadline(ctx)
 	defer cancel()
-	var o assess.SiteObservation
+	var o siterules.Observation
 	m.readUplink(ctx, a.Segment(), &o)
-	j := assess.JudgeLoss(lost, o)
+	j := siterules.JudgeLoss(lost, o)
 	if lost.Kind != sitesurvey.Neighbor || lost.Size > 0 || reachesSite {
 		return j.Message()
 	}
 	if o, _, err := m.Examine(ctx, Request{On: a.Segment(), Peer: lost.Host}); err == nil {
 		own, _ := hostsOf(a.Guest.Entry)
-		j.Causes = assess.CausesAtSilentTarget(o, own)
+		j.Causes = siterules.CausesAtSilentTarget(o, own)
 	}
 	return j.Message()
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/siterules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
@@ -42,8 +42,8 @@ func (m *Monitor) ResultOf(a state.Attachment) (r Result, ok bool) {
 }
 
 func (s *subnet) resultOf(m *member) (r Result) {
-	r.Verdict, r.Problem = assess.JudgeWorkload(assess.WorkloadProbes{
-		Subnet: s.accepted.SiteObservation, MTU: m.mtu, HasOwnPeer: m.hasOwnPeer(), CanSend: m.source.IsValid(), LacksRoute: m.lacksRoute, IsAskedInVain: m.askedInVain.isRecent(time.Now()),
+	r.Verdict, r.Problem = siterules.JudgeWorkload(siterules.WorkloadProbes{
+		Subnet: s.accepted.Observation, MTU: m.mtu, HasOwnPeer: m.hasOwnPeer(), CanSend: m.source.IsValid(), LacksRoute: m.lacksRoute, IsAskedInVain: m.askedInVain.isRecent(time.Now()),
 		Isolation: m.isolation.problem, Conflict: m.conflictProblem(time.Now()),
 	})
 	r.IgnoresProbes = r.Verdict != sitereport.Unknown && m.IsVM() && (s.answersStrangers == outcome.Failed || s.accepted.Reply != outcome.Passed)
@@ -122,7 +122,7 @@ func (s *subnet) takeChanges() (changed []string, events []event) {
 
 // takeNodeEvents returns the Events for a change of the subnet's judgement. An outage that gives way to a note has ended too.
 func (s *subnet) takeNodeEvents(anyMember state.Attachment) (events []event) {
-	j := assess.JudgeSite(s.accepted.SiteObservation)
+	j := siterules.Judge(s.accepted.Observation)
 	add := func(eventType, reason, message string) {
 		events = append(events, event{anyMember, true, eventType, reason, fmt.Sprintf("%s: %s", s.on, message)})
 	}
@@ -133,7 +133,7 @@ func (s *subnet) takeNodeEvents(anyMember state.Attachment) (events []event) {
 			message = "the site answers again, and only the note " + j.Reason + " remains"
 		}
 		add(corev1.EventTypeNormal, podevent.SiteReachable, message)
-		s.warned = assess.SiteJudgement{}
+		s.warned = siterules.Judgement{}
 	}
 	if j.Reason != "" && (j.Reason != s.announced.Reason || j.IsAdvisory != s.announced.IsAdvisory) {
 		s.warned = j

@@ -12,7 +12,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/siterules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/outcome"
 )
 
@@ -55,7 +55,7 @@ func TestFaultIsConfirmedAndAnnouncedOnce(t *testing.T) {
 		reply           outcome.Result
 		changed, events int
 	}{{outcome.Passed, 100, 0}, {outcome.Failed, 0, 0}, {outcome.Passed, 0, 0}, {outcome.Failed, 0, 0}, {outcome.Failed, 100, 1}, {outcome.Failed, 0, 0}, {outcome.Passed, 100, 1}} {
-		s.record(time.Now(), examination{SiteObservation: assess.SiteObservation{Peer: gateway, PeerRole: assess.RoleGateway, Reply: step.reply, HasAnswered: s.hasAnswered}})
+		s.record(time.Now(), examination{Observation: siterules.Observation{Peer: gateway, PeerRole: siterules.RoleGateway, Reply: step.reply, HasAnswered: s.hasAnswered}})
 		if changed, events := s.takeChanges(); len(changed) != step.changed || len(events) != step.events {
 			t.Errorf("step %d: %d entries change, with %d Events", i, len(changed), len(events))
 		}
@@ -65,7 +65,7 @@ func TestFaultIsConfirmedAndAnnouncedOnce(t *testing.T) {
 func TestContradictionCausesOneExamination(t *testing.T) {
 	s := subnetWith(1)
 	now := time.Now()
-	healthy := examination{SiteObservation: assess.SiteObservation{Peer: gateway, PeerRole: assess.RoleGateway, Reply: outcome.Passed}, byPing: true}
+	healthy := examination{Observation: siterules.Observation{Peer: gateway, PeerRole: siterules.RoleGateway, Reply: outcome.Passed}, byPing: true}
 	s.record(now, healthy)
 	s.examineSoon(now)
 	if s.steadyState() != nil || s.due.Sub(now) > settleTime {
@@ -124,7 +124,7 @@ func TestLimitOfAnnouncementsSurvivesNewSubnet(t *testing.T) {
 func TestLostGatewayIsAProblem(t *testing.T) {
 	for _, hasAnswered := range []bool{false, true} {
 		s := subnetWith(1)
-		s.accepted = &examination{SiteObservation: assess.SiteObservation{Peer: gateway, PeerRole: assess.RoleGateway, Reply: outcome.Failed, HasAnswered: hasAnswered}}
+		s.accepted = &examination{Observation: siterules.Observation{Peer: gateway, PeerRole: siterules.RoleGateway, Reply: outcome.Failed, HasAnswered: hasAnswered}}
 		s.accepted.Witness = gateway.Prev()
 		if r := s.resultOf(&member{workload: s.senders()[0]}); r.Verdict != sitereport.Reachable || r.Problem.Advisory == hasAnswered {
 			t.Errorf("the gateway has answered before: %t; got %+v", hasAnswered, r)
@@ -138,7 +138,7 @@ func TestUnknownSizeIsMeasuredAgain(t *testing.T) {
 		passes   int
 		isSteady bool
 	}{{1500, true}, {0, false}, {0, true}} {
-		s.record(time.Now(), examination{SiteObservation: assess.SiteObservation{Peer: gateway, Reply: outcome.Passed, MTU: 1500, Passes: step.passes}})
+		s.record(time.Now(), examination{Observation: siterules.Observation{Peer: gateway, Reply: outcome.Passed, MTU: 1500, Passes: step.passes}})
 		if isSteady := s.steadyState() != nil; isSteady != step.isSteady {
 			t.Errorf("step %d: one probe is enough: %t", i, isSteady)
 		}
@@ -147,7 +147,7 @@ func TestUnknownSizeIsMeasuredAgain(t *testing.T) {
 
 func TestSilentGatewayWithoutAnAddress(t *testing.T) {
 	s := subnetWith(1)
-	s.accepted = &examination{SiteObservation: assess.SiteObservation{Peer: gateway, PeerRole: assess.RoleGateway, Reply: outcome.Failed, HasAnswered: true}}
+	s.accepted = &examination{Observation: siterules.Observation{Peer: gateway, PeerRole: siterules.RoleGateway, Reply: outcome.Failed, HasAnswered: true}}
 	if r := s.resultOf(&member{}); r.Verdict != sitereport.Unreachable {
 		t.Errorf("a pod that has lost its lease in the outage has %+v", r)
 	}

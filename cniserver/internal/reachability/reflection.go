@@ -7,7 +7,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/siterules"
 )
 
 // If a switch sends the node's broadcasts back, the node's bridge learns their senders on the uplink, and drops the frames for them.
@@ -43,7 +43,7 @@ func (m *Monitor) testReflection(ctx context.Context, s *subnet) bool {
 	s.reflection.record(now, isReflected)
 	switch {
 	case isReflected:
-		s.last = &examination{SiteObservation: assess.SiteObservation{IsReflected: true}}
+		s.last = &examination{Observation: siterules.Observation{IsReflected: true}}
 		s.accepted = s.last
 		s.lastReflected = now
 		for _, other := range s.siblings() {

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/siterules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/outcome"
 )
@@ -27,7 +27,7 @@ type Request struct {
 
 // Examine runs the tests of a measurement now. isOwn says that the probes came from the requested attachment. If the result
 // contradicts the published one, that is measured again.
-func (m *Monitor) Examine(ctx context.Context, r Request) (o assess.SiteObservation, isOwn bool, err error) {
+func (m *Monitor) Examine(ctx context.Context, r Request) (o siterules.Observation, isOwn bool, err error) {
 	ctx = framebudget.For(ctx, r.On.Label(), "")
 	var s *subnet
 	var own workload
@@ -43,7 +43,7 @@ func (m *Monitor) Examine(ctx context.Context, r Request) (o assess.SiteObservat
 	if !r.On.IsRouted() {
 		if isReflected, _ := m.prober.IsReflected(ctx, r.On, brief); isReflected { // A test that can't run finds nothing.
 			m.locked(func() { s.suspectReflection(time.Now()) })
-			return assess.SiteObservation{IsReflected: true}, false, nil
+			return siterules.Observation{IsReflected: true}, false, nil
 		}
 	}
 	e, err := m.examineSubnet(ctx, s, senders, r)
@@ -59,11 +59,11 @@ func (m *Monitor) Examine(ctx context.Context, r Request) (o assess.SiteObservat
 		s.learnFrom(e)
 	}
 	e.IsPeerUnused = e.IsPeerUnused || own.borrowedRole != ""
-	if sender := s.members[e.sender]; sender != nil && assess.JudgeSite(e.SiteObservation).Verdict != sender.published.Verdict {
+	if sender := s.members[e.sender]; sender != nil && siterules.Judge(e.Observation).Verdict != sender.published.Verdict {
 		sender.isolation.raise(time.Now())
 		s.examineSoon(time.Now())
 	}
-	return e.SiteObservation, e.sender != "" && e.sender == r.Key, nil
+	return e.Observation, e.sender != "" && e.sender == r.Key, nil
 }
 
 // withNeighborsPings repeats the pings that have shown a limit on the subnet's packets, if the examined workload can't ping. A

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/siterules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/outcome"
 )
 
@@ -19,7 +19,7 @@ import (
 
 // lacksRoutedSender reports whether the site is silent on a layer2 network, without any other sign of an outage.
 func (s *subnet) lacksRoutedSender() bool {
-	return s.on.IsRouted() && s.last != nil && s.last.Reply == outcome.Failed && assess.JudgeSite(s.last.SiteObservation).Verdict == sitereport.Unknown
+	return s.on.IsRouted() && s.last != nil && s.last.Reply == outcome.Failed && siterules.Judge(s.last.Observation).Verdict == sitereport.Unknown
 }
 
 // tryOtherSenders rejects a member as the sender, and makes those due that haven't failed yet.

@@ -4,7 +4,7 @@
 package reachability
 
 import (
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/siterules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
@@ -12,7 +12,7 @@ import (
 func (m *Monitor) readRoutes(s *subnet) {
 	var workloads []workload
 	m.locked(func() {
-		if s.last == nil || !s.last.HasAnswered || assess.JudgeSite(s.last.SiteObservation).Reason != podevent.GatewaySilent {
+		if s.last == nil || !s.last.HasAnswered || siterules.Judge(s.last.Observation).Reason != podevent.GatewaySilent {
 			return
 		}
 		for _, each := range s.members {

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/siterules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/outcome"
 )
 
@@ -106,13 +106,13 @@ func (s *subnet) siblings() []*subnet {
 // takesTurns reports whether the subnet's measurements count towards the frames of a healthy VLAN.
 func (s *subnet) takesTurns() bool {
 	e := s.accepted
-	return e != nil && (e.Reply != outcome.Untested || e.OtherHosts != outcome.Untested) && !assess.JudgeSite(e.SiteObservation).IsHarmful()
+	return e != nil && (e.Reply != outcome.Untested || e.OtherHosts != outcome.Untested) && !siterules.Judge(e.Observation).IsHarmful()
 }
 
 // queueUp plans the next measurement. Without a fault it comes after those of the segment's other subnets, which close up. They are an
 // interval apart, so that the frames on a VLAN don't grow with its subnets.
 func (s *subnet) queueUp(now time.Time) {
-	if assess.JudgeSite(s.accepted.SiteObservation).IsHarmful() {
+	if siterules.Judge(s.accepted.Observation).IsHarmful() {
 		s.due = now.Add(withJitter(faultInterval))
 		return
 	}

@@ -17,7 +17,8 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/siterules"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -68,7 +69,7 @@ func TestEachSubnetHasItsOwnVerdict(t *testing.T) {
 		for i, gateway := range gateways {
 			gateway.SetPaused(true)
 			time.Sleep(90 * time.Second)
-			s.checkHarm(podevent.GatewaySilent, "cause: "+assess.GatewayDown.Text, workloads[i])
+			s.checkHarm(podevent.GatewaySilent, "cause: "+finding.GatewayDown.Text, workloads[i])
 			s.checkHarm("", "", workloads[1-i])
 			gateway.SetPaused(false)
 			time.Sleep(90 * time.Second)
@@ -102,7 +103,7 @@ func TestDHCPServerTellsDeadGatewayFromBlockedPort(t *testing.T) {
 		time.Sleep(time.Minute)
 		s.Gateway.SetPaused(true)
 		time.Sleep(time.Minute)
-		s.checkHarm(podevent.GatewaySilent, "cause: "+assess.GatewayDown.Text, w)
+		s.checkHarm(podevent.GatewaySilent, "cause: "+finding.GatewayDown.Text, w)
 	})
 }
 
@@ -303,7 +304,7 @@ func TestTraceAsksTheNeighborsGateway(t *testing.T) {
 		s.Gateway.SetPaused(true)
 		o, _, err := s.monitor.Examine(s.ctx, Request{On: local.record.Segment(), Key: local.record.Key()})
 		s.must(err)
-		if j := assess.JudgeSite(o); o.Peer != s.Gateway.Addr() || j.Reason != podevent.HostSilent {
+		if j := siterules.Judge(o); o.Peer != s.Gateway.Addr() || j.Reason != podevent.HostSilent {
 			t.Errorf("the node has asked %v, and found %+v", o.Peer, j)
 		}
 	})

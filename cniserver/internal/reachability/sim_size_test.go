@@ -12,7 +12,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/simnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/siterules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
@@ -34,7 +34,7 @@ func TestRequestFindsLostLargePacketsUnderPolicy(t *testing.T) {
 
 		o, isOwn, err := s.monitor.Examine(s.ctx, Request{On: denied.record.Segment(), Key: denied.record.Key()})
 		s.must(err)
-		if j := assess.JudgeSite(o); !isOwn || !j.IsHarmful() || j.Reason != podevent.LargePacketsLost {
+		if j := siterules.Judge(o); !isOwn || !j.IsHarmful() || j.Reason != podevent.LargePacketsLost {
 			t.Errorf("the request finds %+v (in the pod's name: %t), want lost large packets", j, isOwn)
 		}
 	})

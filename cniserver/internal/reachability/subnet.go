@@ -13,7 +13,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/siterules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
@@ -57,7 +57,7 @@ type subnet struct {
 	hasAnsweredItself bool
 	// lastHop is the next hop as it last answered.
 	lastHop probe.Neighbor
-	// These three are as in assess.SiteObservation.
+	// These three are as in siterules.Observation.
 	silentSince              time.Time
 	hadUplink, answersSource bool
 	// provenSender is the key of a member whose pings have crossed the router of a layer2 network, or "".
@@ -80,7 +80,7 @@ type subnet struct {
 	// caller is the last host other than the peer that has asked for a member in vain.
 	caller requestRun
 	// announced is the judgement that the Events on the Node follow. warned is that of the last warning, until its fault has ended.
-	announced, warned assess.SiteJudgement
+	announced, warned siterules.Judgement
 }
 
 // member is an attachment on a subnet.
@@ -166,7 +166,7 @@ func (s *subnet) isCutOff() bool {
 	if s.accepted == nil {
 		return s.wasCutOff
 	}
-	return assess.JudgeSite(s.accepted.SiteObservation).Reason == podevent.SiteUnreachable
+	return siterules.Judge(s.accepted.Observation).Reason == podevent.SiteUnreachable
 }
 
 // steadyState returns the examination that one probe can confirm, or nil if the subnet has to be examined.
@@ -175,7 +175,7 @@ func (s *subnet) steadyState() *examination {
 	if e == nil || e != s.last || s.isInDoubt {
 		return nil
 	}
-	j := assess.JudgeSite(e.SiteObservation)
+	j := siterules.Judge(e.Observation)
 	hasLearned := e.Reply == outcome.Failed && !e.FromNode && !e.IsProxied && s.hasAnswered != e.HasAnswered
 	mayBeOutage := j.Verdict == sitereport.Unknown && (j.Reason != "" || s.caller.isRecent(time.Now()))
 	if j.Verdict == sitereport.Unreachable || hasLearned || mayBeOutage {
@@ -192,10 +192,10 @@ func (s *subnet) retriesPing() bool {
 
 // record notes an examination, and plans the next one. Anything but a good result has to come twice before it is accepted.
 func (s *subnet) record(now time.Time, e examination) {
-	if e.Reply == outcome.Failed && e.HasAnswered && e.PeerRole == assess.RoleGateway && !e.IsPeerUnused && s.accepted != nil && s.isCutOff() {
+	if e.Reply == outcome.Failed && e.HasAnswered && e.PeerRole == siterules.RoleGateway && !e.IsPeerUnused && s.accepted != nil && s.isCutOff() {
 		e.Caller = cmp.Or(e.Caller, s.accepted.Caller) // A neighbor that has given up has still shown where this outage is.
 	}
-	j := assess.JudgeSite(e.SiteObservation)
+	j := siterules.Judge(e.Observation)
 	sparesNodeProbes := s.accepted != nil && s.isCutOff() && s.accepted.OtherMAC == outcome.Passed
 	outlastsLeases := s.accepted != nil && s.isCutOff() && e.IsRouted && e.Relay == outcome.Failed
 	if e.FromNode && (sparesNodeProbes && len(s.senders()) > 0 || outlastsLeases) {
@@ -203,7 +203,7 @@ func (s *subnet) record(now time.Time, e examination) {
 		return
 	}
 	isGood := j.Verdict == sitereport.Reachable && j.Reason == ""
-	isRepeated := s.last != nil && assess.JudgeSite(s.last.SiteObservation).Reason == j.Reason && s.last.Reply == e.Reply
+	isRepeated := s.last != nil && siterules.Judge(s.last.Observation).Reason == j.Reason && s.last.Reply == e.Reply
 	// A few lost frames can leave the size unknown, and routine measurements would then never test it again.
 	hasLostSize := s.last != nil && s.last.Passes > 0 && e.Reply == outcome.Passed && e.Passes == 0
 	s.alertSiblings(now, e)

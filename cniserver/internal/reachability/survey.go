@@ -15,7 +15,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitesurvey"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/siterules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -78,7 +78,7 @@ func (s *surveyor) ask(ctx context.Context, p probe.Patience, q sitesurvey.Quest
 }
 
 func (s *surveyor) askUplink(ctx context.Context, size int) outcome.Result {
-	var o assess.SiteObservation
+	var o siterules.Observation
 	s.readUplink(ctx, s.on, &o)
 	switch {
 	case size == 0:

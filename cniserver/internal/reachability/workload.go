@@ -10,7 +10,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/siterules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -123,9 +123,9 @@ func (w workload) peerRole() string {
 	case w.borrowedRole != "":
 		return w.borrowedRole
 	case w.hasGateway:
-		return assess.RoleGateway
+		return siterules.RoleGateway
 	}
-	return assess.RoleDHCPServer
+	return siterules.RoleDHCPServer
 }
 
 // peer returns the host whose reply shows that the workload reaches the site.

@@ -17,7 +17,7 @@ import (
 	"k8s.io/utils/lru"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/leaserules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podend"
@@ -49,7 +49,7 @@ func (a Add) pod() types.NamespacedName {
 // failure is the last failed ADD of a pod.
 type failure struct {
 	add   Add
-	facts assess.FailedStart
+	facts leaserules.FailedStart
 }
 
 // network is a NAD on a segment.
@@ -71,10 +71,10 @@ func NewTracker(getPod func(ctx context.Context, namespace, name string) (*corev
 	return &Tracker{getPod: getPod, worked: lru.New(maxNetworks), failures: map[types.NamespacedName]failure{}}
 }
 
-// Failed records a failed ADD. invalidRequest is as in assess.FailedStart.
+// Failed records a failed ADD. invalidRequest is as in leaserules.FailedStart.
 func (t *Tracker) Failed(add Add, err error, invalidRequest bool) {
 	now := time.Now()
-	facts := assess.FailedStart{Subject: add.Subject, Error: err.Error(), Since: now, Time: now, InvalidRequest: invalidRequest}
+	facts := leaserules.FailedStart{Subject: add.Subject, Error: err.Error(), Since: now, Time: now, InvalidRequest: invalidRequest}
 	_, facts.LacksLease = errors.AsType[*dhcp.SilenceError](err)
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -104,8 +104,8 @@ func (t *Tracker) Succeeded(add Add) {
 func (t *Tracker) Leased(workload finding.Subject) { t.worked.Add(networkOf(workload), nil) }
 
 // List returns the workloads whose last ADD has failed.
-func (t *Tracker) List() []assess.FailedStart {
-	var starts []assess.FailedStart
+func (t *Tracker) List() []leaserules.FailedStart {
+	var starts []leaserules.FailedStart
 	for _, f := range t.olderThan(0) {
 		_, f.facts.NetworkHasWorked = t.worked.Get(networkOf(f.add.Subject))
 		starts = append(starts, f.facts)

@@ -13,7 +13,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/input"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -22,8 +22,8 @@ const maxPortsSampled, maxNodesSampled = 256, 3
 
 // OtherWorkloads returns a few workloads on the segment of port k, in any zone, that have got a lease or reach the site. isUnused
 // says that no other workload at all is attached there. The port need not exist.
-func (st *State) OtherWorkloads(k rowgroup.Key) (sample []assess.OtherWorkload, isUnused bool) {
-	byNode := map[string]assess.OtherWorkload{}
+func (st *State) OtherWorkloads(k rowgroup.Key) (sample []evidence.OtherWorkload, isUnused bool) {
+	byNode := map[string]evidence.OtherWorkload{}
 	isUnused = st.Serves(k.NAD())
 	sampled := 0
 	for other := range st.portsOnSegmentOf(st.NetworkOf(k)) {
@@ -41,15 +41,15 @@ func (st *State) OtherWorkloads(k rowgroup.Key) (sample []assess.OtherWorkload, 
 			byNode[p.Node] = w
 		}
 	}
-	return slices.SortedFunc(maps.Values(byNode), func(a, b assess.OtherWorkload) int { return cmp.Compare(a.Node, b.Node) }), isUnused
+	return slices.SortedFunc(maps.Values(byNode), func(a, b evidence.OtherWorkload) int { return cmp.Compare(a.Node, b.Node) }), isUnused
 }
 
 // isFullWitness reports whether no other workload of the same node could tell more.
-func isFullWitness(w assess.OtherWorkload) bool { return w.HasGotLease && w.Neighbor.IsValid() }
+func isFullWitness(w evidence.OtherWorkload) bool { return w.HasGotLease && w.Neighbor.IsValid() }
 
-func (st *State) describeWorkload(p *input.Pod, e input.Entry) assess.OtherWorkload {
+func (st *State) describeWorkload(p *input.Pod, e input.Entry) evidence.OtherWorkload {
 	site := sitereport.ReportIn(p.Annotation, e.Key.NADKey())
-	w := assess.OtherWorkload{Node: p.Node, HasGotLease: hasGotLease(e), ReachesSite: site.Verdict == sitereport.Reachable && !st.in.Objects.OnDeadNode(p)}
+	w := evidence.OtherWorkload{Node: p.Node, HasGotLease: hasGotLease(e), ReachesSite: site.Verdict == sitereport.Reachable && !st.in.Objects.OnDeadNode(p)}
 	if !site.IgnoresProbes {
 		w.Neighbor = cmp.Or(neighborOf(e), e.Adoption.Gateway())
 	}

@@ -7,13 +7,13 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // DescribeProblem returns the problem of an object that is no pod, with the network that it concerns now.
-func (st *State) DescribeProblem(o object.Ref, reason, message string) assess.ObjectProblem {
-	p := assess.ObjectProblem{Kind: o.Kind, Namespace: o.Namespace, Name: o.Name, Reason: reason, Message: message, Network: st.nadOf(o)}
+func (st *State) DescribeProblem(o object.Ref, reason, message string) evidence.ObjectProblem {
+	p := evidence.ObjectProblem{Kind: o.Kind, Namespace: o.Namespace, Name: o.Name, Reason: reason, Message: message, Network: st.nadOf(o)}
 	if n := st.in.Objects.NADs.Peek(p.Network); n != nil && n.Conf != nil {
 		p.Segment = n.Settings().Segment(n.Conf.Name).String()
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/granttext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -86,7 +86,7 @@ func (st *State) TakeNADProblems() (problems []problem.Problem, changed bool) {
 }
 
 // Policies returns the policies that apply to a port.
-func (st *State) Policies(k rowgroup.Key) (out []assess.Policy) {
+func (st *State) Policies(k rowgroup.Key) (out []evidence.Policy) {
 	return st.policies.OfPort(k)
 }
 
@@ -123,8 +123,8 @@ func (st *State) AwaitsRelease(k rowgroup.Key) bool {
 }
 
 // DescribeNetwork returns what "trace network" needs to know before it asks the nodes.
-func (st *State) DescribeNetwork(network string) *assess.ControllerNetwork {
-	out := &assess.ControllerNetwork{NodePorts: slices.Sorted(st.in.Rows.NodePortsByNetwork.Get(network))}
+func (st *State) DescribeNetwork(network string) *evidence.ControllerNetwork {
+	out := &evidence.ControllerNetwork{NodePorts: slices.Sorted(st.in.Rows.NodePortsByNetwork.Get(network))}
 	if st.networks.Transits.ConfOf(network) != nil {
 		out.NodePorts = st.networks.Transits.UsedBy(network)
 	}
@@ -189,18 +189,18 @@ func (st *State) Serves(nad string) bool { return st.networks.NADs.Get(nad).Conf
 
 // DescribeGateways returns how this zone sees the others on a layer2 network, and the gateway nodes that are passed over for lack of
 // a bridge mapping. zones is nil if there are none.
-func (st *State) DescribeGateways(network string) (zones *assess.Zones, unmapped []string) {
+func (st *State) DescribeGateways(network string) (zones *evidence.Zones, unmapped []string) {
 	conf := st.networks.Transits.ConfOf(network)
 	if conf == nil {
 		return nil, st.gateways.Unmapped(network)
 	}
-	zones = &assess.Zones{Own: st.in.Objects.OwnNode(), RouterMAC: st.gateways.UplinkMAC(conf), Faults: st.networks.Transits.Faults(conf)}
+	zones = &evidence.Zones{Own: st.in.Objects.OwnNode(), RouterMAC: st.gateways.UplinkMAC(conf), Faults: st.networks.Transits.Faults(conf)}
 	for _, g := range st.gateways.StatusInZones(conf) {
 		switch {
 		case !g.IsUnmapped:
-			zones.Gateways = append(zones.Gateways, assess.GatewayNode{Name: g.Node, Active: g.IsActive, PhysicalNetworks: []string{conf.PhysicalNetworkName}})
+			zones.Gateways = append(zones.Gateways, evidence.GatewayNode{Name: g.Node, Active: g.IsActive, PhysicalNetworks: []string{conf.PhysicalNetworkName}})
 		case g.IsActive:
-			zones.Gateways = append(zones.Gateways, assess.GatewayNode{Name: g.Node, Active: true})
+			zones.Gateways = append(zones.Gateways, evidence.GatewayNode{Name: g.Node, Active: true})
 		default:
 			unmapped = append(unmapped, g.Node)
 		}

@@ -7,16 +7,16 @@ import (
 	"net/netip"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 )
 
 // ReviewRequests says for each request whether a grant could allow it. The ports may be in any zone.
-func (st *State) ReviewRequests(requests []assess.GrantRequest) []assess.GrantReview {
-	reviews := make([]assess.GrantReview, len(requests))
+func (st *State) ReviewRequests(requests []evidence.GrantRequest) []evidence.GrantReview {
+	reviews := make([]evidence.GrantReview, len(requests))
 	for i, r := range requests {
 		k := rowgroup.Port(r.NADKey, r.Namespace, r.Pod)
 		if refusal := st.ReviewRequest(k, &r.Static); refusal != nil {
-			reviews[i] = assess.GrantReview{Refusal: refusal, LacksGrant: st.ProposeGrant(k, &r.Static) != nil, Subnets: st.GrantedSubnets(k)}
+			reviews[i] = evidence.GrantReview{Refusal: refusal, LacksGrant: st.ProposeGrant(k, &r.Static) != nil, Subnets: st.GrantedSubnets(k)}
 		}
 	}
 	return reviews

@@ -13,7 +13,7 @@ import (
 	"io"
 	"net/http"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/unixhttp"
 )
 
@@ -26,9 +26,9 @@ const (
 )
 
 // Handler returns an HTTP handler that answers questions.
-func Handler[A any](answer func(context.Context, assess.Question) A) http.Handler {
+func Handler[A any](answer func(context.Context, evidence.Question) A) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		var q assess.Question
+		var q evidence.Question
 		err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxQuestion)).Decode(&q)
 		if err = errors.Join(err, q.Check()); err != nil {
 			http.Error(w, err.Error(), http.StatusBadRequest)
@@ -40,7 +40,7 @@ func Handler[A any](answer func(context.Context, assess.Question) A) http.Handle
 }
 
 // Ask asks the daemon that listens on a unix socket. It returns the answer without decoding it.
-func Ask(ctx context.Context, socket string, q assess.Question) (json.RawMessage, error) {
+func Ask(ctx context.Context, socket string, q evidence.Question) (json.RawMessage, error) {
 	body, err := json.Marshal(q)
 	if err != nil {
 		return nil, err

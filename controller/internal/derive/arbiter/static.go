@@ -16,7 +16,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -52,7 +52,7 @@ func (arb *Arbiter) AnswerStaticRequest(k rowgroup.Key, p *input.Pod, e input.En
 	}
 	grant, err := arb.ranges.GrantRequest(network, k.Namespace(), e.Static)
 	if err != nil && arb.ranges.Propose(network, k.Namespace(), e.Static) != nil {
-		err = fmt.Errorf("%w%s", err, assess.ReferralForGrant)
+		err = fmt.Errorf("%w%s", err, finding.ReferralForGrant)
 	}
 	for _, a := range e.ClientAddresses().Where(input.AwaitsStaticGrant) {
 		if err != nil {

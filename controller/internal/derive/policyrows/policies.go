@@ -22,7 +22,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/policy"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
@@ -434,13 +434,13 @@ func (ps *Policies) store(o object.Ref, from *unstructured.Unstructured) (change
 }
 
 // OfPort returns the policies that apply to a port.
-func (ps *Policies) OfPort(k rowgroup.Key) (out []assess.Policy) {
+func (ps *Policies) OfPort(k rowgroup.Key) (out []evidence.Policy) {
 	for _, group := range slices.Compact(ps.members.PortGroups(k)) { // a port can be in several port groups of a policy
 		p := ps.compiled.Get(group)
 		if p.policy() == nil {
 			continue
 		}
-		summary := assess.Policy{Name: group.Namespace() + "/" + group.Name()}
+		summary := evidence.Policy{Name: group.Namespace() + "/" + group.Name()}
 		for _, d := range policy.Directions() {
 			if p.policy().Isolates(d) {
 				summary.Isolates = append(summary.Isolates, string(d))

@@ -1,0 +1,67 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package connrules
+
+import (
+	"net/netip"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/policyquery"
+)
+
+// Endpoint is one end of a connection: an address, and the attachment that has it.
+type Endpoint struct {
+	// Address is the zero value for a workload that can't be read.
+	Address netip.Addr `json:"address,omitzero"`
+	// The other fields are empty for an address that no workload is known to have.
+	Namespace string `json:"namespace,omitempty"`
+	Pod       string `json:"pod,omitempty"`
+	VM        string `json:"vm,omitempty"`
+	Node      string `json:"node,omitempty"`
+	// Network is the NAD key.
+	Network string `json:"network,omitempty"`
+}
+
+// PathFacts describes one pair of addresses that a connection can use.
+type PathFacts struct {
+	Source, Destination EndFacts
+	// IsRouted means that the ends share neither a segment nor a subnet.
+	IsRouted bool
+	// CrossesNetworks means that the ends are attachments to different networks.
+	CrossesNetworks bool
+}
+
+// EndFacts holds what the API says about one end of a path.
+type EndFacts struct {
+	Endpoint
+	// Unread says why the end's workload or its policies are not known.
+	Unread error
+	// IsOnlyAudited means that the workload can use the address only because it is in audit mode.
+	IsOnlyAudited bool
+	// Policies are those that select the pod, and are about this end's direction.
+	Policies []PolicyFacts
+	// PeerUnread has the errors that hide something about the other end from the rules.
+	PeerUnread []error
+}
+
+// PolicyFacts says how one policy relates to one end of a path.
+type PolicyFacts struct {
+	// Name is "namespace/name".
+	Name string
+	// OnNetwork says whether the policy is for the end's network. If that is Maybe, NetworkUnread says why.
+	OnNetwork     policyquery.Match
+	NetworkUnread error
+	// NADs are those of its annotation, and UnusableNADs those of them that are missing or invalid.
+	NADs, UnusableNADs []string
+	// Invalid is the parser's error.
+	Invalid error
+	// Rules says for each rule whether it allows the connection.
+	Rules []policyquery.Match
+	// Failure is the message of a condition that is false, from the controller of the end's zone. For a policy without
+	// conditions, it says why the policy may exceed one of the controller's limits.
+	Failure string
+	// HasNoCondition means that no controller has reported on the policy. Some clusters' CRD has no status.
+	HasNoCondition bool
+	// IsPending means that this controller's condition is about an earlier spec.
+	IsPending bool
+}

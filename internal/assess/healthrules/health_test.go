@@ -1,0 +1,57 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package healthrules
+
+import (
+	"errors"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+)
+
+func TestStateOfCluster(t *testing.T) {
+	object := func(kind string, invalid error, conditions ...metav1.Condition) func(*Cluster) {
+		return func(c *Cluster) {
+			c.Objects = []ReportedObject{{Kind: kind, Generation: 2, Conditions: conditions, Invalid: invalid}}
+		}
+	}
+	inZone := func(zone string, s metav1.ConditionStatus, generation int64) metav1.Condition {
+		return metav1.Condition{Type: "Ready-In-Zone-" + zone, Status: s, ObservedGeneration: generation}
+	}
+	mistake := errors.New("mistake")
+	const kind = "MultiNetworkPolicy"
+	for name, test := range map[string]struct {
+		change func(*Cluster)
+		want   HealthState
+	}{
+		"a pod is starting":          {func(c *Cluster) { c.Attachments = []ListedAttachment{{NAD: "a/lan"}} }, Healthy},
+		"something is unread":        {func(c *Cluster) { c.Unread = []string{"Events"} }, HealthUnknown},
+		"no controller":              {func(c *Cluster) { c.Daemons = &assess.Daemons{Nodes: c.Daemons.Nodes} }, HealthUnknown},
+		"no node daemon":             {func(c *Cluster) { c.Daemons.Nodes = nil }, NotReady},
+		"an idle zone lacks its pod": {func(c *Cluster) { c.Daemons.Controllers = nil }, Unhealthy},
+		"a pod is not created":       {func(c *Cluster) { c.Components = []Component{{Desired: 2, Ready: 1}} }, NotReady},
+		"an upgrade":                 {func(c *Cluster) { c.Components = []Component{{IsUpdating: true}} }, NotReady},
+		"a failed policy":            {object(kind, nil, inZone("b", "True", 2), inZone("a", "False", 2)), Unhealthy},
+		"a deleted node's condition": {object(kind, nil, inZone("a", "True", 2), inZone("gone", "False", 2)), Healthy},
+		"an edited policy":           {object(kind, nil, inZone("a", "True", 1)), NotReady},
+		"valid for the controller":   {object(kind, mistake, inZone("a", "True", 2)), Healthy},
+		"a CRD without status":       {object(kind, mistake), Unhealthy},
+		"a QoS of OVN-Kubernetes":    {object("NetworkQoS", nil, inZone("a", "False", 2)), Healthy},
+		"a policy's NAD is unread":   {func(c *Cluster) { c.Objects = []ReportedObject{{Kind: kind, NADs: []NamedNAD{{Unread: mistake}}}} }, HealthUnknown},
+		"a new grant":                {object("NetworkGrant", nil), NotReady},
+	} {
+		ready := map[string][]assess.DaemonPod{"a": {{IsReady: true}}}
+		c := Cluster{
+			Daemons: &assess.Daemons{Nodes: ready, Controllers: ready, HasZones: true}, IsBesideOVNKubernetes: true,
+			Nodes: []*corev1.Node{{ObjectMeta: metav1.ObjectMeta{Name: "a"}}},
+		}
+		test.change(&c)
+		if got := OfCluster(c); got.State != test.want {
+			t.Errorf("%s: got %+v, want the state %s", name, got, test.want)
+		}
+	}
+}

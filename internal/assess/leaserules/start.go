@@ -1,0 +1,72 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package leaserules
+
+import (
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+)
+
+// FailedStart is what a node knows about a workload whose last ADD has failed.
+type FailedStart struct {
+	Subject finding.Subject
+	Error   string
+	// Since is when its first ADD failed, and Time when the last one did.
+	Since, Time time.Time
+	// InvalidRequest says that the ADD failed because of what the pod or its NAD asks for, or because a DHCP server that
+	// answers others doesn't serve this client.
+	InvalidRequest bool
+	// LacksLease says that no DHCP server has granted the ADD a lease.
+	LacksLease bool
+	// Overtaken says that another ADD on the segment has begun since then, and has succeeded.
+	Overtaken bool
+	// NetworkHasWorked says that a workload of the node has had a lease with the same NAD and segment, so neither is mistyped.
+	NetworkHasWorked bool
+}
+
+// mayConcernAll reports whether nothing shows that the cause of a failure lies in the workload itself.
+func (s FailedStart) mayConcernAll() bool { return !s.InvalidRequest && !s.Overtaken }
+
+// OfFailedStarts returns one finding for each workload of a node that can't start.
+func OfFailedStarts(starts []FailedStart) []finding.Finding {
+	blocked := blockedSegments(starts)
+	var findings []finding.Finding
+	for _, s := range starts {
+		reason := podevent.FailedCreatePodSandBox
+		if s.mayConcernAll() && blocked[s.Subject.Segment] {
+			reason = podevent.NoWorkloadStarts
+		}
+		seen := finding.Observation{Text: s.Error, Time: s.Time, Since: s.Since}
+		findings = append(findings, finding.Finding{Subject: s.Subject, Reason: reason, Impact: finding.Outage, Observations: []finding.Observation{seen}})
+	}
+	return findings
+}
+
+// blockedSegments returns the segments on which no workload starts, and one tenant's typo can't be the cause. Any number of
+// replicas can share a mistyped VLAN, and a single workload may just be unknown to the DHCP server. So it takes workloads of
+// several namespaces, or several workloads on a network that has worked.
+func blockedSegments(starts []FailedStart) map[string]bool {
+	namespaces := map[string]sets.Set[string]{}
+	onWorkingNetwork := map[string]int{}
+	blocked := map[string]bool{}
+	for _, s := range starts {
+		if !s.mayConcernAll() {
+			continue
+		}
+		segment := s.Subject.Segment
+		if namespaces[segment] == nil {
+			namespaces[segment] = sets.New[string]()
+		}
+		namespaces[segment].Insert(s.Subject.Namespace)
+		if s.NetworkHasWorked {
+			onWorkingNetwork[segment]++
+		}
+		blocked[segment] = namespaces[segment].Len() > 1 || onWorkingNetwork[segment] > 1
+	}
+	return blocked
+}

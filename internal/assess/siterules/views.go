@@ -1,0 +1,161 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package siterules
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// A node notices a silent gateway within verdictTime. The subnets of a VLAN take turns, and each further one adds subnetTurn.
+const verdictTime, subnetTurn = time.Minute, 32 * time.Second
+
+// Views has what the entries of many pods say about their gateways. One node can't tell a dead gateway from a switch port
+// without the VLAN, but two can.
+type Views struct {
+	readAt time.Time
+	confOf func(nad string) *podnet.NetConf
+	// answers says whether a gateway answers, by segment, gateway and node.
+	answers map[string]map[netip.Addr]map[string]bool
+}
+
+// NewViews returns views for pods that are read from now on. confOf returns nil for a NAD that is unknown.
+func NewViews(now time.Time, confOf func(nad string) *podnet.NetConf) Views {
+	return Views{now, confOf, map[string]map[netip.Addr]map[string]bool{}}
+}
+
+// Add notes the entries of a pod. Its node's daemon must be working, or they may be outdated.
+func (views Views) Add(pod *corev1.Pod) {
+	key := podnet.AnnotationKeyOf(pod)
+	networks, _ := key.Networks(pod) // An unreadable annotation or entry says nothing.
+	for _, nadKey := range networks.Keys() {
+		e, _, _ := networks.Entry(nadKey)
+		if p, isSilent := silenceIn(pod, nadKey); isSilent {
+			views.note(nadKey, p.SilentPeer, pod.Spec.NodeName, false)
+			continue
+		}
+		report := sitereport.ReportIn(key.Value(pod), nadKey)
+		isInUse := e.DHCP.State == podnet.StateBound || e.Adoption.Gateway().IsValid() // An idle NIC doesn't miss its gateway.
+		if report.Verdict == sitereport.Reachable && !report.NeverAnswered && isInUse {
+			views.note(nadKey, cmp.Or(e.Adoption.Gateway(), cmp.Or(e.Gateways...)), pod.Spec.NodeName, true)
+		}
+	}
+}
+
+func (views Views) note(nadKey string, gateway netip.Addr, node string, answers bool) {
+	byNode, _ := views.of(nadKey, gateway)
+	others, isKnown := byNode[node]
+	byNode[node] = answers && (others || !isKnown) // A node updates its entries one after the other.
+}
+
+// of returns on which nodes a gateway answers, and the number of subnets on its segment.
+func (views Views) of(nadKey string, gateway netip.Addr) (byNode map[string]bool, subnets int) {
+	on := podnet.NADName(nadKey)
+	if conf := views.confOf(on); conf != nil {
+		on = evidence.SegmentName(conf.PhysicalNetworkName, conf.VLANID)
+		if router, isRouted := topology.RouterOf(conf); isRouted {
+			on = conf.Name
+			gateway = router.NextHop
+		}
+	}
+	if views.answers[on] == nil {
+		views.answers[on] = map[netip.Addr]map[string]bool{}
+	}
+	if views.answers[on][gateway] == nil {
+		views.answers[on][gateway] = map[string]bool{}
+	}
+	return views.answers[on][gateway], len(views.answers[on])
+}
+
+// silenceIn returns an entry's problem about a silent peer. That of an older daemon doesn't name the peer.
+func silenceIn(pod *corev1.Pod, nadKey string) (entryproblem.Problem, bool) {
+	report := entryproblem.Node.Read(podnet.AnnotationKeyOf(pod).Value(pod))[nadKey]
+	for _, p := range entryproblem.Trim(report.Problems) {
+		if p.SilentPeer.IsValid() || p.Reason == podevent.GatewaySilent {
+			return p, true
+		}
+	}
+	return entryproblem.Problem{}, false
+}
+
+// Narrowed returns an attachment's findings with only the causes that also fit the entries on other nodes. It calls read only
+// if those can matter.
+func Narrowed(pod *corev1.Pod, nadKey string, findings []finding.Finding, read func() Views) []finding.Finding {
+	if len(findings) == 0 {
+		return findings
+	}
+	p, _ := silenceIn(pod, nadKey)
+	j, _ := JudgementIn(p)
+	if p.SilentSince.IsZero() || !j.MayBe(finding.GatewayDown) && !j.MayBe(finding.Tunnel) {
+		return findings
+	}
+	views := read()
+	byNode, subnets := views.of(nadKey, p.SilentPeer)
+	isSettled := views.readAt.Sub(p.SilentSince) > verdictTime+subnetTurn*time.Duration(subnets-1)
+	j = j.givenOtherNodes(byNode, pod.Spec.NodeName, isSettled)
+
+	narrowed := slices.Clone(findings)
+	for i, f := range findings {
+		origin, _ := f.Origin(findings)
+		switch {
+		case f.Reason == p.Reason:
+			narrowed[i] = j.Explain(f)
+		case origin.Reason == p.Reason && slices.Equal(f.Causes, origin.Causes):
+			narrowed[i] = j.Explain(f)
+			narrowed[i].Observations = f.Observations
+		}
+	}
+	return narrowed
+}
+
+// givenOtherNodes returns the judgement on a silent peer, once it is known on which nodes it answers. Until isSettled, these may
+// just not have noticed its failure.
+func (j Judgement) givenOtherNodes(answers map[string]bool, own string, isSettled bool) Judgement {
+	working := ""
+	silent := 0
+	for node, isAnswered := range answers {
+		switch {
+		case node == own:
+		case !isAnswered:
+			silent++
+		case working == "" || node < working:
+			working = node
+		}
+	}
+	switch {
+	case working != "" && isSettled && j.Reason == podevent.GatewaySilent: // That node's switch may be answering for a dead gateway.
+		j = j.GivenWorkingNode(working, false)
+		j.Causes = append(j.Causes, finding.GatewayDown)
+		return j
+	case working != "" && isSettled:
+		return j.GivenWorkingNode(working, false)
+	case working == "" && silent > 0:
+		return j.GivenSilentNodes(silent)
+	}
+	return j
+}
+
+// GivenSilentNodes puts the cause first that all nodes share. The others remain, since one change can hit all their ports.
+func (j Judgement) GivenSilentNodes(count int) Judgement {
+	shared := finding.GatewayDown
+	if j.MayBe(finding.GatewayUplink) {
+		shared = finding.GatewayUplink
+	}
+	j.Causes = append([]finding.Candidate{shared}, j.without(shared).Causes...)
+	j.Evidence += "; it is silent on " + plaintext.Count(count, "other node") + " too"
+	return j
+}
