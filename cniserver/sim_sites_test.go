@@ -58,11 +58,13 @@ func TestRareSites(t *testing.T) {
 		"a flow drops the only sender beside an idle NIC": 1905,
 		"only one of four workloads is left":              1335,
 		"a leaf and the gateway answer a guest's own ARP": 7445,
+		"only a neighbor's requests show an outage":       68,
 	} {
 		t.Run(name, func(t *testing.T) {
 			simulateSeed(t, seed, failoverNoise, func(s *simulation) { s.testSite(oracle.Generate(s.seed, simTraits), tally) })
 		})
 	}
+	tally.Require(t, map[oracle.Fault]oracle.Score{oracle.BindingsLost: {Seen: 4}})
 }
 
 func (s *simulation) testSite(site oracle.Site, tally *oracle.Tally) {
