@@ -15,6 +15,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/insomniacslk/dhcp/dhcpv4"
 	corev1 "k8s.io/api/core/v1"
@@ -235,6 +236,7 @@ func testStations(a, b worldNode, example nestedGuestsExample) {
 	b.must(b.StopNode(b.node, syscall.SIGKILL))
 	b.must(b.StartNode(b.t.Context(), b.node))
 	before := h.listed(second.MAC)
+	time.Sleep(time.Second) // The entry has whole seconds, and the migration may just have extended the lease.
 	a.must(second.Renew())
 	a.waitForDHCPEvent(second, before.Addr, "renew", 1)
 	b.eventually(func() string {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -18,7 +19,7 @@ func Summary(findings []Finding) string {
 	switch {
 	case Stop(findings) != nil:
 		return ""
-	case slices.ContainsFunc(findings, func(f Finding) bool { return f.Place == PlaceGateway && f.Verdict == Unknown }):
+	case slices.ContainsFunc(findings, func(f Finding) bool { return f.Place == finding.PlaceGateway && f.Verdict == Unknown }):
 		return "nothing has failed, but the node could not confirm that the workload reaches the site\n"
 	case slices.ContainsFunc(findings, func(f Finding) bool { return f.Verdict != OK && f.Verdict != Skipped }):
 		return "nothing has failed\n"
@@ -30,7 +31,7 @@ func Summary(findings []Finding) string {
 func Relevant(findings []Finding) (relevant []Finding) {
 	hasStopped := false
 	for _, f := range findings {
-		if !hasStopped || (f.Place == PlaceDrops || f.Place == PlaceAudit) && f.Verdict != OK {
+		if !hasStopped || (f.Place == finding.PlaceDrops || f.Place == finding.PlaceAudit) && f.Verdict != OK {
 			relevant = append(relevant, f)
 		}
 		hasStopped = hasStopped || f.Verdict == Failed

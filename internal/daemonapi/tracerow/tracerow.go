@@ -20,15 +20,6 @@ const (
 	Skipped Verdict = "skipped"
 )
 
-// These places are shown even after a failure.
-const (
-	PlaceDrops = "dropped frames"
-	PlaceAudit = "audit mode"
-)
-
-// PlaceGateway is the check of the way between the workload and the site.
-const PlaceGateway = "gateway"
-
 // Finding is what was found out at one place.
 type Finding struct {
 	Place    string  `json:"place"`
