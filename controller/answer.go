@@ -130,6 +130,7 @@ func (l *loop) answer(db Database, q evidence.Question) evidence.Controller {
 	if q.Request != nil {
 		out.RequestRefusal = l.state.ReviewRequest(k, q.Request)
 		out.GrantedSubnets = l.state.GrantedSubnets(k)
+		out.IsGranted = l.state.IsGranted(k, q.Request)
 		out.Proposal = l.state.ProposeGrant(k, q.Request)
 	}
 	if q.Network != nil {

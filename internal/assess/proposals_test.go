@@ -116,9 +116,9 @@ func TestRemediesForAddresses(t *testing.T) {
 		}
 	}
 	link := []netip.Prefix{netip.MustParsePrefix("10.1.192.0/24")}
-	granted := answer(evidence.Controller{GrantedSubnets: link})
+	granted := answer(evidence.Controller{GrantedSubnets: link, IsGranted: true})
 	lacking := answer(evidence.Controller{GrantedSubnets: link, Proposal: &granttext.Proposal{}})
-	invalid := answer(evidence.Controller{GrantedSubnets: link, ObjectProblems: []evidence.ObjectProblem{{Kind: "NetworkGrant"}}})
+	invalid := answer(evidence.Controller{GrantedSubnets: link})
 	const routing = "grant-routed-prefix grant-audit-mode"
 	for name, c := range map[string]struct {
 		reason      droprules.DropReason
@@ -127,6 +127,7 @@ func TestRemediesForAddresses(t *testing.T) {
 		names, text string
 	}{
 		"free":                  {droprules.DropForeignAddress, neighbor, nil, "grant-virtual-ip", "addresses: 10.1.192.9 subnet: 10.1.192.0/24"},
+		"a granted virtual IP":  {droprules.DropForeignAddress, neighbor, []change{granted}, "", "which its namespace may do"},
 		"a guest's":             {droprules.DropForeignAddress, neighbor, []change{guest}, "adopt-address grant-virtual-ip", "adoption: enabled: true"},
 		"a quiet guest's":       {droprules.DropForeignAddress, neighbor, []change{guest, gaveUp}, "adopt-address grant-virtual-ip", ""},
 		"unknown subnet":        {droprules.DropForeignAddress, neighbor, []change{noSubnet}, "grant-virtual-ip", "fill in SUBNET"},

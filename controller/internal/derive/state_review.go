@@ -8,6 +8,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // ReviewRequests says for each request whether a grant could allow it. The ports may be in any zone.
@@ -17,9 +18,15 @@ func (st *State) ReviewRequests(requests []evidence.GrantRequest) []evidence.Gra
 		k := rowgroup.Port(r.NADKey, r.Namespace, r.Pod)
 		if refusal := st.ReviewRequest(k, &r.Static); refusal != nil {
 			reviews[i] = evidence.GrantReview{Refusal: refusal, LacksGrant: st.ProposeGrant(k, &r.Static) != nil, Subnets: st.GrantedSubnets(k)}
+			reviews[i].IsGranted = st.IsGranted(k, &r.Static)
 		}
 	}
 	return reviews
+}
+
+// IsGranted reports whether the present grants allow a port's request.
+func (st *State) IsGranted(k rowgroup.Key, request *podnet.Static) bool {
+	return st.Serves(k.NAD()) && st.ranges.Allow(st.NetworkOf(k), k.Namespace(), request)
 }
 
 // GrantedSubnets returns the subnets that the grants of a port's network name.

@@ -140,7 +140,7 @@ func TestAuditCoversFurtherSenders(t *testing.T) {
 	}{
 		"the other NIC's subnet": {func(*AuditFacts) {}, `{"routedPrefixes":["198.51.100.0/24"]}`, 1},
 		"a node is in it":        {withNode, `{"routedPrefixes":["198.51.100.7/32"]}`, 1},
-		"an existing grant":      {func(f *AuditFacts) { f.Reviews[0].LacksGrant = false }, "true", 0},
+		"an existing grant":      {func(f *AuditFacts) { f.Reviews[0].LacksGrant, f.Reviews[0].IsGranted = false, true }, "true", 0},
 	} {
 		c := newAuditCase("shop")
 		c.becomeRouter()

@@ -17,6 +17,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/addrspan"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -135,13 +136,23 @@ func explainForeignAddress(c Case) Explanation {
 		if len(free) > 1 {
 			condition = "if the grant's addresses are the workload's own and outside the DHCP pool, "
 		}
-		virtual := c.GrantVirtualIPs(condition+"grant a virtual IP", c.VirtualIPs, free)
+		virtual := c.virtualIPs(condition, free)
 		remedies := slices.Concat(c.adoption(condition, free), c.remediesForUnseenLease(), []finding.Remedy{virtual})
 		if c.HasDHCP && c.Addr.Is4() {
 			return append(remedies, c.auditMode("if it leases several addresses, as a VPN server may for its clients, ")...)
 		}
 		return remedies
 	})
+}
+
+// virtualIPs returns the remedy that makes addresses virtual IPs. It proposes no grant that the namespace has already.
+func (c Case) virtualIPs(condition string, addrs []netip.Addr) finding.Remedy {
+	first := c.Grant(propose.GrantVirtualIP, condition+"grant a virtual IP", granttext.Proposal{Addrs: addrs})
+	if c.Review.IsGranted {
+		first = propose.Step(condition + "use it as a virtual IP, which its namespace may do")
+	}
+	value := c.AnnotationWith(selection.VirtualAnnotation, podnet.Texts(addrspan.Of(slices.Concat(c.VirtualIPs, addrs))))
+	return c.WithRequest(propose.GrantVirtualIP, first, selection.VirtualAnnotation, value)
 }
 
 func (c Case) linkLocalAddress() string {
@@ -206,10 +217,9 @@ func (c Case) routing(firstStep string) []finding.Remedy {
 	return append([]finding.Remedy{routed}, c.auditMode(ifBalancer)...)
 }
 
-// HasGrantedPrefix reports whether the namespace may route the address already. Such a grant names a subnet, unlike the answer
-// of a controller that is too old to say.
+// HasGrantedPrefix reports whether the namespace may route the address already.
 func (c Case) HasGrantedPrefix() bool {
-	return c.OffLink && len(c.WantedAddrs()) > 0 && !c.Review.LacksGrant && len(c.Review.Subnets) > 0
+	return c.OffLink && len(c.WantedAddrs()) > 0 && c.Review.IsGranted
 }
 
 // RoutedRequest returns the prefix to route, with the advice. That is the subnet of the workload's other NIC, unless it has
@@ -259,7 +269,7 @@ func explainOtherDestination(c Case) Explanation {
 		if c.OffLink {
 			return c.routing("")
 		}
-		return []finding.Remedy{c.GrantVirtualIPs(fmt.Sprintf("if the workload should have %s, grant a virtual IP", c.Addr), c.VirtualIPs, free)}
+		return []finding.Remedy{c.virtualIPs(fmt.Sprintf("if the workload should have %s, ", c.Addr), free)}
 	})
 }
 

@@ -162,9 +162,7 @@ func DropNotice(d evidence.Drop) (reason, message string) {
 func Reviewed(d evidence.Drop, c *evidence.Controller) evidence.Drop {
 	if d.Facts != nil && c != nil {
 		d.Facts = new(*d.Facts)
-		// The controller also proposes nothing while a grant needs correcting.
-		hasMistake := slices.ContainsFunc(c.ObjectProblems, func(p evidence.ObjectProblem) bool { return p.SubjectKind() == finding.Grant })
-		d.Facts.Review = evidence.GrantReview{Refusal: c.RequestRefusal, LacksGrant: c.Proposal != nil || hasMistake, Subnets: c.GrantedSubnets}
+		d.Facts.Review = evidence.GrantReview{Refusal: c.RequestRefusal, IsGranted: c.IsGranted, Subnets: c.GrantedSubnets}
 	}
 	switch {
 	case c == nil || c.RequestRefusal == nil:

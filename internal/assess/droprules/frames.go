@@ -132,7 +132,7 @@ func explainForeignMACInARP(c Case) Explanation {
 		return ExplainedBy(cause, step, c.auditMode("")...)
 	}
 	return c.withGrants(Explanation{Cause: cause}, func(free []netip.Addr) []finding.Remedy {
-		return append([]finding.Remedy{c.GrantVirtualIPs(step+", grant a virtual IP", c.VirtualIPs, free)}, c.auditMode("")...)
+		return append([]finding.Remedy{c.virtualIPs(step+", ", free)}, c.auditMode("")...)
 	})
 }
 

@@ -17,6 +17,8 @@ type GrantReview struct {
 	Refusal *string `json:"refusal,omitempty"`
 	// LacksGrant says that the namespace doesn't have such a grant yet.
 	LacksGrant bool `json:"lacksGrant,omitempty"`
+	// IsGranted says that it has one. Neither is set while a grant needs correcting.
+	IsGranted bool `json:"isGranted,omitempty"`
 	// Subnets are those that the network's grants name.
 	Subnets []netip.Prefix `json:"subnets,omitempty"`
 }
@@ -39,6 +41,8 @@ type Controller struct {
 	Advisories map[string]string `json:"advisories,omitempty"`
 	// RequestRefusal says why no grant would allow the question's Request; "" if one would. It is nil if that wasn't checked.
 	RequestRefusal *string `json:"requestRefusal,omitempty"`
+	// IsGranted says that the present grants allow that Request.
+	IsGranted bool `json:"isGranted,omitempty"`
 	// GrantedSubnets are those that the network's grants name. They come only with the answer to a Request.
 	GrantedSubnets []netip.Prefix `json:"grantedSubnets,omitempty"`
 	// Audit has an item for each of the requests in an AuditQuestion, unless the controller is too old for that.

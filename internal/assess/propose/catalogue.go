@@ -11,7 +11,7 @@ type remedyKind int
 
 const (
 	AdoptAddress remedyKind = iota
-	grantVirtualIP
+	GrantVirtualIP
 	GrantRoutedPrefix
 	GrantVirtualMAC
 	GrantStations
@@ -33,7 +33,7 @@ var remedyCatalogue = [remedyKinds]struct {
 	needsRestart bool
 }{
 	AdoptAddress:      {"adopt-address", false},
-	grantVirtualIP:    {"grant-virtual-ip", true},
+	GrantVirtualIP:    {"grant-virtual-ip", true},
 	GrantRoutedPrefix: {"grant-routed-prefix", true},
 	GrantVirtualMAC:   {"grant-virtual-mac", true},
 	GrantStations:     {"grant-stations", true},

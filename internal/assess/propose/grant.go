@@ -17,7 +17,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/granttext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/addrspan"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -71,12 +70,6 @@ func (g Grantee) AnnotationFor(wanted podnet.Appliance) string {
 	}
 	all := granttext.Proposal{Privileges: granttext.SumOf(g.Privileges, wanted.Privileges)}
 	return g.AnnotationWith(selection.ApplianceAnnotation, all.WrittenPrivileges())
-}
-
-// GrantVirtualIPs is like GrantPrivileges, for virtual IPs in addition to the present ones.
-func (g Grantee) GrantVirtualIPs(text string, present, further []netip.Addr) finding.Remedy {
-	value := g.AnnotationWith(selection.VirtualAnnotation, podnet.Texts(addrspan.Of(slices.Concat(present, further))))
-	return g.WithRequest(grantVirtualIP, g.Grant(grantVirtualIP, text, granttext.Proposal{Addrs: further}), selection.VirtualAnnotation, value)
 }
 
 // WithRequest adds to a remedy the annotation that asks for what is granted, unless the workload has that already.

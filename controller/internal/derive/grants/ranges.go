@@ -137,6 +137,12 @@ func (s *Ranges) Propose(network, namespace string, request *podnet.Static) *gra
 // Subnets returns the subnets that the grants of a network name.
 func (s *Ranges) Subnets(network string) []netip.Prefix { return s.lists.whole.Get(network).Subnets() }
 
+// Allow reports whether the grants of a namespace cover a request.
+func (s *Ranges) Allow(network, namespace string, request *podnet.Static) bool {
+	_, err := grantFrom(s.lists.forNamespace(network, namespace), network, namespace, request)
+	return err == nil
+}
+
 // CheckProposable returns an error if the grants neither allow a request, nor could be extended to. subnets are those of the link.
 func (s *Ranges) CheckProposable(network, namespace string, request *podnet.Static, subnets []netip.Prefix) error {
 	_, err := grantFrom(s.lists.forNamespace(network, namespace), network, namespace, request)
