@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
 // problems returns a few lines for each of the worst groups of findings: whom it concerns, the causes, and what was observed of
@@ -30,6 +31,10 @@ func (s Screen) problems(spare int) (lines []string) {
 		}
 		observed.Causes = nil
 		share := (spare - len(lines)) / (len(shown) - i)
+		if g.reason == podevent.FailedCreatePodSandBox {
+			const untilCausesEnd = 500 // characters
+			share = max(share, 2+untilCausesEnd/s.Width)
+		}
 		whole := strings.Split(strings.TrimSuffix(text, "\n"), "\n")
 		lines = slices.Concat(lines, whole, s.wrapped(observed.Message(), max(1, share-len(whole))))
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/healthrules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -23,12 +24,23 @@ type fault struct {
 }
 
 func faultOf(f finding.Finding) fault {
+	if f.Reason == podevent.FailedCreatePodSandBox {
+		return fault{f.Impact, f.Reason, wordingOf(f.Message())}
+	}
 	var causes []string
 	for _, c := range f.Causes {
 		causes = append(causes, c.Name)
 	}
 	slices.Sort(causes)
 	return fault{f.Impact, f.Reason, strings.Join(causes, ",")}
+}
+
+// wordingOf returns the first words of a message, without names and numbers. The kubelet passes on only the text of an ADD's
+// error, which begins with its causes. The result only chooses which errors one example can stand for.
+func wordingOf(message string) string {
+	const most = 20
+	words := slices.DeleteFunc(strings.Fields(message), func(word string) bool { return strings.ContainsAny(word, `0123456789/"`) })
+	return strings.Join(words[:min(len(words), most)], " ")
 }
 
 // group has the findings of one fault on one network.
@@ -78,7 +90,7 @@ func (g group) heading() string {
 		whom = fmt.Sprintf("%d cases, such as %s", len(subjects), whom)
 	}
 	heading := fmt.Sprintf("%s: %s (%s)", g.impact.Heading(), g.reason, whom)
-	if g.network == nil || first.Kind == finding.Network {
+	if g.network == nil || first.Kind == finding.Network || first.Kind == finding.Segment {
 		return heading
 	}
 	return heading + " on network " + g.network.Name

@@ -112,12 +112,16 @@ func (s Screen) summary() []string {
 	}
 }
 
-// unmeasured returns the line that keeps "healthy" from claiming more than was observed, if there is need for it.
-func (s Screen) unmeasured() []string {
-	if s.Workloads.Unmeasured == 0 {
-		return nil
+// unmeasured returns the lines that keep "healthy" from claiming more than was observed.
+func (s Screen) unmeasured() (lines []string) {
+	if s.Workloads.Unmeasured > 0 {
+		lines = append(lines, "not known to reach the site: "+plaintext.Count(s.Workloads.Unmeasured, "workload")+"; see REACHABILITY in status -o wide")
 	}
-	return []string{"not known to reach the site: " + plaintext.Count(s.Workloads.Unmeasured, "workload") + "; see REACHABILITY in status -o wide"}
+	hasLeases := slices.ContainsFunc(s.Networks, func(n healthrules.NetworkHealth) bool { return len(n.Servers) > 0 })
+	if hasLeases && s.State == healthrules.Healthy {
+		lines = append(lines, "not known until a renewal: whether DHCP servers answer; trace network asks them")
+	}
+	return lines
 }
 
 // ifAny returns a text such as "2 broken", or nothing for 0.

@@ -93,10 +93,7 @@ func OfCluster(c Cluster) Health {
 	h.addResources(c)
 	h.addNADs(c)
 	h.addObjects(c)
-	for _, a := range c.Attachments {
-		h.Findings = append(h.Findings, finding.WithoutConsequences(a.Findings)...)
-	}
-	h.Findings = distinctFaults(h.Findings)
+	h.Findings = distinctFaults(append(h.Findings, originsAmong(c.Attachments)...))
 	h.Networks = c.networks(h.Findings)
 	switch {
 	case len(h.Findings) > 0:
@@ -109,6 +106,24 @@ func OfCluster(c Cluster) Health {
 		h.State = Healthy
 	}
 	return h
+}
+
+// originsAmong returns the attachments' findings without consequences. A workload that can't start has measured nothing, so a
+// neighbor's finding that their node is cut off counts for it too.
+func originsAmong(attachments []ListedAttachment) (origins []finding.Finding) {
+	type place struct{ nad, node string }
+	cutOff := map[place][]finding.Finding{}
+	for _, a := range attachments {
+		for _, f := range a.Findings {
+			if f.Subject.Kind == finding.Segment && assess.CutsOff(f) {
+				cutOff[place{a.NAD, a.Node}] = []finding.Finding{f}
+			}
+		}
+	}
+	for _, a := range attachments {
+		origins = append(origins, finding.WithoutConsequences(slices.Concat(a.Findings, cutOff[place{a.NAD, a.Node}]))...)
+	}
+	return origins
 }
 
 // distinctFaults returns the worst finding of each subject and reason, without advice. Every attachment repeats those of

@@ -11,6 +11,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
 func TestStateOfCluster(t *testing.T) {
@@ -52,6 +54,19 @@ func TestStateOfCluster(t *testing.T) {
 		test.change(&c)
 		if got := OfCluster(c); got.State != test.want {
 			t.Errorf("%s: got %+v, want the state %s", name, got, test.want)
+		}
+	}
+}
+
+func TestCutOffNodeExplainsOnlyItsOwnWaitingPods(t *testing.T) {
+	on := func(node, reason string) ListedAttachment {
+		subject := finding.Subject{Kind: finding.RowOf(reason).Subject, Node: node}
+		return ListedAttachment{NAD: "a/lan", Node: node, Findings: []finding.Finding{{Subject: subject, Reason: reason, Impact: finding.Outage}}}
+	}
+	for node, want := range map[string]int{"cut": 1, "other": 2} {
+		got := OfCluster(Cluster{Attachments: []ListedAttachment{on(node, podevent.FailedCreatePodSandBox), on("cut", podevent.SiteUnreachable)}})
+		if len(got.Findings) != want {
+			t.Errorf("a pod waits on node %s: got %+v, want %d findings", node, got.Findings, want)
 		}
 	}
 }
