@@ -94,7 +94,7 @@ func (a *attachment) causesOfSilence(p entryproblem.Problem) []finding.Candidate
 		causes = append(causes, a.unservedClient(p))
 	}
 	if sitereport.ReportIn(podnet.AnnotationKeyOf(a.Subject).Value(a.Subject), a.NADKey).Verdict != sitereport.Reachable {
-		causes = append(causes, finding.Candidate{Name: "cut-off", Text: "the node doesn't reach the site on this network", Remedy: "compare the nodes with trace network"})
+		causes = append(causes, finding.Candidate{Name: "cut-off", Text: "the node doesn't reach the site, as with a missing VLAN or a broken tunnel", Remedy: "compare the nodes with trace network"})
 	}
 	return causes
 }

@@ -89,11 +89,14 @@ func (a *attachment) withMissingLease(findings []finding.Finding) []finding.Find
 
 // isOutdated reports whether an entry has lost or regained its address, and the node has yet to remove a problem that says otherwise.
 func (a *attachment) isOutdated(p entryproblem.Problem) bool {
-	if p.Reason == podevent.DHCPLeaseOverdue || p.Reason == podevent.DHCPRenewalEnded {
-		return p.Fact.MAC == "" && HasLostLease(a.entry)
+	switch row := finding.RowOf(p.Reason); {
+	case p.Fact.MAC != "", p.DHCP.Address.Is6(): // The entry's state is that of the NIC's own IPv4 lease.
+		return false
+	case row.Has(finding.WhileLeased):
+		return HasLostLease(a.entry)
+	default:
+		return row.Has(finding.WhileUnleased) && leaserules.IsAboutDHCPClient(p) && a.hasConfirmedAddress()
 	}
-	isAboutLack := p.Reason == podevent.DHCPLeaseLost || p.Reason == podevent.DHCPNoLease || p.Reason == podevent.PortSecurityDropped
-	return isAboutLack && leaserules.IsAboutDHCPClient(p) && p.Fact.MAC == "" && !p.DHCP.Address.Is6() && a.hasConfirmedAddress()
 }
 
 // dhcpClientFinding returns the finding for a result of LeaseProblems.

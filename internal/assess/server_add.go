@@ -18,7 +18,7 @@ type UnansweredAdd struct {
 	IsVM bool
 	// AnsweringServer has answered another client on the node meanwhile. It is the zero Addr if none has.
 	AnsweringServer netip.Addr
-	// HasLeases says that another workload on the node has a lease on the segment. HasServerStopped says that the server of
+	// HasLeases says that another workload on the node has had a lease on the segment. HasServerStopped says that the server of
 	// that lease no longer answers a test that it used to answer.
 	HasLeases, HasServerStopped bool
 	// WasServed says that the workload has had a lease on the network before.

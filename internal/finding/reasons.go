@@ -59,6 +59,9 @@ const (
 	BlocksStarts
 	// NothingAttached means that a trace has no attachment to check.
 	NothingAttached
+	// WhileLeased means that a DHCP client's problem ends when it loses its address, and WhileUnleased when it gets one.
+	WhileLeased
+	WhileUnleased
 	// NeedsTrace means that the remedy depends on facts that only the daemons have.
 	NeedsTrace
 )

@@ -19,18 +19,18 @@ var checkFindings = []Row{{
 	Remedy: "Fix that on the node or in the pod; the DHCP server is not the cause.",
 }, {
 	Reason: podevent.DHCPRenewalUnanswered, Subject: Workload, Impact: AtRisk,
-	Place: PlaceLease, breaks: theServer, followsFrom: onTheNode | theWay,
+	Place: PlaceLease, Traits: WhileLeased, breaks: theServer, followsFrom: onTheNode | theWay,
 	Meaning: "[Requests to renew a lease get no answer](diagnostics.md#leases). The workload still has its address. This is only a note while rebinding " +
 		"may still succeed.",
 	Remedy: "Before the lease ends, check the DHCP server and the path to it.",
 }, {
 	Reason: podevent.DHCPNoLease, Subject: Workload, Impact: Outage,
-	Place: PlaceLease, breaks: theAddress, followsFrom: onTheNode | theWay | theServer,
+	Place: PlaceLease, Traits: WhileUnleased, breaks: theAddress, followsFrom: onTheNode | theWay | theServer,
 	Meaning: "A guest or station keeps asking for a lease, and gets none. This is only a note if the NIC [works without](diagnostics.md#leases).",
 	Remedy:  "Run `trace`, and look for the MAC address in the DHCP server's log.",
 }, {
 	Reason: podevent.DHCPLeaseOverdue, Subject: Workload, Impact: AtRisk,
-	Place: PlaceLease, breaks: theServer, followsFrom: onTheNode | theWay,
+	Place: PlaceLease, Traits: WhileLeased, breaks: theServer, followsFrom: onTheNode | theWay,
 	Meaning: "A guest's lease has ended, and its DHCP server doesn't answer the node. The guest keeps its address meanwhile.",
 	Remedy:  "Check the DHCP server and the path to it.",
 }, {

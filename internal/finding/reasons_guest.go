@@ -14,7 +14,7 @@ var guestEvents = []Row{{
 		"With a [VF](../guides/sr-iov.md), the node may not see the guest's traffic.",
 }, {
 	Reason: podevent.PortSecurityDropped, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
-	Place: PlaceDrops, Rechecked: ByNode, Traits: NeedsTrace | Incident | Enforcement,
+	Place: PlaceDrops, Rechecked: ByNode, Traits: WhileUnleased | NeedsTrace | Incident | Enforcement,
 	Meaning: "The pod or guest uses an address that it has not leased, that belongs to the gateway or server, or that is not a host address. Or it keeps two leases.",
 	Remedy:  "Fix the guest's configuration. With `learn: all`, a guest can choose one free address in the subnet.",
 }, {
@@ -42,7 +42,7 @@ var guestEvents = []Row{{
 	Meaning: "The lease obtained during the ADD expired before the guest used it. The type is Normal if the guest doesn't need it.",
 	Remedy:  "Check that the guest runs a DHCP client. See also [PortSecurityOpen](#portsecurityopen).",
 }, {
-	Reason: podevent.DHCPRenewalEnded, Subject: Workload, Impact: AtRisk, Event: "Warning", On: "Pod", Place: PlaceLease, Traits: Incident,
+	Reason: podevent.DHCPRenewalEnded, Subject: Workload, Impact: AtRisk, Event: "Warning", On: "Pod", Place: PlaceLease, Traits: WhileLeased | Incident,
 	Meaning: "The server won't give a pod, guest or station its address any more, or another host has it. The message says which.",
 	Remedy:  "Reserve the address on the server before the lease ends, or let the guest's DHCP client get another.",
 }, {

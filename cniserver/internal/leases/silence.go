@@ -76,6 +76,7 @@ func (m *Manager) explainSilence(a *state.Add, err error) error {
 		if m.siteOf == nil || !other.IsLive() || other.Segment() != a.Segment() {
 			continue
 		}
+		facts.HasLeases = facts.HasLeases || other.LeasesIPv4() && !other.IsVM() && !other.HasFollowedEdit() // A pod can't start without one.
 		verdict, problem := m.siteOf(other)
 		facts.SiteAnswers = facts.SiteAnswers || verdict == sitereport.Reachable
 		if problem.Reason == podevent.SiteUnreachable {

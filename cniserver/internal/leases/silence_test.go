@@ -37,7 +37,7 @@ func TestExplainSilence(t *testing.T) {
 		verdict sitereport.Verdict
 		reason  string
 	}{
-		"(2) vlanID is wrong":                            {fresh, sitereport.Unknown, ""},
+		"(3) " + finding.SwitchPort.Text:                 {fresh, sitereport.Unknown, ""},
 		"(1) " + finding.ServerDown.Text:                 {restarted, sitereport.Reachable, ""},
 		"ipam.provide":                                   {vm, sitereport.Unknown, ""},
 		"don't reach the site either":                    {restarted, sitereport.Unreachable, podevent.SiteUnreachable},
