@@ -77,7 +77,7 @@ func (c *findingCases) add(kind finding.Kind, reason, placeLabel string, want ex
 		place := fmt.Sprintf(`%s="%s %s %s"`, placeLabel, kind, reason, impact)
 		labels := fmt.Sprintf(`kind=%q, reason=%q, impact=%q, %s`, kind, reason, impact, place)
 		if kind == finding.Workload {
-			labels += `, network="shop/lan", segment="physnet VLAN 10"`
+			labels += fmt.Sprintf(`, network="shop/lan", segment=%q`, reason)
 		}
 		c.addSeries("ovn_dhcp_ipam_findings{" + labels + "}")
 		if impact != finding.Advice {
@@ -150,7 +150,7 @@ func TestOneFaultRaisesOneCriticalAlert(t *testing.T) {
 				continue
 			}
 			node := min(own, other) + " " + max(own, other)
-			cases.addSeries(fmt.Sprintf(`ovn_dhcp_ipam_findings{kind="workload", reason=%q, impact="outage", ovn_node=%q, segment="10"}`, own, node))
+			cases.addSeries(fmt.Sprintf(`ovn_dhcp_ipam_findings{kind="workload", reason=%q, impact="outage", ovn_node=%q, segment=%[2]q}`, own, node))
 			cause, effect := finding.RowOf(other), finding.RowOf(own)
 			if cause.Explains(effect) && (cause.Subject != finding.Workload || effect.Subject == finding.Workload) {
 				continue

@@ -412,6 +412,27 @@ tests:
       exp_annotations:
         summary: "Node n1, physnet VLAN 20: no workload starts, and 3 are waiting."
         runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpaddsfail
+- name: A stopped server has one alert, although it affects the nodes differently
+  interval: 1m
+  input_series:
+  - {series: 'ovn_dhcp_ipam_controller_leading{instance="c"}', values: '1x20'}
+  - {series: 'ovn_dhcp_ipam_findings{kind="workload",reason="DHCPLeaseOverdue",impact="outage",ovn_node="n1",segment="10"}', values: '1x20'}
+  - {series: 'ovn_dhcp_ipam_findings{kind="workload",reason="DHCPLeaseLost",impact="outage",ovn_node="n2",segment="10"}', values: '1x20'}
+  - {series: 'ovn_dhcp_ipam_findings{kind="workload",reason="NoWorkloadStarts",impact="outage",ovn_node="n3",segment="10"}', values: '2x20'}
+  promql_expr_test:
+  - eval_time: 12m
+    expr: count by (alertname) (ALERTS{alertstate="firing"})
+    exp_samples: [{labels: '{alertname="OVNDHCPServerSilent"}', value: 1}]
+- name: A finding that is too brief for its own alert doesn't delay OVNDHCPAddsFail
+  interval: 1m
+  input_series:
+  - {series: 'ovn_dhcp_ipam_controller_leading{instance="c"}', values: '1x20'}
+  - {series: 'ovn_dhcp_ipam_findings{kind="workload",reason="DHCPLeaseLost",impact="outage",ovn_node="n1",segment="10"}', values: '_x6 1 stale'}
+  - {series: 'ovn_dhcp_ipam_findings{kind="workload",reason="NoWorkloadStarts",impact="outage",ovn_node="n1",segment="10"}', values: '2x20'}
+  promql_expr_test:
+  - eval_time: 12m
+    expr: count by (alertname) (ALERTS{alertstate="firing"})
+    exp_samples: [{labels: '{alertname="OVNDHCPAddsFail"}', value: 1}]
 - name: OVNDHCPAddsFail is quiet without a controller
   interval: 1m
   input_series:

@@ -170,7 +170,8 @@ spec:
       expr: |
         sum by (ovn_node, segment) (ovn_dhcp_ipam_findings{impact!="advice", reason="DHCPLeaseLost"})
         unless on (ovn_node, segment) ovn_dhcp_ipam_findings{impact!="advice", reason=~"SiteUnreachable|GatewaySilent|NoBridgeMapping|NoGatewayNode|PortNotBound|NorthboundRefused"}
-        unless on (ovn_node, segment) ovn_dhcp_ipam_findings{impact!="advice", reason=~"DHCPRenewalUnanswered|DHCPLeaseOverdue"}
+        unless on (segment) ALERTS{alertname="OVNDHCPServerSilent", alertstate="firing"}
+        unless on (ovn_node) ovn_dhcp_ipam_findings{impact!="advice", reason="NodeDaemonNotReady"}
       for: 2m
       labels: {severity: critical}
       annotations:
@@ -189,9 +190,12 @@ spec:
           ovn_dhcp_ipam_findings{impact!="advice", reason="NoWorkloadStarts"}
           unless on (instance) ovn_dhcp_ipam_ovsdb_connected{database="Open_vSwitch"} == 0
         )
-        unless on (ovn_node, segment) ovn_dhcp_ipam_findings{impact!="advice", reason=~"SiteUnreachable|GatewaySilent|NoBridgeMapping|NoGatewayNode|PortNotBound|NorthboundRefused"}
-        unless on (ovn_node, segment) ovn_dhcp_ipam_findings{impact!="advice", reason=~"DHCPRenewalUnanswered|DHCPLeaseOverdue|DHCPLeaseLost"}
-        unless on (ovn_node) ovn_dhcp_ipam_findings{impact!="advice", reason="NodeDaemonNotReady"}
+        unless on (ovn_node, segment) (
+          ovn_dhcp_ipam_findings{impact!="advice", reason=~"SiteUnreachable|GatewaySilent|NoBridgeMapping|NoGatewayNode|PortNotBound|NorthboundRefused|DHCPLeaseLost"}
+          and on (ovn_node) ALERTS{alertname=~"OVNDHCP(PortsNotBound|SiteUnreachable|LeasesLost|NorthboundRefuses)", alertstate="firing"}
+        )
+        unless on (segment) ALERTS{alertname="OVNDHCPServerSilent", alertstate="firing"}
+        unless on (ovn_node) ALERTS{alertname="OVNDHCPNodeWithoutDaemon", alertstate="firing"}
         unless on (ovn_node) label_replace(ALERTS{alertname="OVNDHCPZoneWithoutController", alertstate="firing"}, "ovn_node", "$1", "ovn_zone", "(.*)")
         unless on () ALERTS{alertname="OVNDHCPNoController", alertstate="firing"}
       for: 10m

@@ -110,7 +110,9 @@ func (n networkNode) checkSilence() Result {
 	return n.network.weigh(r).withRemedies(propose.Step("if the server ignores unknown clients, name a host on the VLAN with --gateway"))
 }
 
-func (c *comparedNetwork) ignoresHolder() bool { return c.silentServer.IsValid() && c.holder == nil }
+func (c *comparedNetwork) ignoresHolder() bool {
+	return missesInform(c.Conf, c.silentServer) && c.holder == nil
+}
 
 // weigh gives a failure of the DHCP server the impact that it has in the traces of the network's workloads.
 func (c *comparedNetwork) weigh(r Result) Result {

@@ -5,6 +5,7 @@ package assess
 
 import (
 	"cmp"
+	"net/netip"
 	"strings"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
@@ -108,7 +109,7 @@ func (a *attachment) serverFacts() serverFacts {
 	}
 	if n.LeaseHolder != nil {
 		f.leaseNode = n.Name
-		f.ignoresHolder = n.LeaseHolder.SilentServer.IsValid()
+		f.ignoresHolder = a.hasAddress() && missesInform(a.conf, n.LeaseHolder.SilentServer)
 	}
 	f.isUnused = a.Controller != nil && a.Controller.SegmentUnused
 	for _, other := range a.OtherWorkloads() {
@@ -120,6 +121,12 @@ func (a *attachment) serverFacts() serverFacts {
 		}
 	}
 	return f
+}
+
+// missesInform reports whether a server has ignored a DHCPINFORM that it should answer. That message lacks the options of
+// ipam.provide, by which a server may admit its clients.
+func missesInform(conf *podnet.NetConf, silentServer netip.Addr) bool {
+	return silentServer.IsValid() && len(conf.DHCP.Provide) == 0
 }
 
 // cutOff returns the finding about a node that doesn't reach the site, or nil. A workload that has lost its lease can't show that

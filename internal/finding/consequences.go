@@ -9,8 +9,9 @@ import "slices"
 type parts uint
 
 const (
-	theADD  parts = 1 << iota
-	thePort       // the logical port and its binding, with all that creates them
+	theADD     parts = 1 << iota
+	theUpdates       // of OVN, which a port that works can do without
+	thePort          // the logical port and its binding
 	theInterface
 	theUplink
 	theWay // from the node to the gateway and the DHCP server

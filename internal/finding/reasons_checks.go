@@ -43,7 +43,7 @@ var checkFindings = []Row{{
 	Meaning: "No gateway node of the layer2 network is ready and has both a chassis and a bridge mapping, so pods can't reach the site.",
 	Remedy:  "Correct `ipam.relay.nodes`, or check those nodes, their ovn-controller and their `ovn-bridge-mappings`.",
 }, {
-	Reason: podevent.NetworkNotFound, Subject: Network, Impact: AtRisk, Place: PlaceNetwork, breaks: thePort,
+	Reason: podevent.NetworkNotFound, Subject: Network, Impact: AtRisk, Place: PlaceNetwork, breaks: theUpdates,
 	Meaning: "The pod selects a NAD that doesn't exist.",
 	Remedy:  "Create the NAD, or correct the pod's network selection.",
 }, {
@@ -57,7 +57,7 @@ var checkFindings = []Row{{
 	Remedy:  "See the daemon's log, and the nodeSelector and tolerations of its DaemonSet.",
 }, {
 	Reason: podevent.ControllerNotReady, Subject: Node, Impact: AtRisk,
-	Place: PlaceController, Rechecked: ByController, Traits: BlocksStarts, breaks: thePort,
+	Place: PlaceController, Rechecked: ByController, Traits: BlocksStarts, breaks: theUpdates,
 	Meaning: "The controller that serves the pod's node is down or not ready, so OVN may not be updated.",
 	Remedy:  "See the controller's log, and check its connection to the northbound database.",
 }, {
@@ -80,19 +80,19 @@ var checkFindings = []Row{{
 	Reason: podevent.AwaitsMigration, Subject: Workload, Impact: Advice,
 	Meaning: "The NIC is used only after the VM has migrated.",
 }, {
-	Reason: podevent.OpenVSwitchUnavailable, Subject: Node, Impact: AtRisk, breaks: thePort,
+	Reason: podevent.OpenVSwitchUnavailable, Subject: Node, Impact: AtRisk, breaks: theUpdates,
 	Meaning: "The node daemon can't use Open vSwitch.",
 }, {
-	Reason: podevent.NorthboundUnavailable, Subject: Node, Impact: AtRisk, Traits: BlocksStarts, breaks: thePort,
+	Reason: podevent.NorthboundUnavailable, Subject: Node, Impact: AtRisk, Traits: BlocksStarts, breaks: theUpdates,
 	Meaning: "The controller can't reach OVN's northbound database.",
 }, {
-	Reason: podevent.SouthboundUnavailable, Subject: Node, Impact: AtRisk, breaks: thePort,
+	Reason: podevent.SouthboundUnavailable, Subject: Node, Impact: AtRisk, breaks: theUpdates,
 	Meaning: "The controller can't reach OVN's southbound database.",
 }, {
 	Reason: podevent.PluginNotInstalled, Subject: Node, Impact: AtRisk, breaks: theADD,
 	Meaning: "The container runtime doesn't find the CNI plugin.",
 }, {
-	Reason: podevent.PortOutOfDate, Subject: Workload, Impact: Outage, breaks: thePort, followsFrom: thePort | theAddress,
+	Reason: podevent.PortOutOfDate, Subject: Workload, Impact: Outage, breaks: thePort, followsFrom: theUpdates | thePort | theAddress,
 	Meaning: "The logical port is missing, or lacks an address of the pod's annotation.",
 }, {
 	Reason: podevent.IsolatedByPolicy, Subject: Workload, Impact: Advice,

@@ -7,13 +7,13 @@ import "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 
 var portEvents = []Row{{
 	Reason: podevent.InvalidAnnotation, Subject: Workload, Impact: AtRisk, Event: "Warning", On: "Pod, MultiNetworkPolicy, NetworkQoS",
-	Place: PlaceCall, Rechecked: ByController, breaks: thePort,
+	Place: PlaceCall, Rechecked: ByController, breaks: theUpdates,
 	Meaning: "The pod's annotation or its entry can't be parsed. Existing OVN rows are kept. On a policy or NetworkQoS, it means that the object selects " +
 		"pods that were attached without IPAM.",
 	Remedy: "Find what wrote the annotation. Recreate the pod to reset it.",
 }, {
 	Reason: podevent.NetworkUnusable, Subject: Network, Impact: AtRisk, Event: "Warning", On: "Pod, MultiNetworkPolicy, NetworkQoS, Service",
-	Place: PlaceNetwork, Rechecked: ByController, breaks: thePort, followsFrom: thePort,
+	Place: PlaceNetwork, Rechecked: ByController, breaks: theUpdates, followsFrom: theUpdates,
 	Meaning: "The NAD that the object refers to is missing or rejected, or the zone has no nodes. A pod's existing OVN rows are kept. On a Service, the " +
 		"NAD is missing, invalid or not a DHCP network, and no addresses are added.",
 	Remedy: "Check the NAD's name and Events.",
@@ -76,7 +76,7 @@ var portEvents = []Row{{
 	Remedy: "Fix the guest's configuration.",
 }, {
 	Reason: podevent.PortNotBound, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
-	Place: PlaceBinding, Rechecked: ByController, breaks: thePort, followsFrom: thePort,
+	Place: PlaceBinding, Rechecked: ByController, breaks: thePort, followsFrom: theUpdates | thePort,
 	Meaning: "OVN did not bind the port within ten seconds, or bound it to the wrong chassis.",
 	Remedy: "Run `trace`, which detects a deleted OVS port. Otherwise check ovn-controller on the node, its `system-id`, and the node's " +
 		"`k8s.ovn.org/node-chassis-id` annotation. Look for a second OVS port with the same `iface-id`.",
@@ -92,7 +92,7 @@ var portEvents = []Row{{
 	Remedy:  "Fix the cause given in the message. The controller retries.",
 }, {
 	Reason: podevent.InternalError, Subject: Workload, Impact: AtRisk, Event: "Warning", On: "Pod, NetworkAttachmentDefinition, MultiNetworkPolicy, NetworkQoS, NetworkGrant, ClusterUserDefinedNetwork, Namespace, Node, Service",
-	Place: PlacePort, Rechecked: ByController, Traits: Incident, breaks: thePort,
+	Place: PlacePort, Rechecked: ByController, Traits: Incident, breaks: theUpdates,
 	Meaning: "A bug stopped the work on this object. Its rows stay as they are, but a policy allows nothing and a grant is void. On a node, the work on " +
 		"one interface has failed, and is repeated.",
 	Remedy: "Report the stack from the daemon's log. Undo the object's last change: a change of its spec makes the daemon try again.",
@@ -117,7 +117,7 @@ var networkEvents = []Row{{
 	Remedy:  "Correct the name, or create the namespace.",
 }, {
 	Reason: podevent.WrongPluginType, Subject: Network, Impact: AtRisk, Event: "Warning", On: "NetworkAttachmentDefinition",
-	Traits: BlocksStarts, breaks: thePort,
+	Traits: BlocksStarts, breaks: theUpdates,
 	Meaning: "The NAD of a DHCP network has another `type` than this installation serves, and no other controller has set the network up in OVN. The Event" +
 		" comes after 10 seconds, or after a minute for OVN-Kubernetes' type.",
 	Remedy: "Change `type` to the one in the message. If the NAD is meant for another controller, check that one.",
@@ -131,7 +131,7 @@ var networkEvents = []Row{{
 	Remedy:  "Add the physical network to the node's `ovn-bridge-mappings`.",
 }, {
 	Reason: podevent.InvalidNetworkConfig, Subject: Network, Impact: AtRisk, Event: "Warning", On: "NetworkAttachmentDefinition",
-	Place: PlaceNetwork, Traits: BlocksStarts, breaks: thePort,
+	Place: PlaceNetwork, Traits: BlocksStarts, breaks: theUpdates,
 	Meaning: "The JSON or a field is invalid, a key is misspelled or misplaced, or the cluster [can't have layer2 networks](../guides/layer2.md#limits). " +
 		"Existing ports are kept.",
 	Remedy: "Correct the [field](configuration.md#network-configuration) named in the message.",

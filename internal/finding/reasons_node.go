@@ -72,7 +72,7 @@ var nodeEvents = []Row{{
 	Remedy: "Remove or correct the field, or add the plugin that serves it to the NAD.",
 }, {
 	Reason: podevent.DHCPLeaseLost, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
-	Place: PlaceLease, Traits: WhileUnleased | LacksAddress, breaks: theAddress, followsFrom: onTheNode | theWay | theServer,
+	Place: PlaceLease, Traits: WhileUnleased | LacksAddress, breaks: theAddress, followsFrom: theADD | onTheNode | theWay | theServer,
 	Meaning: "The lease expired without a renewal, or the server rejected it. For a guest, the message says [why the node no longer keeps the " +
 		"address](../concepts/leases.md#a-running-vm-keeps-its-address).",
 	Remedy: "Check the DHCP server and the path to it. When a server replies, the pod gets an address again, the same one if possible.",

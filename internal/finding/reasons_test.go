@@ -46,6 +46,7 @@ func TestWithoutConsequences(t *testing.T) {
 		"DHCPRenewalUnanswered GatewaySilent":           "GatewaySilent",
 		"DHCPLeaseLost LargePacketsLost":                "DHCPLeaseLost LargePacketsLost",
 		"ControllerNotReady PortNotBound":               "ControllerNotReady PortNotBound",
+		"NetworkUnusable DHCPLeaseOverdue":              "NetworkUnusable DHCPLeaseOverdue",
 		"NotAttached FailedCreatePodSandBox":            "NotAttached",
 	} {
 		var findings []Finding

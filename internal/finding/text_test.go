@@ -33,7 +33,7 @@ OUTAGE: DHCPLeaseLost (pod shop/db)
   observed:   no DHCP server answers on physical network
               physnet, VLAN 10
               it did (last seen 1h0m0s ago)
-  why:        (1) it is down
+  one of:     (1) it is down
               (2) a filter
   what to do: (1) start it
               or do without

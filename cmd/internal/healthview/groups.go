@@ -35,12 +35,12 @@ func faultOf(f finding.Finding) fault {
 	return fault{f.Impact, f.Reason, strings.Join(causes, ",")}
 }
 
-// wordingOf returns the first words of a message, without names and numbers. The kubelet passes on only the text of an ADD's
+// wordingOf returns the words of a message, without names and numbers. The kubelet passes on only the text of an ADD's
 // error, which begins with its causes. The result only chooses which errors one example can stand for.
 func wordingOf(message string) string {
-	const most = 20
+	message, _, _ = strings.Cut(message, ": no lease on ") // The frames that have arrived differ from pod to pod.
 	words := slices.DeleteFunc(strings.Fields(message), func(word string) bool { return strings.ContainsAny(word, `0123456789/"`) })
-	return strings.Join(words[:min(len(words), most)], " ")
+	return strings.Join(words, " ")
 }
 
 // group has the findings of one fault on one network.

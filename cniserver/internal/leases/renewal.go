@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -112,7 +111,7 @@ func (u *Updater) OnLost(ctx context.Context, key string, lease dhcp.Lease) erro
 		return err
 	}
 	cause := fmt.Sprintf("DHCP server %s did not renew the lease before it expired", lease.Server)
-	if lease.Expires.IsZero() || time.Until(lease.Expires) > time.Second {
+	if lease.Expires.IsZero() || u.keeper.Now().Before(lease.Expires) {
 		cause = "a DHCP server rejected the lease before its end"
 	}
 	if err := u.keeper.RenewalError(key); err != nil {

@@ -168,6 +168,9 @@ func (s *subnet) inherit(now time.Time, m *member, report sitereport.Report, pro
 		s.examineSoon(now)
 	}
 	for _, p := range problems {
+		if p.SilentPeer == m.peer() && s.last == nil {
+			s.silentSince = cmp.Or(s.silentSince, p.SilentSince)
+		}
 		switch p.Reason {
 		case podevent.SiteUnreachable:
 			s.wasCutOff = true

@@ -5,6 +5,7 @@ package reachability
 
 import (
 	"cmp"
+	"maps"
 	"math/rand/v2"
 	"net/netip"
 	"slices"
@@ -192,12 +193,14 @@ func (s *subnet) retriesPing() bool {
 
 // record notes an examination, and plans the next one. Anything but a good result has to come twice before it is accepted.
 func (s *subnet) record(now time.Time, e examination) {
-	if e.Reply == outcome.Failed && e.HasAnswered && e.PeerRole == siterules.RoleGateway && !e.IsPeerUnused && s.accepted != nil && s.isCutOff() {
+	wasCutOff := s.accepted != nil && s.isCutOff()
+	missesGateway := e.Reply == outcome.Failed && e.HasAnswered && e.PeerRole == siterules.RoleGateway && !e.IsPeerUnused
+	if wasCutOff && missesGateway && e.OtherSubnet != outcome.Passed {
 		e.Caller = cmp.Or(e.Caller, s.accepted.Caller) // A neighbor that has given up has still shown where this outage is.
 	}
 	j := siterules.Judge(e.Observation)
-	sparesNodeProbes := s.accepted != nil && s.isCutOff() && s.accepted.OtherMAC == outcome.Passed
-	outlastsLeases := s.accepted != nil && s.isCutOff() && e.IsRouted && e.Relay == outcome.Failed
+	sparesNodeProbes := wasCutOff && s.accepted.OtherMAC == outcome.Passed
+	outlastsLeases := wasCutOff && e.IsRouted && e.Relay == outcome.Failed && s.hasPod()
 	if e.FromNode && (sparesNodeProbes && len(s.senders()) > 0 || outlastsLeases) {
 		s.due = now.Add(withJitter(faultInterval)) // only a workload can show that this outage is over
 		return
@@ -221,6 +224,11 @@ func (s *subnet) record(now time.Time, e examination) {
 		return
 	}
 	s.queueUp(now)
+}
+
+// hasPod reports whether a member is a pod. Unlike a guest, it keeps asking for a lease, and so shows when an outage is over.
+func (s *subnet) hasPod() bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(s.members)), func(m *member) bool { return !m.IsVM() })
 }
 
 // noteSilence keeps track of a peer that doesn't answer the subnet's sender.

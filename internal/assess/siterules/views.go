@@ -137,7 +137,7 @@ func (j Judgement) givenOtherNodes(answers map[string]bool, own string, isSettle
 		}
 	}
 	switch {
-	case working != "" && isSettled && j.Reason == podevent.GatewaySilent: // That node's switch may be answering for a dead gateway.
+	case working != "" && isSettled && j.Causes[0] == finding.GatewayDown: // That node's switch may be answering for a dead gateway.
 		j = j.GivenWorkingNode(working, false)
 		j.Causes = append(j.Causes, finding.GatewayDown)
 		return j
