@@ -31,7 +31,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
-// monitoredWorld is a world of one node, whose daemons a real Prometheus scrapes.
+// monitoredWorld is a world in which a real Prometheus scrapes two daemons.
 type monitoredWorld struct {
 	*world
 	dir string
@@ -62,14 +62,20 @@ func newMonitoredWorld(t *testing.T, o site.Options) *monitoredWorld {
 	o.NodeArgs = slices.Concat(o.NodeArgs, metricsArgs)
 	o.ControllerArgs = []string{"--metrics-bind-address", w.controller}
 	w.world = newWorld(t, o)
-	w.node = w.forwardNodeMetrics()
+	w.node = w.forwardNodeMetrics(0)
+	w.watchTargets(w.controller, w.node)
+	return w
+}
+
+// watchTargets starts Prometheus with the shipped alerts for two daemons.
+func (w *monitoredWorld) watchTargets(first, second string) {
+	w.t.Helper()
 	rules, err := os.ReadFile("../../deploy/monitoring/alerts.yaml")
 	w.must(err)
 	w.writeConfig("alerts.yaml", shortenWaits(string(rules)))
 	w.writeConfig("prometheus.yaml", prometheusConfig)
-	w.setTargets(w.controller, w.node)
+	w.setTargets(first, second)
 	w.startPrometheus()
-	return w
 }
 
 // startPrometheus runs Prometheus with the world's prometheus.yaml, and waits until it has scraped both daemons.
@@ -101,9 +107,9 @@ func shortenWaits(file string) string {
 }
 
 // forwardNodeMetrics returns an address outside of the node's network namespace that leads to its daemon's metrics.
-func (w *monitoredWorld) forwardNodeMetrics() string {
+func (w *monitoredWorld) forwardNodeMetrics(node int) string {
 	dial := func(ctx context.Context, network, address string) (conn net.Conn, err error) {
-		err = ns.WithNetNSPath(w.Lab.Nodes[0].Netns(), func(ns.NetNS) (err error) {
+		err = ns.WithNetNSPath(w.Lab.Nodes[node].Netns(), func(ns.NetNS) (err error) {
 			conn, err = new(net.Dialer).DialContext(ctx, network, address)
 			return err
 		})

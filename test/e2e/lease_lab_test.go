@@ -111,6 +111,7 @@ func TestLeaseLost(t *testing.T) {
 		return ""
 	})
 	w.waitForPodEvent(pod, "DHCPLeaseLost", addr.String()+" on network lan: DHCP server")
+	w.waitForPodEvent(pod, "DHCPLeaseLost", "before it expired")
 	w.waitForLogLine("level=WARN", "pod=default/web", "reason=DHCPLeaseLost")
 	w.waitForNonzeroMetrics(`ovn_dhcp_ipam_node_leases{physical_network="physnet",state="lost"}`, `ovn_dhcp_ipam_dhcp_renewals_total{family="IPv4",result="unanswered"}`)
 	w.must(kea.Start(t.Context()))

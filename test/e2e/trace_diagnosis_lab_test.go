@@ -103,7 +103,12 @@ func TestReportsAfterRenewals(t *testing.T) {
 // createDaemonPod creates a running pod of a daemon on the first node. The lab has no kubelet to set its status.
 func (w kubeWorld) createDaemonPod(namespace, daemon string, hostNetwork, ready bool) {
 	w.t.Helper()
-	pod := w.Pod(namespace, daemon+"-x", 0, "")
+	w.runAsDaemon(w.Pod(namespace, daemon+"-x", 0, ""), daemon, hostNetwork, ready)
+}
+
+// runAsDaemon creates a pod with the label of a daemon, and marks it as running.
+func (w kubeWorld) runAsDaemon(pod *corev1.Pod, daemon string, hostNetwork, ready bool) {
+	w.t.Helper()
 	pod.Labels = map[string]string{"app.kubernetes.io/name": "ovn-dhcp-ipam-" + daemon}
 	pod.Spec.HostNetwork = hostNetwork
 	w.must(w.PutPod(pod))
@@ -111,7 +116,7 @@ func (w kubeWorld) createDaemonPod(namespace, daemon string, hostNetwork, ready 
 	if ready {
 		pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
 	}
-	_, err := w.api.Client.CoreV1().Pods(namespace).UpdateStatus(w.t.Context(), pod, metav1.UpdateOptions{})
+	_, err := w.api.Client.CoreV1().Pods(pod.Namespace).UpdateStatus(w.t.Context(), pod, metav1.UpdateOptions{})
 	w.must(err)
 }
 
