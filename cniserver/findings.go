@@ -6,6 +6,8 @@ package cniserver
 import (
 	"cmp"
 	"context"
+	"net/netip"
+	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -45,13 +47,28 @@ func (s *Server) listFindings() []finding.Finding {
 	return append(all, leaserules.OfFailedStarts(s.starts.List())...)
 }
 
-// countUnleased counts the workloads on a segment that can't start or work for lack of a lease.
-func (s *Server) countUnleased(on state.Segment) (count int) {
-	for _, start := range s.starts.List() {
-		if start.LacksLease && start.Subject.Segment == bynetwork.SegmentName(on) {
-			count++
+func (s *Server) startsWithoutLease(on state.Segment) []leaserules.FailedStart {
+	return slices.DeleteFunc(s.starts.List(), func(start leaserules.FailedStart) bool {
+		return !start.LacksLease || start.Subject.Segment != bynetwork.SegmentName(on)
+	})
+}
+
+// ignoringServer returns the DHCP server that has answered others during the last failed ADD on a segment, if that was recent.
+func (s *Server) ignoringServer(on state.Segment) (server netip.Addr) {
+	const longestRetry = 2 * time.Minute
+	newest := time.Now().Add(-longestRetry)
+	for _, start := range s.startsWithoutLease(on) {
+		if start.Time.After(newest) {
+			newest = start.Time
+			server = start.IgnoredBy
 		}
 	}
+	return server
+}
+
+// countUnleased counts the workloads on a segment that can't start or work for lack of a lease.
+func (s *Server) countUnleased(on state.Segment) (count int) {
+	count = len(s.startsWithoutLease(on))
 	s.attachments.Survey(func(a state.Attachment) {
 		if a.IsLive() && a.Segment() == on && assess.LacksLease(s.recordOf(a)) {
 			count++

@@ -55,7 +55,8 @@ func (s *Server) recordStart(c cniCall, began time.Time, result error) {
 		subject.Network = conf.NADName
 		subject.Segment = bynetwork.SegmentName(state.SegmentOf(conf.Link()))
 	}
-	s.starts.Failed(starts.Add{Subject: subject, UID: uid, IfName: c.ifname, Began: began}, result, isInvalidRequest(result) || leases.IsIgnored(result))
+	add := starts.Add{Subject: subject, UID: uid, IfName: c.ifname, Began: began, IgnoredBy: leases.IgnoringServer(result)}
+	s.starts.Failed(add, result, isInvalidRequest(result))
 }
 
 // recordLease notes that an attachment's network works, if it has a lease from a DHCP server.

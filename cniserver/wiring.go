@@ -132,7 +132,8 @@ func (s *Server) createComponents() (err error) {
 	})
 	s.evidence = diag.NewCollector(diag.Config{
 		Node: cfg.NodeName, ClusterID: cfg.ClusterID, Unprivileged: checkPrivilege(s.missing),
-		PluginDir: cfg.PluginDir, PluginType: cfg.PluginType, Ports: s.ports, Filters: s.filters, Drops: s.drops, Unleased: s.countUnleased,
+		PluginDir: cfg.PluginDir, PluginType: cfg.PluginType, Ports: s.ports, Filters: s.filters, Drops: s.drops,
+		Unleased: s.countUnleased, IgnoringServer: s.ignoringServer,
 		Recent: s.recent, Attachments: s.attachments, Switch: s.vswitch, Leases: s.leases, Check: s.checkForTrace, Site: s.site, Prober: prober,
 	})
 	s.captures = capturing.New(capturing.Config{

@@ -100,6 +100,7 @@ func (k *Keeper) renew(lock *keyLock, r leaseRecord, rebinding bool) error {
 		if errors.Is(err, ErrRefused) {
 			r.LossCause = err.Error()
 		}
+		k.noteRejection(lock.entry, err)
 		k.markRejected(lock, r, started)
 	default:
 		lock.entry.recordFailure(started)

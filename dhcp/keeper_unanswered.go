@@ -3,7 +3,11 @@
 
 package dhcp
 
-import "time"
+import (
+	"errors"
+	"net/netip"
+	"time"
+)
 
 // Renewals describes the attempts to renew a client's latest lease since the Keeper has started.
 type Renewals struct {
@@ -18,6 +22,8 @@ type Renewals struct {
 	Last time.Time
 	// WasRenewed says that Lease was extended in RENEWING, and WasRebound that this had failed, and it was extended in REBINDING.
 	WasRenewed, WasRebound bool
+	// RejectedBy is the server whose answer to a renewal has ended Lease, or the zero Addr.
+	RejectedBy netip.Addr
 }
 
 // Renewals returns how the attempts to renew the lease of a key have fared.
@@ -65,6 +71,15 @@ func (k *Keeper) noteRenewal(e *keyState, r leaseRecord, started time.Time, resu
 	e.renewals.Last = started
 	if r.Client.Guest || !started.Before(r.Lease.Rebind) {
 		e.renewals.UnansweredByAll++
+	}
+}
+
+// noteRejection records for Renewals which server has ended a lease.
+func (k *Keeper) noteRejection(e *keyState, err error) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if rejection, ok := errors.AsType[*rejectionError](err); ok {
+		e.renewals.RejectedBy = rejection.server
 	}
 }
 

@@ -61,7 +61,8 @@ func (a *attachment) answeringServers() []netip.Addr {
 }
 
 func (a *attachment) serverAnswersNow(p entryproblem.Problem) bool {
-	return slices.Contains(a.answeringServers(), p.DHCP.Server)
+	servers := a.answeringServers()
+	return slices.Contains(servers, p.DHCP.Server) || !p.DHCP.Server.IsValid() && len(servers) > 0
 }
 
 func (a *attachment) leaseCauses(p entryproblem.Problem) []finding.Candidate {
@@ -71,6 +72,8 @@ func (a *attachment) leaseCauses(p entryproblem.Problem) []finding.Candidate {
 			Remedy: "configure a static address in the guest, or turn off its DHCP client on this NIC"}}
 	case p.DHCP.Refusal.Server.IsValid() && p.DHCP.Refusal.Server == p.DHCP.Server:
 		return []finding.Candidate{a.endingCause(p)}
+	case !leaserules.IsAboutDHCPClient(p): // The node has yet to record whether the server has answered.
+		return []finding.Candidate{finding.NoCandidate("check the DHCP server and the way to it, and " + a.checkServerLog(p))}
 	case p.DHCP.Address.Is6():
 		return []finding.Candidate{finding.NoCandidate("check the DHCPv6 server and the way to it")}
 	case p.DHCP.ServerTest == entryproblem.ServerAnswers && p.Fact.MAC == "" && a.entry.DHCP.Renewal.Ending == podnet.EndingSilence:

@@ -145,11 +145,12 @@ func (f serverFacts) judgeMissingOffer() Result {
 // judgeHarmlessSilence names a cause only if the server ignores a pod with a lease too. Otherwise it may just ignore unknown
 // clients, and the check of the lease reports renewals that go unanswered.
 func (f serverFacts) judgeHarmlessSilence() Result {
+	if f.cutOff != nil {
+		return unknown("not checked: the node doesn't reach the site")
+	}
 	check := "check that the DHCP server is running"
 	if router, isRelayed := f.relay(); isRelayed {
 		check = checkRelayedServer(router)
-	} else if f.cutOff != nil {
-		return unknown("not checked: the node doesn't reach the site")
 	}
 	if f.ignoresHolder && f.client.need == needsRenewals {
 		r := f.explainSilence().alsoSeen("%s", f.client.outcomeOfExpiry).withImpact(finding.AtRisk)

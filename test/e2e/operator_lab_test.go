@@ -36,6 +36,8 @@ type commonFault struct {
 	alert string
 	// harmsRunning says that the running pod has an outage too.
 	harmsRunning bool
+	// needsOtherNode says that the ADD, whose error status quotes, can't rule out the other cause.
+	needsOtherNode bool
 }
 
 const (
@@ -62,7 +64,7 @@ var commonFaults = []commonFault{
 	},
 	{name: "wrong-vlan", vlan: 99, cause: trueCause{words: "vlanID (is wrong|doesn't match)"}, alert: notStartingAlert},
 	{
-		name: "cut-vlan", inCI: "link", begin: operatorWorld.cutVLAN,
+		name: "cut-vlan", inCI: "link", begin: operatorWorld.cutVLAN, needsOtherNode: true,
 		cause: trueCause{"switch port lacks the VLAN", "gateway is down"}, alert: "OVNDHCPSiteUnreachable", harmsRunning: true,
 	},
 }
@@ -115,7 +117,12 @@ func (w operatorWorld) testFault(fault commonFault, place string) {
 	failure := w.keepStarting(pod, network)
 	w.t.Log("the ADD's error:", failure)
 	w.assertNames("the ADD's error", failure, fault.cause.words)
-	w.assertAllName(fault.cause, "health", "status waiting -o wide", "trace pod waiting", "trace network "+network.Name)
+	quoted := fault.cause
+	if fault.needsOtherNode {
+		quoted.ruledOut = ""
+	}
+	w.assertAllName(quoted, "status waiting -o wide")
+	w.assertAllName(fault.cause, "health", "trace pod waiting", "trace network "+network.Name)
 	w.waitForOnlyAlert(fault.alert)
 }
 

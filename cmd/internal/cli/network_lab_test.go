@@ -82,7 +82,7 @@ func traceNetworkWithKubectl(t *testing.T, plane *kube.ControlPlane) {
 	}, create))
 
 	for line, want := range map[string]string{
-		"ovn-dhcp trace network lan":                   `running +FAILED.*starting +FAILED.*windows +skipped.*exec in pod kube-system/on-running.*failed on 2 of 3 nodes`,
+		"ovn-dhcp trace network lan":                   `exec in pod kube-system/on-running.*running +FAILED.*starting +FAILED.*windows +skipped.*failed on 2 of 3 nodes`,
 		"ovn-dhcp trace network lan -l state=starting": `pod kube-system/on-starting is Pending.*failed on 1 of 1 node`,
 		"ovn-dhcp trace network lan -l state=windows":  `no node was checked`,
 		"ovn-dhcp trace network lan -l state=other":    `matches no node`,

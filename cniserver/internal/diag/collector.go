@@ -42,19 +42,20 @@ type Collector struct {
 	node         string
 	unprivileged error
 	// plugin is the path at which the container runtime finds the plugin, or empty if that isn't known.
-	plugin      string
-	recent      *RecentAdds
-	attachments *state.Store
-	vswitch     *vswitch.Switch
-	leases      *leases.Manager
-	surveyor    *networkProber
-	ports       *portlimit.Gate
-	filters     *filter.Filters
-	drops       *drops.Monitor
-	site        *reachability.Monitor
-	prober      *probe.Prober
-	unleased    func(state.Segment) int
-	check       func(context.Context, state.Attachment) *evidence.Check
+	plugin         string
+	recent         *RecentAdds
+	attachments    *state.Store
+	vswitch        *vswitch.Switch
+	leases         *leases.Manager
+	surveyor       *networkProber
+	ports          *portlimit.Gate
+	filters        *filter.Filters
+	drops          *drops.Monitor
+	site           *reachability.Monitor
+	prober         *probe.Prober
+	unleased       func(state.Segment) int
+	ignoringServer func(state.Segment) netip.Addr
+	check          func(context.Context, state.Attachment) *evidence.Check
 }
 
 // Config is what a Collector needs.
@@ -76,6 +77,8 @@ type Config struct {
 	Prober                *probe.Prober
 	// Unleased returns evidence.NodeNetwork.Unleased.
 	Unleased func(state.Segment) int
+	// IgnoringServer returns the DHCP server that has lately answered others, but not an ADD, or the zero Addr.
+	IgnoringServer func(state.Segment) netip.Addr
 	// Check runs a CNI CHECK.
 	Check func(context.Context, state.Attachment) *evidence.Check
 }
@@ -83,20 +86,21 @@ type Config struct {
 // NewCollector returns a Collector for one node.
 func NewCollector(cfg Config) *Collector {
 	e := &Collector{
-		node:         cfg.Node,
-		unprivileged: cfg.Unprivileged,
-		recent:       cfg.Recent,
-		attachments:  cfg.Attachments,
-		vswitch:      cfg.Switch,
-		leases:       cfg.Leases,
-		ports:        cfg.Ports,
-		filters:      cfg.Filters,
-		drops:        cfg.Drops,
-		site:         cfg.Site,
-		prober:       cfg.Prober,
-		unleased:     cfg.Unleased,
-		check:        cfg.Check,
-		surveyor:     &networkProber{clusterID: cfg.ClusterID, vswitch: cfg.Switch, node: cfg.Node},
+		node:           cfg.Node,
+		unprivileged:   cfg.Unprivileged,
+		recent:         cfg.Recent,
+		attachments:    cfg.Attachments,
+		vswitch:        cfg.Switch,
+		leases:         cfg.Leases,
+		ports:          cfg.Ports,
+		filters:        cfg.Filters,
+		drops:          cfg.Drops,
+		site:           cfg.Site,
+		prober:         cfg.Prober,
+		unleased:       cfg.Unleased,
+		ignoringServer: cfg.IgnoringServer,
+		check:          cfg.Check,
+		surveyor:       &networkProber{clusterID: cfg.ClusterID, vswitch: cfg.Switch, node: cfg.Node},
 	}
 	if cfg.PluginDir != "" {
 		e.plugin = filepath.Join(cfg.PluginDir, cfg.PluginType)
@@ -202,7 +206,7 @@ func (c *Collector) Answer(ctx context.Context, q evidence.Question) (n evidence
 		return n
 	}
 	if !here.IsRouted() && q.ExpectsServer() {
-		all.Go(func() { n.LeaseHolder = c.askAsLeaseHolder(ctx, here) })
+		all.Go(func() { n.LeaseHolder = c.findHoldersServer(ctx, here) })
 		n.Elsewhere = c.surveyor.dhcpServersOnOtherVLANs(ctx, here, c.attachments.All())
 	}
 	return n

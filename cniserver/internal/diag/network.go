@@ -38,7 +38,7 @@ func (c *Collector) checkNetwork(ctx context.Context, q evidence.Question, n *ev
 	defer further.Wait()
 	if q.Overlay == nil && q.ExpectsServer() && n.Bridge != "" && len(n.Servers.Servers) == 0 && n.Servers.Error == "" {
 		here := segmentOf(q, state.Attachment{})
-		further.Go(func() { n.LeaseHolder = c.askAsLeaseHolder(ctx, here) })
+		further.Go(func() { n.LeaseHolder = c.findHoldersServer(ctx, here) })
 		if q.Network.OtherVLANs {
 			further.Go(func() { n.Elsewhere = c.surveyor.dhcpServersOnOtherVLANs(ctx, here, c.attachments.All()) })
 		}

@@ -48,6 +48,19 @@ func (c *Collector) AskRelay(ctx context.Context, on state.Segment) outcome.Resu
 	return outcome.Of(len(found.Servers) > 0)
 }
 
+// findHoldersServer finds out whether a server that ignores strangers serves the node's workloads. Behind a relay, or for guests,
+// no DHCPINFORM shows that, but a waiting workload's last ADD may have.
+func (c *Collector) findHoldersServer(ctx context.Context, on state.Segment) *evidence.Reply {
+	reply := c.askAsLeaseHolder(ctx, on)
+	if reply == nil || len(reply.From) > 0 || reply.SilentServer.IsValid() {
+		return reply
+	}
+	if server := c.ignoringServer(on); server.IsValid() {
+		return &evidence.Reply{From: []netip.Addr{server}}
+	}
+	return reply
+}
+
 // askAsLeaseHolder sends a DHCPINFORM from a pod that has a lease on a segment. It returns nil if no workload is known to have got
 // a lease there. After an edit of the network, only an answer shows that, since the lease may be from another VLAN.
 func (c *Collector) askAsLeaseHolder(ctx context.Context, on state.Segment) (reply *evidence.Reply) {

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/netip"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
@@ -25,8 +26,8 @@ type SiteOf func(state.Attachment) (sitereport.Verdict, entryproblem.Problem)
 type unansweredError struct {
 	exchange error
 	finding  finding.Finding
-	// isIgnored says that a server has answered other clients meanwhile.
-	isIgnored bool
+	// answeringServer has answered other clients meanwhile.
+	answeringServer netip.Addr
 }
 
 func (e *unansweredError) Unwrap() error { return e.exchange }
@@ -48,10 +49,12 @@ func WithoutConclusion(err error) error {
 	return err
 }
 
-// IsIgnored reports whether an ADD has failed because a DHCP server that answers others has not answered it.
-func IsIgnored(err error) bool {
-	unanswered, ok := errors.AsType[*unansweredError](err)
-	return ok && unanswered.isIgnored
+// IgnoringServer returns the DHCP server that has answered others, but not a failed ADD, or else the zero Addr.
+func IgnoringServer(err error) netip.Addr {
+	if unanswered, ok := errors.AsType[*unansweredError](err); ok {
+		return unanswered.answeringServer
+	}
+	return netip.Addr{}
 }
 
 // isUnanswered reports whether an exchange has sent requests, and got no DHCP message back. Other errors name their own cause.
@@ -83,7 +86,7 @@ func (m *Manager) explainSilence(a *state.Add, err error) error {
 			facts.CutOff = problem.Message
 		}
 	}
-	return &unansweredError{err, assess.OfUnansweredAdd(facts), facts.AnsweringServer.IsValid()}
+	return &unansweredError{err, assess.OfUnansweredAdd(facts), facts.AnsweringServer}
 }
 
 // addServerFacts adds how the server of the node's other leases has behaved while an ADD was asking.

@@ -4,6 +4,7 @@
 package leasewatch
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 	"time"
@@ -72,7 +73,7 @@ func (i *Inspector) keptClient(keeper *dhcp.Keeper, a state.Attachment) leaserul
 		Rebindings: leaserules.Series{Count: r.UnansweredByAll},
 	}
 	c.IsRefused = lease.IsRefused()
-	c.History.Refusal = podnet.Refusal(lease.Refusal)
+	c.History.Refusal = cmp.Or(podnet.Refusal(lease.Refusal), podnet.Refusal{Server: r.RejectedBy})
 	if a.IsVM() && lease.ServerHW == nil {
 		c.History.Granted = time.Time{} // The lease was read from an entry, which allows only an estimate.
 	}

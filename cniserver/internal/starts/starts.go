@@ -8,6 +8,7 @@ package starts
 import (
 	"context"
 	"errors"
+	"net/netip"
 	"sync"
 	"time"
 
@@ -40,6 +41,8 @@ type Add struct {
 	UID    types.UID
 	IfName string
 	Began  time.Time
+	// IgnoredBy is as in leaserules.FailedStart.
+	IgnoredBy netip.Addr
 }
 
 func (a Add) pod() types.NamespacedName {
@@ -74,7 +77,7 @@ func NewTracker(getPod func(ctx context.Context, namespace, name string) (*corev
 // Failed records a failed ADD. invalidRequest is as in leaserules.FailedStart.
 func (t *Tracker) Failed(add Add, err error, invalidRequest bool) {
 	now := time.Now()
-	facts := leaserules.FailedStart{Subject: add.Subject, Error: err.Error(), Since: now, Time: now, InvalidRequest: invalidRequest}
+	facts := leaserules.FailedStart{Subject: add.Subject, Error: err.Error(), Since: now, Time: now, InvalidRequest: invalidRequest, IgnoredBy: add.IgnoredBy}
 	_, facts.LacksLease = errors.AsType[*dhcp.SilenceError](err)
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -4,6 +4,7 @@
 package leaserules
 
 import (
+	"net/netip"
 	"time"
 
 	"k8s.io/apimachinery/pkg/util/sets"
@@ -18,11 +19,12 @@ type FailedStart struct {
 	Error   string
 	// Since is when its first ADD failed, and Time when the last one did.
 	Since, Time time.Time
-	// InvalidRequest says that the ADD failed because of what the pod or its NAD asks for, or because a DHCP server that
-	// answers others doesn't serve this client.
+	// InvalidRequest says that the ADD failed because of what the pod or its NAD asks for.
 	InvalidRequest bool
 	// LacksLease says that no DHCP server has granted the ADD a lease.
 	LacksLease bool
+	// IgnoredBy is a DHCP server that has answered others meanwhile, or the zero Addr.
+	IgnoredBy netip.Addr
 	// Overtaken says that another ADD on the segment has begun since then, and has succeeded.
 	Overtaken bool
 	// NetworkHasWorked says that a workload of the node has had a lease with the same NAD and segment, so neither is mistyped.
@@ -30,7 +32,9 @@ type FailedStart struct {
 }
 
 // mayConcernAll reports whether nothing shows that the cause of a failure lies in the workload itself.
-func (s FailedStart) mayConcernAll() bool { return !s.InvalidRequest && !s.Overtaken }
+func (s FailedStart) mayConcernAll() bool {
+	return !s.InvalidRequest && !s.IgnoredBy.IsValid() && !s.Overtaken
+}
 
 // OfFailedStarts returns one finding for each workload of a node that can't start.
 func OfFailedStarts(starts []FailedStart) []finding.Finding {

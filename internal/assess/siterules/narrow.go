@@ -32,6 +32,8 @@ func (j Judgement) GivenWorkingNode(node string, hearsNothing bool) Judgement {
 		j.Causes = []finding.Candidate{finding.SwitchPath, finding.HostFilter}
 	case j.MayBe(finding.Tunnel):
 		j.Causes = []finding.Candidate{finding.Tunnel}
+		j.Evidence += "; the next hop answers on node " + node
+		return j
 	case j.Verdict == sitereport.Unknown:
 		j = siteUnreachable(j.Evidence, finding.SwitchPort, finding.MACFilter)
 	case j.MayBe(finding.GatewayDown), j.MayBe(finding.HostDown):
