@@ -33,6 +33,7 @@ func AuditReadinessAmid(readiness string, around []finding.Finding) string {
 	return readiness
 }
 
+// LacksNodeDaemon reports whether the findings of Around say that no daemon serves the node.
 func LacksNodeDaemon(around []finding.Finding) bool {
 	return hasReason(around, podevent.NodeDaemonNotReady)
 }

@@ -17,6 +17,7 @@ func OfUnreadyDaemon(node string, why error) finding.Finding {
 	return RiskOf(finding.Subject{Kind: finding.Node, Name: node, Node: node}, podevent.NodeDaemonNotReady, why.Error())
 }
 
+// RiskOf returns a risk with one observation.
 func RiskOf(subject finding.Subject, reason, observation string) finding.Finding {
 	return finding.Finding{Subject: subject, Reason: reason, Impact: finding.AtRisk, Observations: []finding.Observation{{Text: observation}}}
 }

@@ -44,6 +44,7 @@ func directionsClosedBy(p evidence.ObjectProblem, policies []evidence.Policy) (c
 	return closed
 }
 
+// PolicyNames joins the names in several lists for a message.
 func PolicyNames(lists ...[]string) string {
 	names := slices.Concat(lists...)
 	slices.Sort(names)

@@ -72,6 +72,7 @@ type Obstacles struct {
 	nodes map[obstacle][]string
 }
 
+// Add notes the nodes that have an obstacle.
 func (all *Obstacles) Add(o obstacle, nodes ...string) {
 	if all.nodes == nil {
 		all.nodes = map[obstacle][]string{}

@@ -95,4 +95,5 @@ func WithListed(traced, listed []finding.Finding) []finding.Finding {
 	return all
 }
 
+// IsFault reports whether a finding is an outage or a risk.
 func IsFault(f finding.Finding) bool { return f.Impact != finding.Advice }

@@ -65,6 +65,7 @@ type Candidate struct {
 	Remedy string `json:"remedy"`
 }
 
+// WithCauses returns a finding with further causes, and their remedies.
 func WithCauses(f Finding, causes ...Candidate) Finding {
 	for _, c := range causes {
 		f.Causes = append(slices.Clip(f.Causes), Cause{Name: c.Name, Text: c.Text})

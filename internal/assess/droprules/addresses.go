@@ -88,6 +88,7 @@ const (
 	UncheckedWithController = "run this command again for a grant, when the controller can say whether another workload has the address"
 )
 
+// IsRefused reports whether the controller has said that no grant could allow the frames.
 func (c Case) IsRefused() bool { return c.Review.Refusal != nil && *c.Review.Refusal != "" }
 
 func refusedGrant(refusal string) string {

@@ -42,6 +42,7 @@ func ExplainedBy(cause, step string, others ...finding.Remedy) Explanation {
 // HasFacts is false for the Drop of an older daemon, and for a reason that only a newer one knows.
 func HasFacts(d evidence.Drop) bool { return d.Facts != nil && DropReason(d.Reason).IsKnown() }
 
+// NewCase gathers what is known about a Drop, which must have Facts.
 func NewCase(d evidence.Drop, e evidence.Evidence) Case {
 	port := d.Facts.Port
 	e.Namespace = port.Namespace
@@ -58,6 +59,7 @@ func NewCase(d evidence.Drop, e evidence.Evidence) Case {
 	return c
 }
 
+// Explain says why the frames are dropped, and what makes them pass.
 func (c Case) Explain() Explanation {
 	if e, isOwn := c.ExplainOtherInterface(); isOwn {
 		return e

@@ -96,6 +96,7 @@ func explainVirtualMAC(c Case) Explanation {
 		"remove use_vmac, use_vmac_addr and vmac_xmit_base from keepalived.conf", c.RemedyForVirtualMAC())
 }
 
+// RemedyForVirtualMAC returns what to do about frames from a virtual MAC address.
 func (c Case) RemedyForVirtualMAC() finding.Remedy {
 	mac := c.VirtualMAC()
 	gatewayMAC, wasAsked := c.Owners.Holders[c.Gateway]

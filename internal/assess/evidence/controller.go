@@ -178,6 +178,7 @@ type ObjectProblem struct {
 	Segment string `json:"segment,omitempty"`
 }
 
+// SubjectKind returns the kind of subject that a finding about the problem has.
 func (p ObjectProblem) SubjectKind() finding.Kind {
 	switch {
 	case p.Kind == "NetworkGrant", finding.RowOf(p.Reason).Subject == finding.Grant:

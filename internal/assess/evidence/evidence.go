@@ -62,6 +62,7 @@ type Placement struct {
 	GuestNode string
 }
 
+// OtherWorkloads returns those in the controller's answer, if there is one.
 func (e Evidence) OtherWorkloads() []OtherWorkload {
 	if e.Controller == nil {
 		return nil

@@ -204,6 +204,7 @@ func (n *Node) HasSurveyed() bool {
 	return n.VSwitchError == "" && n.MappingError == "" && n.Servers.Error == ""
 }
 
+// HasNeighbor reports whether the host that the question has named has answered the node.
 func (n *Node) HasNeighbor() bool { return n.Network != nil && len(n.Network.Neighbors) > 0 }
 
 // LacksNeighbor reports whether the node has asked in vain for the neighbor that its question has named.

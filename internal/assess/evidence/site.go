@@ -179,6 +179,7 @@ type Reachability struct {
 	IsGuestSilent bool `json:"isGuestSilent,omitempty"`
 }
 
+// DescribeOffers names the first few servers, each with the subnet that it offers.
 func DescribeOffers(offers []Server) string {
 	var parts []string
 	for _, s := range offers {

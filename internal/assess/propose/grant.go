@@ -99,6 +99,7 @@ func (g Grantee) RestartWith(key, value string) string {
 	return fmt.Sprintf("%s with the annotation %s: '%s'", g.Restart(), key, value)
 }
 
+// Annotation returns an annotation of the workload's pod, or "".
 func (g Grantee) Annotation(key string) string {
 	if g.Evidence.Subject == nil {
 		return ""

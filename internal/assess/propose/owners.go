@@ -33,6 +33,7 @@ type reservedPrefix struct {
 
 const ClusterNetworkOwner = "the cluster network"
 
+// HostPrefix returns the prefix that has only one address.
 func HostPrefix(addr netip.Addr) netip.Prefix { return netip.PrefixFrom(addr, addr.BitLen()) }
 
 // OwnersIn returns what the Nodes and the node's probes show.
@@ -84,6 +85,7 @@ func podSubnetsOf(node *corev1.Node) []netip.Prefix {
 	return subnets.Default
 }
 
+// Reserve keeps remedies from granting the addresses in some prefixes.
 func (o *AddressOwners) Reserve(owner string, prefixes ...netip.Prefix) {
 	for _, prefix := range prefixes {
 		o.reserved = append(o.reserved, reservedPrefix{prefix, owner})

@@ -100,6 +100,7 @@ func (o Observation) needsPeer() bool {
 
 func (o Observation) peerName() string { return HostName(o.PeerRole, o.Peer) }
 
+// HostName names a host for a message. Its role may be "".
 func HostName(role string, addr netip.Addr) string {
 	return strings.TrimSpace(role + " " + addr.String())
 }
