@@ -6,6 +6,7 @@ package assess
 import (
 	"testing"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
@@ -31,6 +32,18 @@ func TestLeaseOfBrokenInterfaceIsNotCounted(t *testing.T) {
 		got := finding.WithoutConsequences([]finding.Finding{{Reason: podevent.DHCPLeaseLost, Impact: finding.Outage}, {Reason: other, Impact: finding.Outage}})
 		if !hasReason(got, other) || hasReason(got, podevent.DHCPLeaseLost) != want {
 			t.Errorf("beside %s: got %v", other, got)
+		}
+	}
+}
+
+func TestDeadGatewayExplainsOnlyASilentServer(t *testing.T) {
+	for test, want := range map[entryproblem.ServerTest]bool{entryproblem.ServerSilent: false, entryproblem.ServerAnswers: true} {
+		problems := []entryproblem.Problem{
+			{Reason: podevent.GatewaySilent, Causes: finding.GatewayDown.Name},
+			{Reason: podevent.DHCPLeaseLost, DHCP: entryproblem.DHCPHistory{Since: now, ServerTest: test}},
+		}
+		if got := LacksLease(Record{Pod: healthy().Subject, NodeProblems: problems}); got != want {
+			t.Errorf("the server's test is %q: the lost lease counts by itself: %t, want %t", test, got, want)
 		}
 	}
 }

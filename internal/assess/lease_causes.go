@@ -19,7 +19,9 @@ import (
 // withLeaseCause adds the cause of unanswered requests, as far as one entry or a trace's survey shows it.
 func (a *attachment) withLeaseCause(f finding.Finding, p entryproblem.Problem) finding.Finding {
 	isRefused := p.DHCP.Refusal.Server.IsValid() && p.DHCP.Refusal.Server == p.DHCP.Server
-	if origin, isConsequence := a.originOf(f); isConsequence && !isRefused {
+	origin, isConsequence := a.originOf(f)
+	isBypassed := origin.Reason == podevent.GatewaySilent && p.DHCP.ServerTest == entryproblem.ServerAnswers
+	if isConsequence && !isRefused && !isBypassed {
 		f.Observations = append(f.Observations, finding.Observation{Text: "that follows from " + origin.Reason})
 		f.Causes = origin.Causes
 		f.Remedies = origin.Remedies

@@ -40,11 +40,12 @@ func (f Finding) Origin(others []Finding) (origin Finding, isConsequence bool) {
 }
 
 // WithoutConsequences returns those findings about one attachment that follow from no other. Of two that explain each other,
-// the first remains.
+// the first remains. A consequence has the causes of its origin, so a finding with its own remains too.
 func WithoutConsequences(findings []Finding) []Finding {
 	roots := slices.Clone(findings)
 	for i, f := range slices.Backward(findings) {
-		if _, isConsequence := f.Origin(roots); isConsequence {
+		hasOtherCauses := func(other Finding) bool { return len(f.Causes) > 0 && !slices.Equal(other.Causes, f.Causes) }
+		if _, isConsequence := f.Origin(slices.DeleteFunc(slices.Clone(roots), hasOtherCauses)); isConsequence {
 			roots = slices.Delete(roots, i, i+1)
 		}
 	}
