@@ -15,10 +15,9 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 )
 
-const (
-	lanResource corev1.ResourceName = "ovn-dhcp-ipam.io/physnet.100"
-	lan                             = `{"cniVersion":"1.0.0","name":"lan","type":"ovn-k8s-cni-overlay","netAttachDefName":"default/lan","topology":"localnet","physicalNetworkName":"physnet","vlanID":100,"ipam":{"type":"dhcp"}}`
-)
+const lanResource corev1.ResourceName = "ovn-dhcp-ipam.io/physnet.100"
+
+const lan = `{"cniVersion":"1.0.0","name":"lan","type":"ovn-k8s-cni-overlay","netAttachDefName":"default/lan","topology":"localnet","physicalNetworkName":"physnet","vlanID":100,"ipam":{"type":"dhcp"}}`
 
 func nodeWithLAN(name string, withheld noderesource.Reason) *corev1.Node {
 	reports := noderesource.Reports{lanResource: {Withheld: withheld}}
