@@ -86,7 +86,7 @@ func traceNetworkWithKubectl(t *testing.T, plane *kube.ControlPlane) {
 		"ovn-dhcp trace network lan -l state=starting": `pod kube-system/on-starting is Pending.*failed on 1 of 1 node`,
 		"ovn-dhcp trace network lan -l state=windows":  `no node was checked`,
 		"ovn-dhcp trace network lan -l state=other":    `matches no node`,
-		"ovn-dhcp trace network lan --node windows":    `windows +FAILED.*no pod of the node daemon`,
+		"ovn-dhcp trace network lan --node windows":    `no pod of the node daemon.*windows +FAILED`,
 		"ovn-dhcp trace network lan --node other":      `node "other" not found`,
 		"ovn-dhcp trace network lan --as reader":       `may not list nodes.*error: .*pods/exec is forbidden`,
 		"ovn-dhcp trace network lan --problems":        `zone running has no working controller.*FAILED: controller on running\n`,
