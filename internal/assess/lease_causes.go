@@ -98,6 +98,9 @@ func (a *attachment) causesOfSilence(p entryproblem.Problem) []finding.Candidate
 	if p.DHCP.ServerTest != entryproblem.ServerFellSilent {
 		causes = append(causes, a.unservedClient(p))
 	}
+	if a.hasGuest() { // A migration makes its verdict unknown for a while, and must not change the finding.
+		return causes
+	}
 	if sitereport.ReportIn(podnet.AnnotationKeyOf(a.Subject).Value(a.Subject), a.NADKey).Verdict != sitereport.Reachable {
 		causes = append(causes, finding.Candidate{Name: "cut-off", Text: "the node doesn't reach the site, as with a missing VLAN or a broken tunnel", Remedy: "compare the nodes with trace network"})
 	}
