@@ -26,10 +26,7 @@ const portUsageTimeout = 200 * time.Millisecond
 func (s *Server) listFindings() []finding.Finding {
 	var all []finding.Finding
 	segments := map[state.Segment]bool{}
-	s.attachments.Survey(func(a state.Attachment) {
-		if !a.IsLive() || s.attachments.IsReplaced(a) {
-			return
-		}
+	s.surveyCurrent(func(a state.Attachment) {
 		segments[a.Segment()] = true
 		for _, f := range finding.WithoutConsequences(assess.Recorded(s.recordOf(a))) {
 			f.Subject = s.subjectOf(a) // A fault of a segment or network counts once for each attachment that it affects.
@@ -45,6 +42,15 @@ func (s *Server) listFindings() []finding.Finding {
 		all = append(all, assess.OfUnreadyDaemon(s.cfg.NodeName, err))
 	}
 	return append(all, leaserules.OfFailedStarts(s.starts.List())...)
+}
+
+// surveyCurrent visits the live attachments that no newer sandbox has replaced.
+func (s *Server) surveyCurrent(visit func(state.Attachment)) {
+	s.attachments.Survey(func(a state.Attachment) {
+		if a.IsLive() && !s.attachments.IsReplaced(a) {
+			visit(a)
+		}
+	})
 }
 
 func (s *Server) startsWithoutLease(on state.Segment) []leaserules.FailedStart {
@@ -69,8 +75,8 @@ func (s *Server) ignoringServer(on state.Segment) (server netip.Addr) {
 // countUnleased counts the workloads on a segment that can't start or work for lack of a lease.
 func (s *Server) countUnleased(on state.Segment) (count int) {
 	count = len(s.startsWithoutLease(on))
-	s.attachments.Survey(func(a state.Attachment) {
-		if a.IsLive() && a.Segment() == on && assess.LacksLease(s.recordOf(a)) {
+	s.surveyCurrent(func(a state.Attachment) {
+		if a.Segment() == on && assess.LacksLease(s.recordOf(a)) {
 			count++
 		}
 	})
