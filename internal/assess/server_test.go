@@ -117,3 +117,16 @@ func TestNetworkOfAnotherType(t *testing.T) {
 		t.Errorf("a daemon that runs is blamed: %+v", r.Row())
 	}
 }
+
+func TestAddNamesThePoolUnlessTheServerHasStopped(t *testing.T) {
+	for want, add := range map[string]UnansweredAdd{
+		"server-down wrong-vlan no-address":  {},
+		"server-down no-address dhcp-filter": {HasLeases: true, SiteAnswers: true},
+		"server-down dhcp-filter":            {HasLeases: true, SiteAnswers: true, HasServerStopped: true},
+	} {
+		add.Conf = &podnet.NetConf{}
+		if got := causeNamesOf(OfUnansweredAdd(add)); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

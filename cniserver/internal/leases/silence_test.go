@@ -37,7 +37,7 @@ func TestExplainSilence(t *testing.T) {
 		verdict sitereport.Verdict
 		reason  string
 	}{
-		"(3) " + finding.SwitchPort.Text:                 {fresh, sitereport.Unknown, ""},
+		"(3) " + finding.SwitchPort.Text + "; first check that the DHCP server is running": {fresh, sitereport.Unknown, ""},
 		"(1) " + finding.ServerDown.Text:                 {restarted, sitereport.Reachable, ""},
 		"ipam.provide":                                   {vm, sitereport.Unknown, ""},
 		"don't reach the site either":                    {restarted, sitereport.Unreachable, podevent.SiteUnreachable},
