@@ -18,10 +18,9 @@ import (
 
 // withLeaseCause adds the cause of unanswered requests, as far as one entry or a trace's survey shows it.
 func (a *attachment) withLeaseCause(f finding.Finding, p entryproblem.Problem) finding.Finding {
-	isRefused := p.DHCP.Refusal.Server.IsValid() && p.DHCP.Refusal.Server == p.DHCP.Server
 	origin, isConsequence := a.originOf(f)
 	isBypassed := origin.Reason == podevent.GatewaySilent && p.DHCP.ServerTest == entryproblem.ServerAnswers
-	if isConsequence && !isRefused && !isBypassed {
+	if isConsequence && !isRefusedByOwnServer(p) && !isBypassed {
 		f.Observations = append(f.Observations, finding.Observation{Text: "that follows from " + origin.Reason})
 		f.Causes = origin.Causes
 		f.Remedies = origin.Remedies
@@ -38,6 +37,10 @@ func (a *attachment) withLeaseCause(f finding.Finding, p entryproblem.Problem) f
 		f.Remedies[0].Text += "; " + a.afterRepair()
 	}
 	return f
+}
+
+func isRefusedByOwnServer(p entryproblem.Problem) bool {
+	return p.DHCP.Refusal.Server.IsValid() && p.DHCP.Refusal.Server == p.DHCP.Server
 }
 
 // surveyConfirms reports whether a trace has just found the site answering, but no DHCP server. A server that has answered the
@@ -72,7 +75,7 @@ func (a *attachment) leaseCauses(p entryproblem.Problem) []finding.Candidate {
 	case a.entry.DHCP.StaticOnly && !p.DHCP.Address.Is6():
 		return []finding.Candidate{{Name: "static-network", Text: "ipam.ipv4 is static, so no DHCP server is expected",
 			Remedy: "configure a static address in the guest, or turn off its DHCP client on this NIC"}}
-	case p.DHCP.Refusal.Server.IsValid() && p.DHCP.Refusal.Server == p.DHCP.Server:
+	case isRefusedByOwnServer(p):
 		return []finding.Candidate{a.endingCause(p)}
 	case !leaserules.IsAboutDHCPClient(p): // The node has yet to record whether the server has answered.
 		return []finding.Candidate{finding.NoCandidate("check the DHCP server and the way to it, and " + a.checkServerLog(p))}

@@ -8,7 +8,6 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/propose"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
@@ -73,7 +72,7 @@ func (n networkNode) explainSilentNeighbor() Result {
 	case network.IPv6Only && network.hasStaticRanges():
 		return unknown("no router or DHCPv6 server answers on any checked node, so only static addresses can work")
 	case network.isLayer2() && network.served > 0:
-		return unknown("%s answers no ARP probe on any checked node, but the DHCP server is reached through the active gateway node", network.neighbor()).withRemedies(propose.Step(nameAnotherHost))
+		return unknown("%s answers no ARP probe on any checked node, but the DHCP server is reached through the active gateway node", network.neighbor()).advise(nameAnotherHost)
 	}
 	r := failed(podevent.NextHopSilent, "%s, on any checked node", silence).causedBy(finding.Candidate{Name: finding.HostDown.Name, Text: "that host is down, or has another address", Remedy: checkHost}, noVLAN)
 	return r.withImpact(finding.AtRisk)

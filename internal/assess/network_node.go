@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/propose"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/siterules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
@@ -115,7 +114,7 @@ func (n networkNode) checkMapping() NetworkCheck {
 	case n.needsNoVLAN():
 		return notGatewayNode()
 	case n.Answer.MappingError != "":
-		return lookAtMapping(n.pod).withRemedies(propose.Step("leave the node out with --selector, if it isn't meant to have the network")).showing("none")
+		return lookAtMapping(n.pod).advise("leave the node out with --selector, if it isn't meant to have the network").showing("none")
 	case n.Answer.Bridge == "":
 		return olderDaemon()
 	}

@@ -9,7 +9,6 @@ import (
 	"slices"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/propose"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
@@ -107,7 +106,7 @@ func (n networkNode) checkSilence() Result {
 	case mayHaveNoServer, f.others.holder != nil:
 		return unknown("not checked: no DHCP server answers unknown clients, and the node knows no other host on the VLAN").advise(nameAHost)
 	}
-	return n.network.weigh(r).withRemedies(propose.Step("if the server ignores unknown clients, name a host on the VLAN with --gateway"))
+	return n.network.weigh(r).advise("if the server ignores unknown clients, name a host on the VLAN with --gateway")
 }
 
 func (c *comparedNetwork) ignoresHolder() bool {

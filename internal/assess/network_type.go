@@ -32,7 +32,7 @@ func wrongType(e evidence.Evidence) Result {
 	e.PluginType = otherType(e)
 	r := failed(podevent.WrongPluginType, "NetworkAttachmentDefinition %s has type %.64q, but this installation serves %q", podnet.NADName(e.NADKey), e.PluginType, served)
 	if e.NADOwner != "" {
-		return r.withRemedies(propose.Step(fmt.Sprintf("use a NAD of type %q instead of ClusterUserDefinedNetwork %s, unless another program is meant to serve it", served, e.NADOwner)))
+		return r.advise(fmt.Sprintf("use a NAD of type %q instead of ClusterUserDefinedNetwork %s, unless another program is meant to serve it", served, e.NADOwner))
 	}
 	text := fmt.Sprintf("change the NAD's type to %q, unless another program is meant to serve it", served)
 	return r.withRemedies(propose.ChangePluginType.With(text, propose.NetworkPatches(e, map[string]any{"type": served})...))

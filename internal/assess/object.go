@@ -42,7 +42,7 @@ func (a *attachment) objectResults() (results []Result) {
 		if closed := directionsClosedBy(p, a.Controller.Policies); len(closed) > 0 {
 			r = r.withImpact(finding.Outage).alsoSeen("it selects this pod, and no other policy allows any %s", strings.Join(closed, " or "))
 		}
-		results = append(results, r.withRemedies(finding.Remedy{Text: objectRemedy(p, podnet.NADName(a.NADKey))}))
+		results = append(results, r.advise(objectRemedy(p, podnet.NADName(a.NADKey))))
 	}
 	return results
 }

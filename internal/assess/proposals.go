@@ -55,7 +55,7 @@ func (a *attachment) withMissingGrant(r Result) Result {
 		return r
 	}
 	if len(owners.Free(addrs)) < len(addrs) {
-		return r.withRemedies(propose.Step(droprules.UncheckedOnSegment))
+		return r.advise(droprules.UncheckedOnSegment)
 	}
 	return r.withRemedies(g.Grant(propose.GrantRequest, "grant what the pod asks for, after checking that no address of it is in the DHCP pool", proposal))
 }

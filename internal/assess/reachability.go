@@ -5,7 +5,6 @@ package assess
 
 import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/propose"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/siterules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
@@ -75,7 +74,7 @@ func (a *attachment) unconfirmed(format string, args ...any) Result {
 		next = "ping the workload from a host at the site; to compare the nodes, name a host on the VLAN: kubectl ovn-dhcp trace network " +
 			plaintext.Argument(podnet.NADName(a.NADKey), "NAME") + " --gateway ADDRESS"
 	}
-	return unknown(format, args...).withRemedies(propose.Step(next))
+	return unknown(format, args...).advise(next)
 }
 
 // answeringHost says who has answered whom.

@@ -78,7 +78,7 @@ func (s Surroundings) blockingPolicies(pod *corev1.Pod) (findings []finding.Find
 		}
 		r := Result{Finding: OfObject(p)}.withImpact(finding.Outage)
 		r = r.alsoSeen("it selects pod %s, and no other policy allows any %s", pod.Name, strings.Join(closed, " or "))
-		findings = append(findings, r.withRemedies(finding.Remedy{Text: objectRemedy(p, p.Network)}).Finding)
+		findings = append(findings, r.advise(objectRemedy(p, p.Network)).Finding)
 	}
 	return findings
 }

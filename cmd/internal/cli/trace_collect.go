@@ -45,8 +45,7 @@ func collectCurrent(ctx context.Context, from cluster, d daemons, pod *corev1.Po
 // needSamePort reports whether two versions of a pod have the same MAC and IP addresses on a network.
 func needSamePort(before, after *corev1.Pod, key string) bool {
 	addresses := func(pod *corev1.Pod) (string, portaddr.List) {
-		networks, _ := podnet.AnnotationKeyOf(pod).Networks(pod) // The trace reports an annotation that can't be read.
-		entry, _, _ := networks.Entry(key)
+		entry, _, _ := podnet.AnnotationKeyOf(pod).Entry(pod, key) // The trace reports an annotation that can't be read.
 		return entry.MAC.String(), portaddr.OfPort(entry, podnet.VMName(pod) != "")
 	}
 	macBefore, listBefore := addresses(before)

@@ -28,7 +28,7 @@ type Case struct {
 	Owners propose.AddressOwners
 }
 
-// A Explanation says why frames are dropped, and what makes the traffic pass.
+// An Explanation says why frames are dropped, and what makes the traffic pass.
 type Explanation struct {
 	Cause    string
 	Remedies []finding.Remedy

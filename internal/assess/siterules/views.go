@@ -42,13 +42,15 @@ func NewViews(now time.Time, confOf func(nad string) *podnet.NetConf) Views {
 func (views Views) Add(pod *corev1.Pod) {
 	key := podnet.AnnotationKeyOf(pod)
 	networks, _ := key.Networks(pod) // An unreadable annotation or entry says nothing.
+	problems := entryproblem.Node.Read(key.Value(pod))
+	reports := sitereport.ReportsIn(key.Value(pod))
 	for _, nadKey := range networks.Keys() {
 		e, _, _ := networks.Entry(nadKey)
-		if p, isSilent := silenceIn(pod, nadKey); isSilent {
+		if p, isSilent := silenceIn(problems[nadKey]); isSilent {
 			views.note(nadKey, p.SilentPeer, pod.Spec.NodeName, false)
 			continue
 		}
-		report := sitereport.ReportIn(key.Value(pod), nadKey)
+		report := reports.Of(nadKey)
 		isInUse := e.DHCP.State == podnet.StateBound || e.Adoption.Gateway().IsValid() // An idle NIC doesn't miss its gateway.
 		if report.Verdict == sitereport.Reachable && !report.NeverAnswered && isInUse {
 			views.note(nadKey, cmp.Or(e.Adoption.Gateway(), cmp.Or(e.Gateways...)), pod.Spec.NodeName, true)
@@ -82,8 +84,7 @@ func (views Views) of(nadKey string, gateway netip.Addr) (byNode map[string]bool
 }
 
 // silenceIn returns an entry's problem about a silent peer. That of an older daemon doesn't name the peer.
-func silenceIn(pod *corev1.Pod, nadKey string) (entryproblem.Problem, bool) {
-	report := entryproblem.Node.Read(podnet.AnnotationKeyOf(pod).Value(pod))[nadKey]
+func silenceIn(report entryproblem.Report) (entryproblem.Problem, bool) {
 	for _, p := range entryproblem.Trim(report.Problems) {
 		if p.SilentPeer.IsValid() || p.Reason == podevent.GatewaySilent {
 			return p, true
@@ -98,7 +99,7 @@ func Narrowed(pod *corev1.Pod, nadKey string, findings []finding.Finding, read f
 	if len(findings) == 0 {
 		return findings
 	}
-	p, _ := silenceIn(pod, nadKey)
+	p, _ := silenceIn(entryproblem.Node.Read(podnet.AnnotationKeyOf(pod).Value(pod))[nadKey])
 	j, _ := JudgementIn(p)
 	if p.SilentSince.IsZero() || !j.MayBe(finding.GatewayDown) && !j.MayBe(finding.Tunnel) {
 		return findings
