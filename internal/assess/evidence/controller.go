@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/granttext"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/dependency"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 )
 
@@ -25,6 +26,8 @@ type GrantReview struct {
 
 // Controller is what the controller knows. Its errors are texts, "" for none.
 type Controller struct {
+	// Dependencies is nil if the daemon is of a version that doesn't say.
+	Dependencies dependency.States `json:"dependencies,omitempty"`
 	// NorthboundError and SouthboundError say why a database can't be reached.
 	NorthboundError string `json:"northboundError,omitempty"`
 	SouthboundError string `json:"southboundError,omitempty"`

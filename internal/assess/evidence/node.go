@@ -10,11 +10,14 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/uplink"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/dependency"
 )
 
 // Node is what the daemon of the pod's node knows. Its errors are texts, "" for none.
 type Node struct {
 	Name string `json:"name"`
+	// Dependencies is nil if the daemon is of a version that doesn't say.
+	Dependencies dependency.States `json:"dependencies,omitempty"`
 	// Unprivileged says which privileges the daemon lacks to attach pods.
 	Unprivileged string `json:"unprivileged,omitempty"`
 	// PluginError says why the container runtime doesn't find the CNI plugin.

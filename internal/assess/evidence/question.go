@@ -67,6 +67,13 @@ type Question struct {
 	Network *NetworkQuestion `json:"network,omitempty"`
 	// Audit is set if the question is that of the audit command. The answer then has only its field Audit.
 	Audit *AuditQuestion `json:"audit,omitempty"`
+	// OnlyDependencies asks for nothing but the field Dependencies, which the daemon answers from memory.
+	OnlyDependencies bool `json:"onlyDependencies,omitempty"`
+}
+
+// DependenciesQuestion asks either daemon for its dependencies. An older daemon sends no frame to answer it.
+func DependenciesQuestion() Question {
+	return Question{Namespace: NoPod, Pod: NoPod, NADKey: NoPod + "/" + NoPod, OnlyDependencies: true}
 }
 
 // Overlay is what the daemons need to know about a layer2 network.

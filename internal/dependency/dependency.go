@@ -1,0 +1,104 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Package dependency keeps the list of what a daemon depends on, with the last success and the last error of each.
+// The daemon's work feeds the list. Readiness, a metric, the ADD's error and the commands show it, and nothing else acts on it.
+package dependency
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// Name names a dependency in /readyz, in the metric and in the daemons' answers.
+type Name string
+
+// These are the dependencies.
+const (
+	APIRead        Name = "api-read"  // or the directory of objects
+	Node           Name = "node"      // the node daemon's Node, or a Node in the controller's zone
+	APIWrite       Name = "api-write" // or the directory of objects
+	Northbound     Name = "northbound"
+	Southbound     Name = "southbound"
+	Northd         Name = "ovn-northd"
+	OVSDatabase    Name = "ovs-database"
+	VSwitchd       Name = "ovs-vswitchd"
+	OVNController  Name = "ovn-controller" // runs, and is connected to the southbound database
+	Chassis        Name = "chassis"
+	StateDirectory Name = "state-directory"
+)
+
+// kind describes a dependency.
+type kind struct {
+	name    Name
+	problem string
+	// grace is how long an error must last to count, so that an ordinary restart of the dependency doesn't.
+	grace time.Duration
+}
+
+// kinds has each dependency before those that may fail because of it.
+var kinds = []kind{
+	{APIRead, "can't read the Kubernetes objects", time.Minute},
+	{Node, "has no Node", 20 * time.Second},
+	{APIWrite, "can't write the Kubernetes objects", time.Minute},
+	{Northbound, "can't use OVN's northbound database", 0},
+	{Southbound, "can't use OVN's southbound database", 30 * time.Second},
+	{Northd, "has no working ovn-northd", time.Minute},
+	{OVSDatabase, "can't use the database of Open vSwitch", 0},
+	{VSwitchd, "has no working ovs-vswitchd", 30 * time.Second},
+	{OVNController, "has no working ovn-controller", 30 * time.Second},
+	{Chassis, "has no usable chassis", 30 * time.Second},
+	{StateDirectory, "can't write its state directory", 0},
+}
+
+// Problem returns what a daemon suffers while the dependency fails, as the rest of a sentence about that daemon.
+func (n Name) Problem() string {
+	for _, k := range kinds {
+		if k.name == n {
+			return k.problem
+		}
+	}
+	return "can't use " + string(n) // A newer daemon may have further dependencies.
+}
+
+// State is what a daemon knows about a dependency.
+type State struct {
+	Name Name `json:"name"`
+	// Failing says that the present error has lasted too long for an ordinary restart. The daemon is then not ready.
+	Failing bool `json:"failing,omitempty"`
+	// Since is when the present error began. It is zero while the dependency works.
+	Since       time.Time `json:"since,omitzero"`
+	LastSuccess time.Time `json:"lastSuccess,omitzero"`
+	// LastError stays after a repair. It may quote other programs.
+	LastError     string    `json:"lastError,omitempty"`
+	LastErrorTime time.Time `json:"lastErrorTime,omitzero"`
+}
+
+// States has causes before their consequences. It lacks the dependencies that the daemon has not used.
+type States []State
+
+// Failing returns the dependencies that make the daemon unready.
+func (all States) Failing() States {
+	return slices.DeleteFunc(slices.Clone(all), func(s State) bool { return !s.Failing })
+}
+
+// InError returns the dependencies that have an error now, however new it is.
+func (all States) InError() States {
+	return slices.DeleteFunc(slices.Clone(all), func(s State) bool { return s.Since.IsZero() })
+}
+
+// Only returns the dependencies that have one of the names.
+func (all States) Only(names ...Name) States {
+	return slices.DeleteFunc(slices.Clone(all), func(s State) bool { return !slices.Contains(names, s.Name) })
+}
+
+// Err returns the errors of the failing dependencies, or nil.
+func (all States) Err() error {
+	var errs []error
+	for _, s := range all.Failing() {
+		errs = append(errs, fmt.Errorf("%s: %s", s.Name.Problem(), s.LastError))
+	}
+	return errors.Join(errs...)
+}
