@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"regexp"
+	"strings"
 	"unicode"
 	"unicode/utf16"
 )
@@ -18,7 +19,8 @@ var jsonString = regexp.MustCompile(`"(?:[^"\\]|\\.)*"`)
 
 // JSON makes the output of encoding/json safe for a terminal. That package leaves DEL, the C1 controls and
 // bidirectional overrides as they are, and JSON escapes them. A program reads the same values as before, except that
-// strings of more than 4,096 bytes are shortened.
+// strings of more than 4,096 bytes are shortened. One that holds a JSON object stays whole: it is a configuration or an
+// annotation in a patch, which a program may apply.
 func JSON(document []byte) []byte {
 	return rewrite(document, func(out []byte, r rune) []byte {
 		for _, unit := range utf16.AppendRune(nil, r) {
@@ -51,6 +53,9 @@ func rewrite(document []byte, escape func(out []byte, r rune) []byte) []byte {
 func shortenLiteral(literal []byte) []byte {
 	var value string
 	if len(literal) <= maxString || json.Unmarshal(literal, &value) != nil {
+		return literal
+	}
+	if strings.HasPrefix(value, "{") && json.Valid([]byte(value)) {
 		return literal
 	}
 	short, _ := json.Marshal(Shorten(value, maxString)) // a string can't fail to marshal

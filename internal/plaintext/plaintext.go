@@ -45,12 +45,25 @@ func Escape(text string) string {
 }
 
 // Shorten returns a text with a length of at most limit bytes, which must be 3 or more. It leaves out the middle,
-// because a message names its subject first and the reason last, with the offending value between them.
+// because a message names its subject first and the reason last, with the offending value between them. A command
+// stays whole, or is left out.
 func Shorten(text string, limit int) string {
 	if len(text) <= limit {
 		return text
 	}
 	room := limit - len(omission)
-	head, tail := text[:room-room/2], text[len(text)-room/2:]
-	return strings.ToValidUTF8(head, "") + omission + strings.ToValidUTF8(tail, "")
+	headEnd, _ := commandAround(text, room-room/2)
+	_, tailStart := commandAround(text, len(text)-room/2)
+	return strings.ToValidUTF8(text[:headEnd], "") + omission + strings.ToValidUTF8(text[tailStart:], "")
+}
+
+// CutEnd returns the Line of a text without what exceeds a width in characters. A command stays whole, or is left out.
+func CutEnd(text string, width int) string {
+	text = Line(text)
+	runes := []rune(text)
+	if len(runes) <= width {
+		return text
+	}
+	end, _ := commandAround(text, len(string(runes[:width-1])))
+	return text[:end] + omission
 }

@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// plainName is short enough for a command to stay whole at the end of a shortened message.
+// plainName is short enough for a command to fit at the end of a shortened message.
 var plainName = regexp.MustCompile(`^\w[\w./-]{0,159}$`)
 
 // Argument returns a name for a command that is part of a message. It returns the placeholder instead if the name is long,
@@ -24,7 +24,7 @@ func Argument(name, placeholder string) string {
 func ShellLine(command []string) string {
 	quoted := make([]string, len(command))
 	for i, word := range command {
-		if quoted[i] = word; strings.Trim(word, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_=.") != "" {
+		if quoted[i] = word; word == "" || strings.Trim(word, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_=.") != "" {
 			quoted[i] = "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 		}
 	}

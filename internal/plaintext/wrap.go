@@ -9,13 +9,13 @@ import (
 )
 
 // Wrap returns a prefix and a text as lines of at most width characters. Further lines are indented by the length of the
-// prefix. The text is treated as by Line. A word that is too long stays whole.
+// prefix. The text is treated as by Line. A word or command that is too long stays whole.
 func Wrap(prefix, text string, width int) string {
 	indent := utf8.RuneCountInString(prefix)
 	var b strings.Builder
 	b.WriteString(prefix)
 	column := indent
-	for word := range strings.FieldsSeq(Line(text)) {
+	for _, word := range words(Line(text)) {
 		length := utf8.RuneCountInString(word)
 		switch {
 		case column == indent:

@@ -142,8 +142,9 @@ func find(ctx context.Context, from cluster, kind, namespace, name string) (foun
 		return nil, err
 	}
 	if found == nil {
-		return nil, fmt.Errorf("virtual machine %s/%s has %w; \"kubectl -n %[1]s get vm,vmi\" shows whether it exists and is started, "+
-			"and \"kubectl -n %[1]s describe vmi %[4]s\" shows why a started one has no pod", namespace, name, errNoLivePod, plaintext.Argument(name, "NAME"))
+		return nil, fmt.Errorf("virtual machine %s/%s has %w; \"kubectl -n %[5]s get vm,vmi\" shows whether it exists and is started, "+
+			"and \"kubectl -n %[5]s describe vmi %[4]s\" shows why a started one has no pod",
+			namespace, name, errNoLivePod, plaintext.Argument(name, "NAME"), plaintext.Argument(namespace, "NAMESPACE"))
 	}
 	if source, _ := podnet.AnnotationKeyOf(found).Elsewhere(found, all); source != nil {
 		return source, nil // it migrates to the newest
