@@ -235,6 +235,30 @@ func TestGrantForRefusedRequest(t *testing.T) {
 	wantRemedies(t, e, "", "has addresses of the cluster network")
 }
 
+func TestGrantNamesItsRisk(t *testing.T) {
+	addr := netip.MustParseAddr("10.1.192.9")
+	role := func(r podnet.ApplianceRole) podnet.Privileges {
+		return podnet.Privileges{Roles: []podnet.ApplianceRole{r}}
+	}
+	for want, p := range map[string]granttext.Proposal{
+		"can then give other hosts their addresses":  {Privileges: role(podnet.RoleDHCPServer)},
+		"can then request and release leases":        {Privileges: role(podnet.RoleDHCPRelay)},
+		"can then divert":                            {Privileges: role(podnet.RoleIPv6Router)},
+		"can then serve other hosts as Newer":        {Privileges: role("Newer")},
+		"can then receive the traffic":               {Gateways: []netip.Addr{addr}},
+		"can then pose as any host in 100.64.0.0/10": {Privileges: podnet.Privileges{RoutedPrefixes: []netip.Prefix{netip.MustParsePrefix("100.64.0.0/10")}}},
+		"can then take the traffic":                  {Privileges: podnet.Privileges{VirtualMACs: []string{"00:00:5e:00:01:01"}}},
+		"can then take further leases":               {Privileges: podnet.Privileges{Stations: 8}},
+		"is in the DHCP pool ---":                    {Addrs: []netip.Addr{addr}},
+	} {
+		e := healthy()
+		failing(e, evidence.StepAwaitGrant, "not granted")
+		e.Node.Holders = map[netip.Addr]string{addr: ""}
+		e.Controller.Proposal = &p
+		wantRemedies(t, e, "grant-request", want)
+	}
+}
+
 // TestOnlyTheCatalogueHasChanges keeps a remedy from evading the test that applies each one in the catalogue.
 func TestOnlyTheCatalogueHasChanges(t *testing.T) {
 	setsChanges := regexp.MustCompile(`\bChanges(:| =)`)

@@ -19,6 +19,7 @@ func (c Case) explainMissingRole(cause string, role podnet.ApplianceRole) Explan
 	remedies := []finding.Remedy{c.GrantPrivileges(propose.GrantRole, fmt.Sprintf("if that is its job, grant the role %s", role), privileges)}
 	if c.Evidence.NADOwner == "" { // A ClusterUserDefinedNetwork has no such setting.
 		text := `if you trust all workloads of the network, set "allowDHCPServer": true in the NetworkAttachmentDefinition, and ` + c.Restart()
+		text += " (risk: each of them can then give other hosts their addresses, gateway and DNS servers)"
 		remedies = append(remedies, propose.AllowDHCPServer.With(text, propose.NetworkPatches(c.Evidence, map[string]any{"allowDHCPServer": true})...))
 	}
 	return ExplainedBy(cause, "turn that service off on this interface", remedies...)

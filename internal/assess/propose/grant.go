@@ -39,7 +39,7 @@ func (g Grantee) Restart() string {
 	return "recreate the pod"
 }
 
-// Grant returns the remedy that applies a NetworkGrant.
+// Grant returns the remedy that applies a NetworkGrant. A tenant chooses what it asks for, so the text names the risk.
 func (g Grantee) Grant(kind remedyKind, text string, p granttext.Proposal) finding.Remedy {
 	p.Network = g.Network
 	p.Namespace = g.Evidence.Namespace
@@ -48,12 +48,15 @@ func (g Grantee) Grant(kind remedyKind, text string, p granttext.Proposal) findi
 	if len(placeholders) > 0 {
 		text += fmt.Sprintf(" (fill in %s first)", strings.Join(placeholders, " and "))
 	}
+	if risk := p.Risk(); risk != "" {
+		text += " (risk: " + risk + ")"
+	}
 	return kind.With(text, finding.Change{Object: object})
 }
 
 // GrantPrivileges returns the remedy that grants privileges, and has the workload ask for just these beside its present ones.
 func (g Grantee) GrantPrivileges(kind remedyKind, text string, privileges podnet.Privileges) finding.Remedy {
-	grant := g.Grant(kind, text+" to the whole namespace", granttext.Proposal{Privileges: privileges})
+	grant := g.Grant(kind, text, granttext.Proposal{Privileges: privileges})
 	return g.WithRequest(kind, grant, selection.ApplianceAnnotation, g.AnnotationFor(podnet.Appliance{Privileges: privileges}))
 }
 
