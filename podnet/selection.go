@@ -45,8 +45,12 @@ func ParseSelections(value, podNamespace string) ([]Selection, error) {
 	if value == "" {
 		return nil, nil
 	}
+	isJSON := strings.HasPrefix(value, "[")
+	if !isJSON && strings.ContainsAny(value, `[{":`) { // The error doesn't quote it, since it may have another plugin's secrets.
+		return nil, fmt.Errorf("annotation %s is neither a list of names nor a JSON list in [ ]", SelectionAnnotation)
+	}
 	var selections []Selection
-	if strings.HasPrefix(value, "[") {
+	if isJSON {
 		var elements []element
 		if err := json.Unmarshal([]byte(value), &elements); err != nil {
 			return nil, fmt.Errorf("annotation %s is not a JSON list of network selection elements: %w", SelectionAnnotation, jsonerr.Explain([]byte(value), err))

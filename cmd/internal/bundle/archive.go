@@ -35,12 +35,12 @@ func newArchive(w io.Writer) *archive {
 	return &archive{compressor: compressor, files: tar.NewWriter(compressor)}
 }
 
-// add adds a file with as much as could be read for it, and notes the failure if there was one. It escapes control characters,
-// since people will print the file, and guests and tenants have chosen parts of it.
+// add adds a file with as much as could be read for it, and notes the failure if there was one. It redacts each line, and escapes
+// control characters, since people will print the file, and guests and tenants have chosen parts of it.
 func (a *archive) add(name string, content []byte, failure error) {
 	var text strings.Builder
 	for line := range strings.Lines(string(content)) {
-		text.WriteString(plaintext.Escape(strings.TrimSuffix(line, "\n")))
+		text.WriteString(plaintext.Escape(redactLine(name, strings.TrimSuffix(line, "\n"))))
 		text.WriteString("\n")
 	}
 	a.mu.Lock()

@@ -71,9 +71,9 @@ func Write(ctx context.Context, w io.Writer, api *kube.User, o Options) (missing
 	parts := []Part{{"versions.txt", func(ctx context.Context) ([]byte, error) { return c.readVersions(ctx, kubernetes, daemons) }}}
 	parts = append(parts, o.Findings...)
 	for _, file := range objectFiles {
-		parts = append(parts, Part{"objects/" + file.name + ".yaml", func(ctx context.Context) ([]byte, error) { return c.readObjects(ctx, file) }})
+		parts = append(parts, Part{objectFolder + file.name + ".yaml", func(ctx context.Context) ([]byte, error) { return c.readObjects(ctx, file) }})
 	}
-	c.addAll(ctx, append(parts, c.daemonParts(daemons)...))
+	c.addAll(ctx, append(parts, c.daemonParts(daemons, c.wantedNodes(ctx))...))
 	return c.archive.close()
 }
 

@@ -31,8 +31,20 @@ func (c *collector) daemonPods(ctx context.Context) ([]*corev1.Pod, error) {
 	return found, err
 }
 
+// wantedNodes returns the names of the nodes whose dumps belong into the bundle.
+func (c *collector) wantedNodes(ctx context.Context) []string {
+	if len(c.Nodes) > 0 {
+		return c.Nodes
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	names, _ := c.api.Names(ctx, "nodes") // The file with the Nodes notes that they can't be read.
+	return names
+}
+
 // daemonParts returns the logs and dumps of the daemons. A controller that serves the whole cluster counts for every node.
-func (c *collector) daemonParts(pods []*corev1.Pod) []Part {
+// It notes those of the wanted nodes that have no daemon.
+func (c *collector) daemonParts(pods []*corev1.Pod, wantedNodes []string) []Part {
 	var parts []Part
 	dumpers := map[string][]*corev1.Pod{}
 	for _, pod := range pods {
@@ -48,9 +60,9 @@ func (c *collector) daemonParts(pods []*corev1.Pod) []Part {
 	for file, pods := range dumpers {
 		parts = append(parts, Part{file, func(ctx context.Context) ([]byte, error) { return c.dump(ctx, pods) }})
 	}
-	for _, node := range c.Nodes {
+	for _, node := range wantedNodes {
 		if dumpers[nodeFile(node)] == nil && len(pods) > 0 {
-			c.archive.add(nodeFile(node), nil, errors.New("no node of this name has a pod of the node daemon"))
+			c.archive.add(nodeFile(node), nil, errors.New("no pod of the node daemon is on node "+node))
 		}
 	}
 	return parts

@@ -44,7 +44,7 @@ func TestDaemonParts(t *testing.T) {
 		crashing, daemonPod(kube.NodeApp, "DaemonSet", "n2"),
 		daemonPod(kube.ControllerApp, "DaemonSet", "n1"), daemonPod(kube.ControllerApp, "DaemonSet", "n2"),
 		daemonPod(kube.ControllerApp, "ReplicaSet", "n2"), daemonPod(kube.ControllerApp, "ReplicaSet", "n3"),
-	}) {
+	}, c.Nodes) {
 		files = append(files, part.File)
 	}
 	slices.Sort(files)

@@ -25,11 +25,15 @@ import (
 // product begins the names of the daemons, and is the domain of their labels and annotations.
 const product = "ovn-dhcp-ipam"
 
+const objectFolder = "objects/"
+
 // scope says in which namespace a bundle looks for the objects of a resource.
 type scope int
 
 const (
 	withWorkloads scope = iota
+	// usedByWorkloads adds the NADs of other namespaces that the pods use.
+	usedByWorkloads
 	withDaemons
 	clusterWide
 )
@@ -88,7 +92,7 @@ var objectFiles = []objectFile{
 	{"clusteruserdefinednetworks", clusterWide, resource("k8s.ovn.org", "clusteruserdefinednetworks", "v1"), whole, nil},
 	{"userdefinednetworks", withWorkloads, resource("k8s.ovn.org", "userdefinednetworks", "v1"), whole, nil},
 	{"networkqoses", withWorkloads, resource("k8s.ovn.org", "networkqoses", "v1alpha1"), whole, nil},
-	{"network-attachment-definitions", withWorkloads, resource("k8s.cni.cncf.io", "network-attachment-definitions", "v1"), nil, nil},
+	{"network-attachment-definitions", usedByWorkloads, resource("k8s.cni.cncf.io", "network-attachment-definitions", "v1"), nil, nil},
 	{"multi-networkpolicies", withWorkloads, resource("k8s.cni.cncf.io", "multi-networkpolicies", "v1beta2", "v1beta1"), whole, nil},
 	{"pods", withWorkloads, resource("", "pods", "v1"), podFields, mayBeAttached},
 	{"virtualmachineinstances", withWorkloads, resource("kubevirt.io", "virtualmachineinstances", "v1"), instanceFields, nil},
@@ -131,7 +135,7 @@ func isOurEvent(event *unstructured.Unstructured) bool {
 
 // readObjects returns the redacted objects of a file as YAML documents. A resource that the cluster doesn't serve has none.
 func (c *collector) readObjects(ctx context.Context, file objectFile) ([]byte, error) {
-	namespace := map[scope]string{withWorkloads: c.Namespace, withDaemons: c.DaemonNamespace}[file.scope]
+	namespace := map[scope]string{withWorkloads: c.Namespace, usedByWorkloads: c.Namespace, withDaemons: c.DaemonNamespace}[file.scope]
 	var documents bytes.Buffer
 	var unencoded error
 	add := func(object *unstructured.Unstructured) {
@@ -145,9 +149,13 @@ func (c *collector) readObjects(ctx context.Context, file objectFile) ([]byte, e
 	}
 	for _, version := range file.versions {
 		err := c.api.EachOfResource(ctx, version, namespace, add)
-		if !apierrors.IsNotFound(err) {
-			return documents.Bytes(), errors.Join(err, unencoded)
+		if apierrors.IsNotFound(err) {
+			continue
 		}
+		if file.scope == usedByWorkloads && namespace != "" {
+			err = errors.Join(err, c.eachSharedNAD(ctx, add))
+		}
+		return documents.Bytes(), errors.Join(err, unencoded)
 	}
 	return nil, nil
 }

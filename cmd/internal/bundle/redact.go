@@ -6,6 +6,7 @@ package bundle
 import (
 	"encoding/json"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -38,9 +39,11 @@ func redact(object *unstructured.Unstructured, paths []string) map[string]any {
 	kept := unstructured.Unstructured{Object: keep(object.Object, slices.Concat(commonFields, paths)).(map[string]any)}
 	annotations := object.GetAnnotations()
 	maps.DeleteFunc(annotations, func(key, _ string) bool { return !isNetworkAnnotation(key) })
-	for _, key := range []string{podnet.SelectionAnnotation, selection.DefaultNetworkAnnotation} {
-		if value, ok := annotations[key]; ok {
+	for key, value := range annotations {
+		if key == podnet.SelectionAnnotation || key == selection.DefaultNetworkAnnotation {
 			annotations[key] = withoutPluginArguments(value)
+		} else {
+			annotations[key] = withoutQuotation(value)
 		}
 	}
 	if len(annotations) > 0 {
@@ -56,7 +59,7 @@ func redact(object *unstructured.Unstructured, paths []string) map[string]any {
 // keep returns the parts of a JSON value that are at some paths. A path that meets a list goes on in each element.
 func keep(value any, paths []string) any {
 	if slices.Contains(paths, "") {
-		return value
+		return withoutQuotations(value)
 	}
 	switch value := value.(type) {
 	case []any:
@@ -94,9 +97,13 @@ func isNetworkAnnotation(key string) bool {
 
 const notJSON = "(left out, because it is not the expected JSON)"
 
-// withoutPluginArguments removes the cni-args of a network selection that are meant for other plugins.
+// listOfNames matches the short form of a network selection.
+var listOfNames = regexp.MustCompile(`^[\w\s,./@-]*$`)
+
+// withoutPluginArguments removes the values in a network selection that are meant for other plugins. An unknown field may be
+// a misspelled cni-args.
 func withoutPluginArguments(value string) string {
-	if !strings.ContainsAny(value, `[{"`) { // It is a list of names.
+	if listOfNames.MatchString(value) {
 		return value
 	}
 	var elements []map[string]any
@@ -105,8 +112,10 @@ func withoutPluginArguments(value string) string {
 	}
 	for _, element := range elements {
 		for key, arguments := range element {
-			if strings.EqualFold(key, "cni-args") {
+			if strings.EqualFold(key, "cni-args") || !selection.IsKnownField(key) {
 				element[key] = keep(arguments, []string{"ips"})
+			} else {
+				element[key] = withoutQuotations(arguments)
 			}
 		}
 	}
@@ -131,7 +140,10 @@ func redactPlugin(config map[string]any) map[string]any {
 	isOVN := config["type"] == wire.OVNKubernetes || config["type"] == installation.BesidePluginType || config["netAttachDefName"] != nil
 	plugins, isList := config["plugins"].([]any)
 	if isOVN && !isList && (ipam == "dhcp" || config["ipam"] == nil) {
-		return config
+		if arguments, ok := config["args"]; ok { // Multus merges cni-args with these.
+			config["args"] = keep(arguments, []string{"cni.ips"})
+		}
+		return withoutQuotations(config).(map[string]any)
 	}
 	kept := keep(config, []string{"cniVersion", "name", "type", "ipam.type"}).(map[string]any)
 	if !isList {

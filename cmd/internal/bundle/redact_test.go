@@ -49,6 +49,7 @@ spec:
 		`{kind: NetworkAttachmentDefinition, spec: {config: '{"type": "ovn-dhcp", "topology": "kept", "ipam": {"type": "dhcp", "ipv6": "kept"}}'}}`,
 		`{kind: NetworkAttachmentDefinition, spec: {config: '{"type": "ovn-dhcp", "ipam": {"type": "kept", "etcd_password": "hush"}}'}}`,
 		`{kind: NetworkAttachmentDefinition, spec: {config: '{"plugins": [{"type": "ovn-dhcp", "mtu": "kept"}, {"type": "kept", "key": "hush"}, "hush"]}'}}`,
+		`{kind: NetworkAttachmentDefinition, spec: {config: '{"type": "ovn-dhcp", "apiToken": "hush", "args": {"cni": {"pin": "hush", "ips": ["kept"]}}}'}}`,
 		`{kind: NetworkAttachmentDefinition, spec: {config: '{"key": "hush",}'}}`,
 	},
 	"events": {
@@ -71,6 +72,27 @@ func TestRedact(t *testing.T) {
 			}
 			if strings.Contains(got, "hush") || strings.Count(got, "kept") != strings.Count(manifest, "kept") {
 				t.Errorf("%s\nbecomes\n%s", manifest, got)
+			}
+		}
+	}
+}
+
+func TestRedactLine(t *testing.T) {
+	for _, text := range []string{
+		`kept: {"args": {"pin": "hush"}, "cniVersion": "1.0.0"}`,
+		`err="kept: \"cni-args\":{\"pin\":\"hush\"}"`,
+		"kept: mismatch @ 'name: lan\ncni-args:\n  pin: hush'",
+		`kept: GET /pools?token=hush`,
+		`unknown field "cni_args": did you mean "cni-args"? kept`,
+		`field cni-args.ips: kept; read the token: kept; pod shop/top-secret: kept; cniVersion: kept`,
+	} {
+		document := redactLine("findings/status.json", encode([]string{text, "next"}))
+		if !json.Valid([]byte(document)) || !strings.Contains(document, "next") {
+			t.Errorf("%s breaks the document: %s", text, document)
+		}
+		for _, got := range []string{document, redactLine("logs/node.log", text), redactLine(MissingFile, text)} {
+			if strings.Contains(got, "hush") || strings.Count(got, "kept") != strings.Count(text, "kept") {
+				t.Errorf("%s\nbecomes\n%s", text, got)
 			}
 		}
 	}

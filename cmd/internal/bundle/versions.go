@@ -17,7 +17,7 @@ import (
 )
 
 // neighbors are parts of the names of those DaemonSets whose images show the versions of OVN-Kubernetes, Kube-OVN, Open
-// vSwitch, Multus and KubeVirt.
+// vSwitch, Multus and KubeVirt. A tenant can use such a name too, so the list has the namespaces.
 var neighbors = []string{"ovnkube", "kube-ovn", "ovs-", "multus", "virt-handler"}
 
 // readVersions lists the versions of the plugin and of Kubernetes, and the images of the daemons and their neighbors.
@@ -33,7 +33,7 @@ func (c *collector) readVersions(ctx context.Context, kubernetes string, daemons
 		containers, _, _ := unstructured.NestedSlice(set.Object, "spec", "template", "spec", "containers")
 		for _, container := range containers {
 			fields, _ := container.(map[string]any)
-			images.Insert(fmt.Sprintf("%s: %v", set.GetName(), fields["image"]))
+			images.Insert(fmt.Sprintf("%s/%s: %v", set.GetNamespace(), set.GetName(), fields["image"]))
 		}
 	})
 	return fmt.Appendf(nil, "kubectl plugin: %s\nKubernetes: %s\n%s", c.Version, kubernetes, strings.Join(sets.List(images), "\n")), err

@@ -24,6 +24,11 @@ var knownFields = []string{
 	"portMappings", "bandwidth", "infiniband-guid", "deviceID", "ipam-claim-reference",
 }
 
+// IsKnownField reports whether Multus reads a field of an element.
+func IsKnownField(name string) bool {
+	return slices.ContainsFunc(knownFields, func(known string) bool { return strings.EqualFold(known, name) })
+}
+
 // synonyms maps the names that other APIs use, in lower case, to the corresponding known fields.
 var synonyms = map[string]string{
 	"ip": "ips", "ipaddress": "ips", "ipaddresses": "ips", "ip_address": "ips", "ip_addresses": "ips", "address": "ips", "addresses": "ips",
