@@ -143,7 +143,7 @@ func Of(pod *corev1.Pod, served func(nad string) bool, reported Problems) []Atta
 	describe := func(key string, e podnet.Entry, err error) Attachment {
 		record := assess.RecordOf(pod, key, e)
 		record.EntryError = err
-		record.Events = reported.byPod[podnet.UID(pod)]
+		record.Events = assess.EventsIn(pod.Namespace, reported.byPod[podnet.UID(pod)])
 		return newAttachment(record)
 	}
 	var out []Attachment

@@ -18,14 +18,16 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// Event is what is kept of a warning on a pod.
+// Event is what is kept of a warning on a pod. The users of its namespace can write one with any source, reason and UID. So it
+// counts only in that namespace, and its finding is about the pod, even if the reason is usually about a node or network.
 type Event struct {
 	Reason, Message string
 	Time            time.Time
 
-	origin  origin
-	network string // the one that the node daemon has named
-	facts   string // the Event's podevent.FactsAnnotation
+	namespace string // empty unless it is from the Kubernetes API
+	origin    origin
+	network   string // the one that the node daemon has named
+	facts     string // the Event's podevent.FactsAnnotation
 }
 
 // origin says who has created an Event, and so how far it tells the present state.
@@ -53,11 +55,19 @@ func EventOf(e *corev1.Event) Event {
 	if e.Reason == podevent.FailedCreatePodSandBox {
 		message = shortCopy(sandboxError(e.Message), maxSandboxError)
 	}
-	kept := Event{Reason: e.Reason, Message: message, Time: e.LastTimestamp.UTC(), origin: originOf(e), network: networkOfEvent(e, message)}
+	kept := Event{
+		Reason: plaintext.Argument(e.Reason, "Unknown"), Message: message, Time: e.LastTimestamp.UTC(),
+		namespace: e.Namespace, origin: originOf(e), network: networkOfEvent(e, message),
+	}
 	if facts := e.Annotations[podevent.FactsAnnotation]; len(facts) <= maxEventFacts {
 		kept.facts = facts
 	}
 	return kept
+}
+
+// EventsIn returns the Events that count for the pods of a namespace.
+func EventsIn(namespace string, events []Event) []Event {
+	return slices.DeleteFunc(slices.Clone(events), func(e Event) bool { return e.namespace != "" && e.namespace != namespace })
 }
 
 // shortCopy copies a text, so that the memory of the rest of the Event is released.
@@ -91,7 +101,7 @@ func networkOfEvent(e *corev1.Event, message string) string {
 
 // Replaces reports whether two Events are about the same problem. The node daemon reports on one attachment at a time.
 func (e Event) Replaces(other Event) bool {
-	if other.Reason != e.Reason || other.network != e.network {
+	if other.namespace != e.namespace || other.Reason != e.Reason || other.network != e.network {
 		return false
 	}
 	if e.origin != fromNode || e.facts == "" || other.facts == "" {
@@ -111,6 +121,7 @@ func (a *attachment) eventFindings() (findings []finding.Finding) {
 			continue
 		}
 		f := a.newFinding(e.Reason, e.Message)
+		f.Subject = a.subject(finding.Workload)
 		f.Observations[0].Time = e.Time
 		if entryproblem.IsAdvisory(e.Reason) || e.origin == fromNode && !finding.RowOf(e.Reason).Has(finding.LacksAddress) {
 			f.Impact = finding.Advice

@@ -139,6 +139,9 @@ func (a *attachment) subject(kind finding.Kind) finding.Subject {
 		s.Name = a.Pod
 	case finding.Network:
 		s.Namespace, s.Name, _ = strings.Cut(podnet.NADName(s.Network), "/")
+		if a.Subject != nil && !(finding.IsObjectName(s.Namespace) && finding.IsObjectName(s.Name)) {
+			return a.subject(finding.Workload) // These are only the words of the pod's owner.
+		}
 	}
 	return s
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/cudn"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/podnic"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
@@ -63,9 +64,7 @@ func collect(ctx context.Context, from cluster, d daemons, pod *corev1.Pod, key 
 	if e.NADConfig, err = from.NADConfig(ctx, namespace, name); err != nil {
 		e.NADError = fmt.Errorf("NetworkAttachmentDefinition %s/%s: %w", namespace, name, err)
 	}
-	if owner := from.NADOwner(ctx, namespace, name); owner != nil && owner.Kind == "ClusterUserDefinedNetwork" {
-		e.NADOwner = owner.Name
-	}
+	e.NADOwner = cudn.OwnerName(from.NADOwner(ctx, namespace, name), name, e.NADConfig)
 	config := nadconfig.Read(podnet.NADName(key), e.NADConfig, d.pluginType)
 	d.pluginType = config.PluginType
 	e.PluginType = config.PluginType

@@ -86,8 +86,9 @@ func (r *reader) endsOf(t Target) ([]end, error) {
 
 // chooseHolders returns what an address stands for in a connection with some peers, given the ends that have it.
 //
-// A workload in audit mode can send from any address, so an owner outranks it, even one that the user can't see. Separate
-// segments can use the same subnet, so an owner on another segment doesn't rule out a further host on the peer's own.
+// A workload in audit mode can send from any address, so an owner outranks it, even one that the user can't see. For
+// the peers in other namespaces, its frames don't rule out an outside host either.
+// Separate segments can use the same subnet, so an owner on another segment doesn't rule out a further host on the peer's own.
 func (r *reader) chooseHolders(addr netip.Addr, holders, peers []end) []end {
 	owners := slices.DeleteFunc(slices.Clone(holders), func(e end) bool { return e.isOnlyAudited })
 	if len(owners) > 0 && shortest(pathsBetween(peers, owners)) != sameSubnet {
@@ -96,7 +97,10 @@ func (r *reader) chooseHolders(addr netip.Addr, holders, peers []end) []end {
 	if err := r.visiblePods().err; err != nil {
 		return append(owners, end{addr: addr, unread: fmt.Errorf("%s may belong to a workload: %w", addr, err)})
 	}
-	if shortest(pathsBetween(peers, holders)) == sameSegment {
+	isWithinTenant := func(p path) bool {
+		return p.distance() == sameSegment && p.from.port.pod.Namespace == p.to.port.pod.Namespace
+	}
+	if slices.ContainsFunc(pathsBetween(peers, holders), isWithinTenant) {
 		return holders
 	}
 	return append(holders, end{addr: addr})

@@ -17,6 +17,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entry"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/droprules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/namedport"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/segment"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podend"
@@ -93,11 +94,9 @@ func seenInAuditMode(state audit.State) []netip.Addr {
 		return nil
 	}
 	seen := slices.Collect(maps.Values(state.Report.Addrs))
-	for _, f := range state.Report.Findings {
-		for _, sample := range f.Samples {
-			if !sample.Tagged {
-				seen = append(seen, sample.Source)
-			}
+	for _, sample := range droprules.SentSamples(state.Report) {
+		if !sample.Tagged {
+			seen = append(seen, sample.Source)
 		}
 	}
 	seen = slices.DeleteFunc(seen, func(a netip.Addr) bool { return !a.IsGlobalUnicast() })
