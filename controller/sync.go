@@ -165,7 +165,7 @@ func (l *loop) plan(db Database, k rowgroup.Key, desired derived.Outcome) (s ste
 	l.setSilentNextHop(k, s.outcome.SilentNextHop)
 	l.followRouter(k, s.outcome.Router)
 	l.checkFlooding(time.Now(), k, s.outcome.Rows)
-	if s.want, act = l.target(k, s.outcome); !act {
+	if s.want, act = l.target(db, k, s.outcome); !act {
 		l.retries.Forget(k)
 		l.setEdit(k, recordEdit, portRecordEdit(s.outcome.Record))
 		return s, false
@@ -312,7 +312,7 @@ func (l *loop) refused(s step, err error) {
 
 // target returns the rows that a group should have at this moment; act is false if
 // there is nothing to do now.
-func (l *loop) target(k rowgroup.Key, d derived.Outcome) (want nbdb.Rows, act bool) {
+func (l *loop) target(db Database, k rowgroup.Key, d derived.Outcome) (want nbdb.Rows, act bool) {
 	if d.Keep || !d.Rows.Empty() || !l.state.Exists(k) {
 		delete(l.unwanted, k)
 		return d.Rows, !d.Rows.Empty()
@@ -326,7 +326,8 @@ func (l *loop) target(k rowgroup.Key, d derived.Outcome) (want nbdb.Rows, act bo
 	if l.unwanted[k].IsZero() {
 		l.unwanted[k] = time.Now()
 	}
-	if wait := unboundAfter - time.Since(l.unwanted[k]); wait > 0 && l.bound(k) && l.state.AwaitsRelease(k) {
+	wait := unboundAfter - time.Since(l.unwanted[k])
+	if wait > 0 && l.bound(k) && l.state.AwaitsRelease(k, db.Rows(k.String(), d.Rows)) {
 		l.state.DueAt(k, time.Now().Add(wait))
 		return nbdb.Rows{}, false
 	}

@@ -94,12 +94,17 @@ func TestNodeComesBack(t *testing.T) {
 	}
 	w.setUplink("up")
 	w.must(w.Lab.Nodes[0].StartController())
+	w.nbctl("--wait=hv", "sync") // Until then, Open vSwitch has the flows of the old pod.
+	discovers := strings.Count(w.Lab.DHCP.Log(), "DHCPDISCOVER")
 	w.must(w.SetBootClock(0, 72*time.Hour)) // the pod's lease was for 12 hours
 	w.must(w.StartNode(t.Context(), 0))
 	undisturbed := func(when string) {
 		t.Helper()
 		acks := strings.Count(w.Lab.DHCP.Log(), "DHCPACK")
 		w.waitForServerLog("DHCPACK", acks+2) // long enough for both pods to renew
+		if n := strings.Count(w.Lab.DHCP.Log(), "DHCPDISCOVER") - discovers; n > 0 {
+			t.Errorf("%s the server got %d DISCOVERs for the deleted pod", when, n)
+		}
 		w.assertPing("successor", w.Lab.Phys.Gateway.String())
 		e, ok := w.entry(successor, "default/lan")
 		if l := w.lease(mac.String()); l == nil || l.Addr != addr.Addr() || !ok || len(e.Addrs) != 1 || e.Addrs[0] != addr {

@@ -19,6 +19,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/granttext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -118,8 +119,8 @@ func (st *State) ProblemReportFor(k rowgroup.Key, problems []entryproblem.Proble
 }
 
 // AwaitsRelease reports whether a port that is no longer wanted should be kept until its pod's DHCP RELEASE has passed.
-func (st *State) AwaitsRelease(k rowgroup.Key) bool {
-	return st.podPorts.AwaitsRelease(k)
+func (st *State) AwaitsRelease(k rowgroup.Key, existing nbdb.Rows) bool {
+	return st.podPorts.AwaitsRelease(k, existing)
 }
 
 // DescribeNetwork returns what "trace network" needs to know before it asks the nodes.

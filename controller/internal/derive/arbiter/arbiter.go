@@ -298,13 +298,16 @@ func (arb *Arbiter) usesOthersClientID(k rowgroup.Key, p *input.Pod, e input.Ent
 	return ok && !arb.isClientIDOwnerUncertain(holder)
 }
 
-// VMWaitsForMAC reports whether a VM's pod is waiting for the MAC address of port k, which is no longer wanted, for
-// example after a restart of the VM. Port k can then be deleted at once. No DHCP RELEASE has to pass through it, because
-// a guest sends none when its pod ends.
-func (arb *Arbiter) VMWaitsForMAC(k rowgroup.Key) bool {
+// HasSuccessor reports whether the unwanted port k of a pod has to make way at once for another with its MAC address.
+// A restarted VM waits for that. A pod in another zone doesn't wait, so each frame through port k would draw its traffic away.
+func (arb *Arbiter) HasSuccessor(k rowgroup.Key, podUID string) bool {
 	h := arb.rows.Get(k)
 	for other := range arb.ports.ByMAC.Get(h.MAC) {
-		if p, e, ok := arb.objects.EntryOf(other); ok && other != k && p.VM != "" && e.MAC == h.MAC && arb.networks.IsOnSegmentOf(other, h.Network) {
+		p, e, ok := arb.objects.EntryOf(other)
+		if !ok || e.MAC != h.MAC || !arb.networks.IsOnSegmentOf(other, h.Network) {
+			continue
+		}
+		if other != k && p.VM != "" || p.UID != podUID && arb.objects.LocationOf(p) == input.InOtherZone {
 			return true
 		}
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 )
 
 // Ports derives the logical switch ports of pods.
@@ -137,9 +138,14 @@ func (pp *Ports) derivePort(k rowgroup.Key) derived.Outcome {
 // AwaitsRelease reports whether a port that is no longer wanted should be kept until its pod's DHCP RELEASE has passed.
 // A guest sends none when its pod ends, and neither does a pod on a dead node. A port that has the MAC address of a
 // node or router is never kept.
-func (pp *Ports) AwaitsRelease(k rowgroup.Key) bool {
+func (pp *Ports) AwaitsRelease(k rowgroup.Key, existing nbdb.Rows) bool {
 	if pp.networks.CheckPortLacksReservedMAC(k) != nil {
 		return false
 	}
-	return pp.rows.Get(k).SendsRelease && !pp.arbiter.VMWaitsForMAC(k) && !pp.objects.IsTerminatingOnDeadNode(k)
+	for _, port := range existing.Ports {
+		if pp.arbiter.HasSuccessor(k, port.Options["iface-id-ver"]) {
+			return false
+		}
+	}
+	return pp.rows.Get(k).SendsRelease && !pp.objects.IsTerminatingOnDeadNode(k)
 }
