@@ -28,7 +28,7 @@ type Migration struct {
 	from, to  ns.NetNS
 	tap       string         // in the source pod
 	links     kubevirt.Links // in the target pod
-	announcer int            // packet socket on the target pod's bridge
+	announcer int            // packet socket on the target pod's interface
 	announced netip.Addr     // the address of the gratuitous ARP; the zero Addr for RARP
 }
 
@@ -69,8 +69,10 @@ func keepNeighbours(device string) error {
 	return err
 }
 
+// openAnnouncer bypasses the pod's bridge, because QEMU's announcements never reach the guest. A bridge in the guest would
+// learn the guest's MAC address from them on the wrong port.
 func (m *Migration) openAnnouncer() error {
-	link, err := netlink.LinkByName(m.links.Bridge)
+	link, err := netlink.LinkByName(m.links.Port)
 	if err != nil {
 		return err
 	}
