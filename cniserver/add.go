@@ -18,6 +18,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/trunk"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/dependency"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -32,7 +33,8 @@ func (s *Server) handleAdd(ctx context.Context, c cniCall, deliver func(json.Raw
 	if err != nil {
 		return err
 	}
-	return s.add(ctx, c, config, deliver)
+	err = s.add(ctx, c, config, deliver)
+	return withCause(err, dependency.From(ctx).States())
 }
 
 // add is handleAdd for a call of the runtime, or for a tagged VLAN.

@@ -19,6 +19,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnierr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/daemondump"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/tracesocket"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/panics"
@@ -45,10 +46,19 @@ func (s *Server) httpServer(ctx, running context.Context) *http.Server {
 
 // serveTrace answers a request of the trace command.
 func (s *Server) serveTrace(w http.ResponseWriter, r *http.Request) {
-	bug := s.attachments.Panics.Do("trace", "a question", func() { tracesocket.Handler(s.evidence.Answer).ServeHTTP(w, r) })
+	bug := s.attachments.Panics.Do("trace", "a question", func() { tracesocket.Handler(s.answer).ServeHTTP(w, r) })
 	if bug != nil {
 		http.Error(w, bug.Error(), http.StatusInternalServerError)
 	}
+}
+
+func (s *Server) answer(ctx context.Context, q evidence.Question) evidence.Node {
+	answer := evidence.Node{Name: s.cfg.NodeName}
+	if !q.OnlyDependencies {
+		answer = s.evidence.Answer(ctx, q)
+	}
+	answer.Dependencies = s.dependencies.States()
+	return answer
 }
 
 // listen creates the socket. It rejects a directory that others can write to, since they could replace the socket.

@@ -34,6 +34,8 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/trunk"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/dependency"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/metrics"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/panics"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/store"
@@ -185,6 +187,7 @@ type Server struct {
 	bugs            *panicReporter
 	starts          *starts.Tracker
 	offerer         *offering.Offerer
+	dependencies    *dependency.List
 	// unconnected holds the keys of the attachments for which a GuestNotConnected Event was created.
 	unconnected sync.Map
 	// hiddenNetns holds the attachments whose network namespace was hidden when Run began.
@@ -201,12 +204,16 @@ func New(cfg Config) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
+	dependencies, err := metrics.Dependencies(cfg.Metrics)
+	if err != nil {
+		return nil, err
+	}
 	lock, err := store.Lock(cfg.StateDir)
 	if err != nil {
 		return nil, err
 	}
 	s := &Server{
-		cfg: cfg, missing: missingCapabilities(), stateLock: lock, metrics: newServerMetrics(),
+		cfg: cfg, missing: missingCapabilities(), stateLock: lock, metrics: newServerMetrics(), dependencies: dependencies,
 		adds: &addQueues{limit: addsAtOnce, queues: map[string]*addQueue{}}, postponed: wire.PostponedAt(cfg.Socket),
 	}
 	s.attacher = &attacher{vswitch: vs, recent: new(diag.RecentAdds), times: s.metrics.steps, log: cfg.Log}
@@ -226,6 +233,7 @@ func (s *Server) Run(ctx context.Context) error {
 	defer s.stateLock.Close()
 	defer s.ovn.closing.Wait()
 	ctx = framebudget.NewContext(ctx, s.frames)
+	ctx = dependency.NewContext(ctx, s.dependencies)
 	ctx = panics.NewContext(ctx, s.attachments.Panics)
 	if err := s.handoffs.Recover(ctx); err != nil {
 		// The next hand-off of a device between vfio-pci and its NIC driver repeats the recovery. Pods without such a
@@ -256,6 +264,9 @@ func (s *Server) Run(ctx context.Context) error {
 	if publish := s.cfg.PublishNodeAddresses; publish != nil {
 		start(hostaddr.Publisher{Node: s.cfg.NodeName, Switch: s.vswitch, Publish: publish, Log: s.log}.Run)
 	}
+	start(s.follow(dependency.VSwitchd, s.vswitch.Ping))
+	start(s.follow(dependency.OVNController, s.checkOVNController))
+	start(s.follow(dependency.Chassis, s.checkChassis))
 	start(s.ports.Run)
 	start(s.ports.WatchBacklog)
 	recoverErr := s.retries.recordRecoverer.recoverRecords(ctx)

@@ -11,13 +11,15 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnierr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/dependency"
 )
 
-// statusTimeout is the time limit of STATUS, CHECK and Ready, for example while they wait for Open vSwitch.
+// statusTimeout is the time limit of STATUS and CHECK, for example while they wait for Open vSwitch.
 const statusTimeout = 2 * time.Second
 
 // handleStatus returns an error if an ADD on the network can't be served. It checks the configuration,
 // the daemon's capabilities, Open vSwitch, and the bridge of the physical network if the node needs one.
+// It ignores the list of dependencies, because a runtime may make the Node not ready for this error.
 func (s *Server) handleStatus(ctx context.Context, c cniCall) error {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
@@ -43,12 +45,10 @@ func (s *Server) handleStatus(ctx context.Context, c cniCall) error {
 	return nil
 }
 
-// Ready returns an error, which says why, while the server can't serve an ADD on any network: it
-// doesn't run, lacks capabilities, or has no Open vSwitch. It also does while it can't see the network
-// namespaces of running pods.
+// Ready returns an error, which says why, while the server doesn't run, lacks capabilities, or can't see the network
+// namespaces of running pods. It also does while something fails that the server depends on, such as Open vSwitch,
+// ovn-controller or its disk. A restart repairs none of these, so the error is not for a liveness probe.
 func (s *Server) Ready(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
-	defer cancel()
 	if !s.serving.Load() {
 		return errors.New("CNI calls are not served")
 	}
@@ -58,5 +58,12 @@ func (s *Server) Ready(ctx context.Context) error {
 	if err := s.checkNetnsVisible(); err != nil {
 		return err
 	}
+	all := s.dependencies.States()
+	if err := all.Err(); err != nil || len(all.Only(dependency.VSwitchd)) > 0 {
+		return err
+	}
+	// The server has only just started.
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
 	return s.vswitch.Ping(ctx)
 }

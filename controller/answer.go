@@ -52,6 +52,9 @@ func (c *Controller) serveQuestions(ctx context.Context) error {
 
 // answer returns what is known about an attachment of a pod.
 func (c *Controller) answer(ctx context.Context, q evidence.Question) evidence.Controller {
+	if q.OnlyDependencies {
+		return evidence.Controller{Dependencies: c.loop.dependencies.States()}
+	}
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
 	var northbound, southbound string
@@ -75,6 +78,7 @@ func (c *Controller) answer(ctx context.Context, q evidence.Question) evidence.C
 	databases.Wait()
 	out.Uplink = withZones(uplink, out.Zones)
 	out.NorthboundError, out.SouthboundError = northbound, southbound
+	out.Dependencies = c.loop.dependencies.States()
 	return out
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/staticrange"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/dependency"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/sbdb"
@@ -207,22 +208,20 @@ func (cfg Config) fence() *nbdb.Fence {
 	return &nbdb.Fence{Name: cfg.PluginType + ":" + cfg.Zone, Leader: cfg.Leader, Elected: cfg.Elected}
 }
 
-// Ready returns an error while Run is active but doesn't keep the northbound database in step: there is no
-// session, not everything was looked at yet, or the zone has no node. A process that waits for
-// its election is ready.
+// Ready returns an error while Run is active but doesn't keep OVN in step: not everything was looked at yet, the zone has no
+// node, or something fails that the controller depends on, such as the API, a database or ovn-northd. A restart repairs
+// none of these, so the error is not for a liveness probe. A process that waits for its election is ready.
 func (c *Controller) Ready() error {
 	if !c.running.Load() {
 		return nil
 	}
-	if c.nb != nil {
-		if err := c.nb.Err(); err != nil {
-			return fmt.Errorf("OVN's northbound database is not kept up to date: %w", err)
-		}
+	if err := c.loop.dependencies.States().Err(); err != nil {
+		return err
 	}
 	if !c.loop.inStep.Load() {
-		return errors.New("OVN's northbound database is not kept up to date: there is no connection to it, or the objects are still being read")
+		return errors.New("OVN's northbound database is not kept up to date: the controller has not finished its first pass")
 	}
-	return c.loop.zone.err()
+	return nil
 }
 
 // Run keeps the rows in step until ctx ends, the source fails, or another process leads. It returns
@@ -230,7 +229,7 @@ func (c *Controller) Ready() error {
 func (c *Controller) Run(ctx context.Context) error {
 	c.running.Store(true)
 	defer c.running.Store(false)
-	g, ctx := errgroup.WithContext(ctx)
+	g, ctx := errgroup.WithContext(dependency.NewContext(ctx, c.loop.dependencies))
 	g.Go(func() error {
 		err := c.cfg.Source.Run(ctx, c.pending.addObject, c.pending.setSynced)
 		return cmp.Or(err, ctx.Err(), errors.New("controller: the source has ended"))

@@ -22,6 +22,8 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/staticrange"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/dependency"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/metrics"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/packed"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/panics"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -50,6 +52,7 @@ type loop struct {
 	ownership  *ownership.Tracker
 	foreign    *ownership.ForeignNADs
 
+	dependencies *dependency.List
 	unwanted     map[rowgroup.Key]time.Time               // when rows were first seen to be unwanted
 	retries      workqueue.TypedRateLimiter[rowgroup.Key] // of what could not be written
 	changed      map[object.Ref]bool                      // policies and QoS that have changed in this round
@@ -87,6 +90,7 @@ func newLoop(cfg Config, p *pending) *loop {
 	problems.Recorded = cfg.AnnotatePod != nil
 	revisions, _ := cfg.Source.(revisionRecorder)
 	idleness, _ := cfg.Source.(idleRecorder)
+	dependencies, _ := metrics.Dependencies(cfg.Metrics) // Controller.register returns the error.
 	l := &loop{
 		source:     source,
 		packedPod:  packedPodsOf(cfg.Source),
@@ -103,7 +107,7 @@ func newLoop(cfg Config, p *pending) *loop {
 		metrics:    m,
 		ownership:  ownership.NewTracker(cfg.PluginType, state, cfg.Log),
 		foreign:    ownership.NewForeignNADs(cfg.PluginType),
-		zone:       &zoneCheck{name: cfg.Zone, nodes: sets.New[string]()},
+		zone:       &zoneCheck{name: cfg.Zone, nodes: sets.New[string](), use: dependencies.Track(dependency.Node)},
 		unwanted:   map[rowgroup.Key]time.Time{},
 		retries:    workqueue.NewTypedItemExponentialFailureRateLimiter[rowgroup.Key](minRetry, maxRetry),
 		changed:    map[object.Ref]bool{},
@@ -114,8 +118,9 @@ func newLoop(cfg Config, p *pending) *loop {
 		flood:      newFloodRepairs(),
 		outages:    map[string]string{},
 
-		nextHops:    silentNextHops{byPort: map[rowgroup.Key]derived.Neighbor{}},
-		routerMoves: map[rowgroup.Key]routerMove{},
+		dependencies: dependencies,
+		nextHops:     silentNextHops{byPort: map[rowgroup.Key]derived.Neighbor{}},
+		routerMoves:  map[rowgroup.Key]routerMove{},
 	}
 	problems.Observe = func(o object.Ref, messages map[string]string) {
 		l.contain("report", "findings", func() { l.storeFindings(o, messages) })

@@ -8,6 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/dependency"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/metrics"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/metrics/bynetwork"
 )
@@ -63,6 +64,9 @@ func (c *Controller) register(with prometheus.Registerer) error {
 	if err := c.loop.panics.Register(with); err != nil {
 		return err
 	}
+	if _, err := metrics.Dependencies(with); err != nil {
+		return err
+	}
 	m := c.loop.metrics
 	return metrics.Register(with, m.rounds, m.delays, m.reported, m.problems, m.floodRepairs, m.claims, c.loop.state.Metrics(), c.loop.state.AdoptionMetrics(),
 		c.loop.zoneMetric(), c.loop.unpublishedLeasesMetric(), m.nodeAttachments, bynetwork.NewFindings("controller", c.loop.listFindings),
@@ -84,7 +88,7 @@ func (l *loop) zoneMetric() prometheus.Collector {
 		Help:        "Whether this process keeps the rows of its zone up to date: 1 or 0.",
 		ConstLabels: prometheus.Labels{"ovn_zone": l.zone.name},
 	}, func() float64 {
-		if l.inStep.Load() && l.zone.err() == nil {
+		if l.inStep.Load() && l.dependencies.States().Only(dependency.APIRead, dependency.Node).Err() == nil {
 			return 1
 		}
 		return 0

@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/input"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/dependency"
 )
 
 // zoneCheck finds out whether the controller's zone has no node. Its name is then most likely
@@ -20,6 +21,7 @@ type zoneCheck struct {
 	name  string // "" without zones
 	nodes sets.Set[string]
 	empty atomic.Bool // as of the last update
+	use   *dependency.Use
 }
 
 // setNode records a node; nil means that it is gone.
@@ -34,7 +36,11 @@ func (z *zoneCheck) setNode(name string, n *corev1.Node) {
 // update reports, and logs, whether the zone has become empty or is no longer so.
 func (z *zoneCheck) update(log *slog.Logger) (changed bool) {
 	empty := z.name != "" && z.nodes.Len() == 0
-	if z.empty.Swap(empty) == empty {
+	wasEmpty := z.empty.Swap(empty)
+	if z.name != "" {
+		z.use.Report(z.err())
+	}
+	if wasEmpty == empty {
 		return false
 	}
 	if empty {

@@ -4,12 +4,15 @@
 package controller
 
 import (
+	"errors"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/dependency"
 )
 
 func TestZoneMetric(t *testing.T) {
@@ -17,6 +20,13 @@ func TestZoneMetric(t *testing.T) {
 		b.wantZoneSynced("while the zone has no node", 0)
 		b.change(nodeYAML("n1", "True"))
 		b.wantZoneSynced("with a node", 1)
+		watch := b.loop.dependencies.Track(dependency.APIRead)
+		watch.Report(errors.New("no token"))
+		b.wantZoneSynced("while the API server may be restarting", 1)
+		time.Sleep(time.Minute)
+		b.wantZoneSynced("without the API", 0)
+		watch.Report(nil)
+		b.wantZoneSynced("after the repair", 1)
 		b.stop()
 		b.wantZoneSynced("without a session", 0)
 	}, fixture.NAD)

@@ -501,6 +501,7 @@ spec:
   selector:
     matchLabels:
       app.kubernetes.io/name: ovn-dhcp-ipam-controller
+  unhealthyPodEvictionPolicy: AlwaysAllow
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy

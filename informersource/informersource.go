@@ -79,7 +79,7 @@ func Configure(cfg *controller.Config, host Host) error {
 		return fmt.Errorf("informersource: %w", err)
 	}
 	client := kube.ForClients(host.Client, dynamicClient, cfg.Log)
-	source := client.NewSource(cfg.Zone).ForPlugin(cfg.PluginType).WithAdoptionsIn(host.AdoptionNamespace)
+	source := client.NewSource(cfg.Zone).ForPlugin(cfg.PluginType).WithAnnotation(cfg.AnnotationKey).WithAdoptionsIn(host.AdoptionNamespace)
 	for _, in := range host.inputs() {
 		if in.informer != nil {
 			source.UseInformer(in.kind, in.informer)

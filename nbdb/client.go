@@ -12,6 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/dependency"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ovsdb"
 )
 
@@ -56,7 +57,7 @@ func New(cfg Config) (*Client, error) {
 	if f := cfg.Fence; f != nil && (f.Leader == "" || f.Elected == nil) {
 		return nil, errors.New("northbound database: a fence needs Leader and Elected")
 	}
-	c := &Client{cfg: ovsdb.Config{Server: cfg.Server, Database: northbound()}, fence: cfg.Fence, southbound: cfg.Southbound, topology: cfg.Topology}
+	c := &Client{cfg: ovsdb.Config{Server: cfg.Server, Database: northbound(), Dependency: dependency.Northbound}, fence: cfg.Fence, southbound: cfg.Southbound, topology: cfg.Topology}
 	c.cfg.OnState = func(err error) { c.lost.Store(&err) }
 	var err error
 	switch {
@@ -99,6 +100,7 @@ func (c *Client) Run(ctx context.Context, serve func(ctx context.Context, s *Ses
 		sweepCtx, stopSweeper := context.WithCancel(ctx)
 		defer stopSweeper()
 		sweeper.Go(func() { session.keepSweeping(sweepCtx, cmp.Or(c.cfg.Log, slog.Default())) })
+		sweeper.Go(func() { session.followNorthd(sweepCtx) })
 		return serve(ctx, session)
 	})
 	return context.Cause(ctx)

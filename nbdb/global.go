@@ -65,8 +65,7 @@ func (s *Session) awaitNorthd(ctx context.Context) (global, error) {
 	if err != nil || !g.hasNorthd() {
 		return g, err
 	}
-	increment := g.mutate("increment nb_cfg", *libovsdb.NewMutation("nb_cfg", libovsdb.MutateOperationAdd, 1))
-	if err := s.transact(ctx, append(slices.Clone(s.held), increment)); err != nil {
+	if err := s.incrementNBCfg(ctx, g); err != nil {
 		return g, err
 	}
 	// Any value above the one that was read came after the changes, whoever has written it.
@@ -83,6 +82,11 @@ func (s *Session) awaitNorthd(ctx context.Context) (global, error) {
 		}
 	}
 	return g, nil
+}
+
+func (s *Session) incrementNBCfg(ctx context.Context, g global) error {
+	increment := g.mutate("increment nb_cfg", *libovsdb.NewMutation("nb_cfg", libovsdb.MutateOperationAdd, 1))
+	return s.transact(ctx, append(slices.Clone(s.held), increment))
 }
 
 // recomputeDatapaths returns an operation that keeps ovn-northd from handling switches and routers incrementally in the run

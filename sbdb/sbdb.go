@@ -18,6 +18,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/dependency"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ovsdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/models/sb"
 )
@@ -52,7 +53,7 @@ func New(cfg Config) (*View, error) {
 		Keys:  func(row any) []string { return []string{row.(*sb.MACBinding).MAC} },
 	})
 	// Port bindings can be followed without a write.
-	out, err := ovsdb.Config{Server: cfg.Server, Database: ovsdb.MustDatabase(sb.Schema(), tables...), AllowReadOnly: true}.Checked()
+	out, err := ovsdb.Config{Server: cfg.Server, Database: ovsdb.MustDatabase(sb.Schema(), tables...), AllowReadOnly: true, Dependency: dependency.Southbound}.Checked()
 	if err != nil {
 		return nil, fmt.Errorf("southbound database: %w", err)
 	}

@@ -76,6 +76,9 @@ func runController(ctx context.Context, args []string) error {
 		return err
 	}
 	metrics.ready = func(context.Context) error { return c.Ready() }
+	if elect && cfg.Socket != "" {
+		defer answerAsStandby(cfg.Socket, metrics.dependencies, log)()
+	}
 	lead := func(of kube.Election, run func(context.Context) error) func(context.Context) error {
 		if !elect {
 			return run

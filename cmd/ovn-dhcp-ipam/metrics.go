@@ -25,6 +25,8 @@ import (
 	clientmetrics "k8s.io/client-go/tools/metrics"
 	"k8s.io/client-go/util/cert"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/dependency"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/metrics"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/source/kube"
 )
 
@@ -33,10 +35,11 @@ type metricsServer struct {
 	address  string // empty for none
 	profiles bool
 	// secure is the address for metrics by HTTPS, to callers that api authorizes. It may be empty.
-	secure   string
-	api      *kube.Client // nil with a directory of objects
-	registry *prometheus.Registry
-	level    *slog.LevelVar
+	secure       string
+	api          *kube.Client // nil with a directory of objects
+	registry     *prometheus.Registry
+	level        *slog.LevelVar
+	dependencies *dependency.List
 	// ready returns an error while the process can't do its work.
 	ready func(ctx context.Context) error
 }
@@ -44,6 +47,7 @@ type metricsServer struct {
 func (c *common) addMetrics() *metricsServer {
 	m := &metricsServer{registry: prometheus.NewRegistry(), level: &c.level}
 	m.ready = func(context.Context) error { return nil }
+	m.dependencies, _ = metrics.Dependencies(m.registry) // An empty registry takes any metric.
 	requests := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "rest_client_requests_total",
 		Help: "Requests to the Kubernetes API, by status code and method.",
@@ -74,11 +78,7 @@ func (m *metricsServer) metrics() *http.ServeMux {
 func (m *metricsServer) handler() http.Handler {
 	mux := m.metrics()
 	mux.HandleFunc("GET /livez", func(http.ResponseWriter, *http.Request) {})
-	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) {
-		if err := m.ready(r.Context()); err != nil {
-			http.Error(w, err.Error(), http.StatusServiceUnavailable)
-		}
-	})
+	mux.HandleFunc("GET /readyz", m.serveReadiness)
 	mux.Handle("PUT /log-level", local(http.HandlerFunc(m.setLevel)))
 	if m.profiles {
 		mux.Handle("GET /debug/pprof/", local(http.HandlerFunc(pprof.Index)))
@@ -112,7 +112,7 @@ func local(h http.Handler) http.Handler {
 
 // run runs main, and serves metrics until it returns.
 func (m *metricsServer) run(ctx context.Context, main func(ctx context.Context) error) error {
-	g, ctx := errgroup.WithContext(ctx)
+	g, ctx := errgroup.WithContext(dependency.NewContext(ctx, m.dependencies))
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	if m.address != "" {

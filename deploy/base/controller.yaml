@@ -86,5 +86,7 @@ metadata:
   namespace: ovn-dhcp-ipam
 spec:
   minAvailable: 1
+  # A controller that is not ready because of OVN or the API must not block a drain.
+  unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels: {app.kubernetes.io/name: ovn-dhcp-ipam-controller}

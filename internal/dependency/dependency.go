@@ -41,13 +41,13 @@ type kind struct {
 // kinds has each dependency before those that may fail because of it.
 var kinds = []kind{
 	{APIRead, "can't read the Kubernetes objects", time.Minute},
-	{Node, "has no Node", 20 * time.Second},
+	{Node, "has no Node", 0},
 	{APIWrite, "can't write the Kubernetes objects", time.Minute},
 	{Northbound, "can't use OVN's northbound database", 0},
 	{Southbound, "can't use OVN's southbound database", 30 * time.Second},
-	{Northd, "has no working ovn-northd", time.Minute},
+	{Northd, "has no working ovn-northd", 45 * time.Second},
 	{OVSDatabase, "can't use the database of Open vSwitch", 0},
-	{VSwitchd, "has no working ovs-vswitchd", 30 * time.Second},
+	{VSwitchd, "has no working ovs-vswitchd", 0},
 	{OVNController, "has no working ovn-controller", 30 * time.Second},
 	{Chassis, "has no usable chassis", 30 * time.Second},
 	{StateDirectory, "can't write its state directory", 0},

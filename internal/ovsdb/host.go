@@ -43,7 +43,7 @@ func NewHost(cfg Config, client HostClient) (*Host, error) {
 // Run is like the function Run. The client reconnects by itself. A session ends when the client
 // has no connection, or has emptied its cache.
 func (h *Host) Run(ctx context.Context, serve func(ctx context.Context, s *HostSession) error) error {
-	return h.cfg.repeat(ctx, func() (time.Duration, error) {
+	return h.cfg.repeat(ctx, func(cfg Config) (time.Duration, error) {
 		if err := h.Reach(ctx); err != nil {
 			return 0, err
 		}
@@ -52,12 +52,12 @@ func (h *Host) Run(ctx context.Context, serve func(ctx context.Context, s *HostS
 		if err := s.load(ctx); err != nil {
 			return 0, err
 		}
-		return h.cfg.supervise(ctx, h.cfg.Endpoint,
+		return cfg.supervise(ctx, cfg.Endpoint,
 			func(ctx context.Context) error { return serve(ctx, s) },
 			s.followEvents,
-			every(probeInterval, s.probe),
-			every(resyncInterval, h.Reach),
-			every(resyncInterval, s.Resync),
+			cfg.every(probeInterval, s.probe),
+			cfg.every(resyncInterval, h.Reach),
+			cfg.every(resyncInterval, s.Resync),
 		)
 	})
 }

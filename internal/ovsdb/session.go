@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/dependency"
 )
 
 const (
@@ -45,8 +46,11 @@ type Config struct {
 	AllowReadOnly bool
 	// OnState, if it is set, is called with nil when a session starts, and with the reason when one ends or can't start.
 	OnState func(err error)
+	// Dependency is the database's name in the list of dependencies.
+	Dependency dependency.Name
 
-	metrics *metrics // set by Checked
+	metrics *metrics        // set by Checked
+	use     *dependency.Use // set by repeat
 }
 
 // Checked checks the endpoints and the TLS files, and returns cfg with its metrics registered.
@@ -82,14 +86,16 @@ func (cfg Config) servers() (remotes, *tls.Config, error) {
 // returns only when ctx ends, with ctx's error. The context that serve gets ends when the session
 // is lost. serve returns when that context ends, or earlier with an error to get a new session.
 func Run(ctx context.Context, cfg Config, serve func(ctx context.Context, s *Session) error) error {
-	return cfg.repeat(ctx, func() (time.Duration, error) { return runOnce(ctx, cfg, serve) })
+	return cfg.repeat(ctx, func(cfg Config) (time.Duration, error) { return runOnce(ctx, cfg, serve) })
 }
 
 // repeat runs one session after the other until ctx ends. session returns how long it was served.
-func (cfg Config) repeat(ctx context.Context, session func() (time.Duration, error)) error {
+func (cfg Config) repeat(ctx context.Context, session func(Config) (time.Duration, error)) error {
+	cfg.use = dependency.From(ctx).Track(cfg.Dependency)
+	defer cfg.use.Close()
 	var wait time.Duration
 	for {
-		served, err := session()
+		served, err := session(cfg)
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
@@ -103,6 +109,7 @@ func (cfg Config) repeat(ctx context.Context, session func() (time.Duration, err
 }
 
 func (cfg Config) reportState(err error) {
+	cfg.use.Report(err)
 	if cfg.OnState != nil {
 		cfg.OnState(err)
 	}
@@ -130,7 +137,7 @@ func runOnce(ctx context.Context, cfg Config, serve func(ctx context.Context, s 
 		func(ctx context.Context) error {
 			return s.Await(ctx, func() (bool, error) { return false, s.checkStatus() })
 		},
-		every(probeInterval, func(ctx context.Context) error { return cfg.checkSession(ctx, s) }),
+		cfg.every(probeInterval, func(ctx context.Context) error { return cfg.checkSession(ctx, s) }),
 	)
 	return served, fmt.Errorf("OVSDB server %s: %w", s.endpoint, err)
 }
@@ -165,7 +172,7 @@ func dial(ctx context.Context, cfg Config) (*Session, error) {
 }
 
 // every returns a task that calls check at an interval, until that fails.
-func every(interval time.Duration, check func(ctx context.Context) error) task {
+func (cfg Config) every(interval time.Duration, check func(ctx context.Context) error) task {
 	return func(ctx context.Context) error {
 		for {
 			if err := backoff.Sleep(ctx, interval); err != nil {
@@ -174,6 +181,7 @@ func every(interval time.Duration, check func(ctx context.Context) error) task {
 			if err := check(ctx); err != nil {
 				return err
 			}
+			cfg.use.Report(nil)
 		}
 	}
 }

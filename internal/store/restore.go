@@ -11,13 +11,15 @@ import (
 	"os"
 	"slices"
 	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/dependency"
 )
 
 // restoreInterval is how often SyncLater looks for files that another program has removed.
 const restoreInterval = 5 * time.Second
 
 // awaitWork returns when there is something to write, or ctx has ended.
-func (s *Store[T]) awaitWork(ctx context.Context, restore <-chan time.Time) {
+func (s *Store[T]) awaitWork(ctx context.Context, restore <-chan time.Time, disk *dependency.Use) {
 	for {
 		select {
 		case <-s.changed:
@@ -26,6 +28,7 @@ func (s *Store[T]) awaitWork(ctx context.Context, restore <-chan time.Time) {
 			return
 		case <-restore:
 			s.findLostFiles()
+			s.report(disk, nil)
 		}
 	}
 }

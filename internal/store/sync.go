@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/dependency"
 )
 
 const (
@@ -93,16 +94,20 @@ func (s *Store[T]) change() {
 func (s *Store[T]) SyncLater(ctx context.Context) error {
 	restore := time.NewTicker(restoreInterval)
 	defer restore.Stop()
+	disk := dependency.From(ctx).Track(dependency.StateDirectory)
+	defer disk.Close()
+	s.report(disk, nil)
 	failures := 0 // in a row
 	for ended := false; !ended; {
 		failing := failures > 0
 		if failing {
 			s.findLostFiles()
 		} else {
-			s.awaitWork(ctx, restore.C)
+			s.awaitWork(ctx, restore.C, disk)
 		}
 		ended = backoff.Sleep(ctx, backoff.Delay(syncDelay, longestPause, failures)) != nil
 		err := errors.Join(s.rewrite(), s.sync())
+		s.report(disk, err)
 		if err != nil && (!failing || ended) {
 			s.log.Error("can't write records to disk; a restart or a power failure would lose them", "dir", s.dir, "unwritten", s.Unwritten(), "err", err)
 		} else if err == nil && failing {

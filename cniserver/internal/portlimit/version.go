@@ -4,6 +4,7 @@
 package portlimit
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -50,14 +51,18 @@ func (g *Gate) OVNVersion() string {
 
 // PingOVNController returns when ovn-controller has answered on its control socket.
 func (g *Gate) PingOVNController(ctx context.Context) error {
-	_, err := findOVNControllerVersion(ctx, ovnRunDirs(g.cfg.OVNRunDir, g.cfg.OVSDB))
+	_, err := g.AskOVNController(ctx, "version")
 	return err
 }
 
 func (g *Gate) updateLimitFromOVNVersion(ctx context.Context) error {
-	version, err := findOVNControllerVersion(ctx, ovnRunDirs(g.cfg.OVNRunDir, g.cfg.OVSDB))
+	reply, err := g.AskOVNController(ctx, "version")
 	if err != nil {
 		return err
+	}
+	var version string
+	if _, err := fmt.Sscanf(reply, "ovn-controller %s", &version); err != nil {
+		return fmt.Errorf("parse the version %q of ovn-controller: %w", reply, err)
 	}
 	g.version.Store(version)
 	l := limitFor(g.cfg.MaxPorts, version)
@@ -81,35 +86,26 @@ func ovnRunDirs(configured, ovsdb string) []string {
 	return []string{dir, filepath.Join(dir, "../ovn"), filepath.Join(dir, "../ovn-ic")}
 }
 
-// findOVNControllerVersion returns the version from the first control socket that answers. There can be several, because a killed
-// ovn-controller leaves its socket behind.
-func findOVNControllerVersion(ctx context.Context, dirs []string) (string, error) {
-	errs := []error{fmt.Errorf("no ovn-controller answers in the directories %q", dirs)}
+// ErrNoSocket means that ovn-controller doesn't run, or that the daemon can't see its directory.
+var ErrNoSocket = errors.New("there is no control socket")
+
+// AskOVNController does what "ovn-appctl COMMAND" does, on the first control socket that answers. There can be several,
+// because a killed ovn-controller leaves its socket behind.
+func (g *Gate) AskOVNController(ctx context.Context, command string) (string, error) {
+	dirs := ovnRunDirs(g.cfg.OVNRunDir, g.cfg.OVSDB)
+	var failures error
 	for _, dir := range dirs {
 		sockets, err := filepath.Glob(filepath.Join(dir, "ovn-controller.*ctl"))
-		errs = append(errs, err)
+		failures = errors.Join(failures, err)
 		for _, socket := range sockets {
-			version, err := askOVNControllerVersion(ctx, socket)
+			limited, cancel := context.WithTimeout(ctx, askTimeout)
+			reply, err := vswitch.Appctl(limited, socket, command)
+			cancel()
 			if err == nil {
-				return version, nil
+				return strings.TrimSpace(reply), nil
 			}
-			errs = append(errs, err)
+			failures = errors.Join(failures, err)
 		}
 	}
-	return "", errors.Join(errs...)
-}
-
-// askOVNControllerVersion does what "ovn-appctl -t SOCKET version" does.
-func askOVNControllerVersion(ctx context.Context, socket string) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
-	reply, err := vswitch.Appctl(ctx, socket, "version")
-	if err != nil {
-		return "", err
-	}
-	var version string
-	if _, err := fmt.Sscanf(reply, "ovn-controller %s", &version); err != nil {
-		return "", fmt.Errorf("parse the reply %q from %s: %w", reply, socket, err)
-	}
-	return version, nil
+	return "", fmt.Errorf("no ovn-controller answers in the directories %q: %w", dirs, cmp.Or(failures, ErrNoSocket))
 }

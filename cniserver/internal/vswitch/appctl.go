@@ -4,6 +4,7 @@
 package vswitch
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -31,7 +32,7 @@ func Appctl(ctx context.Context, socket, command string, args ...string) (string
 	}
 	var reply struct{ Result, Error string }
 	if err := json.NewDecoder(io.LimitReader(conn, maxAppctlReply)).Decode(&reply); err != nil {
-		return "", fmt.Errorf("read the reply from %s: %w", socket, err)
+		return "", fmt.Errorf("read the reply from %s: %w", socket, cmp.Or(ctx.Err(), err))
 	}
 	if reply.Error != "" {
 		return "", fmt.Errorf("%s has rejected %s: %q", socket, command, reply.Error)

@@ -84,7 +84,7 @@ func (v *Switch) Ping(ctx context.Context) error {
 		err = errors.Join(err, conn.Close())
 	}
 	if err != nil {
-		return fmt.Errorf("ovs-vswitchd does not answer (is it running?): %w", err)
+		return fmt.Errorf("ovs-vswitchd does not answer: %w", err)
 	}
 	return nil
 }

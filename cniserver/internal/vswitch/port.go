@@ -359,11 +359,9 @@ func findInterface(s *ovsdb.Session, name string) *ovs.Interface {
 func notInstalledReason(iface *ovs.Interface) string {
 	if iface.Ofport == nil {
 		// Remedy: Check ovs-vswitchd and its log.
-		return fmt.Sprintf("ovs-vswitchd has not opened interface %s (is it running?)", iface.Name)
+		return fmt.Sprintf("ovs-vswitchd has not opened interface %s", iface.Name)
 	}
-	// Remedy: Check that the controller is running, and read the Events on the pod and the NAD. The error includes any
-	// problem that the controller reported on the pod. Then check `ovn-nbctl show`, `ovn-sbctl show` and ovn-controller's
-	// log.
-	return fmt.Sprintf("OVN has not installed logical switch port %q of interface %s: either the controller has not created the port (is ovn-dhcp-ipam controller running, and does it see the pod?), or ovn-controller has not bound it",
-		ifaceID(iface.ExternalIDs), iface.Name)
+	// Remedy: Run `kubectl ovn-dhcp trace` for the pod. The error begins with what the node daemon can't use, if anything, and
+	// includes any problem that the controller reported on the pod.
+	return fmt.Sprintf("OVN has not installed logical switch port %q of interface %s", ifaceID(iface.ExternalIDs), iface.Name)
 }

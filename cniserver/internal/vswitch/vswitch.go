@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/vishvananda/netlink"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/dependency"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/keylock"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ovsdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/models/ovs"
@@ -49,9 +50,10 @@ type Switch struct {
 // New returns a Switch for the database of a node at endpoint. plugin is the CNI plugin's type. Run connects.
 func New(endpoint, node, plugin string, with prometheus.Registerer, log *slog.Logger) (*Switch, error) {
 	cfg, err := ovsdb.Config{
-		Server: ovsdb.Server{Endpoint: endpoint, Metrics: with, Log: log},
+		Server:     ovsdb.Server{Endpoint: endpoint, Metrics: with, Log: log},
+		Dependency: dependency.OVSDatabase,
 		Database: ovsdb.MustDatabase(ovs.Schema(),
-			ovsdb.Table{Name: ovs.OpenvSwitchTable, Row: &ovs.OpenvSwitch{}, Columns: []string{"external_ids"}},
+			ovsdb.Table{Name: ovs.OpenvSwitchTable, Row: &ovs.OpenvSwitch{}, Columns: []string{"external_ids", "other_config"}},
 			ovsdb.Table{Name: ovs.BridgeTable, Row: &ovs.Bridge{}, Columns: []string{"name", "datapath_type", "external_ids", "ports"}},
 			ovsdb.Table{Name: ovs.PortTable, Row: &ovs.Port{}, Columns: []string{"name", "interfaces", "tag", "qos"}, Keys: portName},
 			ovsdb.Table{

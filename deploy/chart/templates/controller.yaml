@@ -110,6 +110,8 @@ metadata:
   namespace: {{ quote .Release.Namespace }}
 spec:
   minAvailable: 1
+  # A controller that is not ready because of OVN or the API must not block a drain.
+  unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels: {app.kubernetes.io/name: ovn-dhcp-ipam-controller}
 {{- end }}

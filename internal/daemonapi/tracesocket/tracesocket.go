@@ -20,6 +20,9 @@ import (
 // Path is where daemons answer questions on their unix sockets: by POST, in JSON.
 const Path = "/trace"
 
+// StandbySuffix is added to a controller's socket for the one on which it lists its dependencies while it doesn't lead.
+const StandbySuffix = "-standby"
+
 const (
 	maxQuestion = 64 << 10 // bytes
 	maxAnswer   = 16 << 20
@@ -46,6 +49,11 @@ func Ask(ctx context.Context, socket string, q evidence.Question) (json.RawMessa
 		return nil, err
 	}
 	response, err := unixhttp.Request(ctx, socket, http.MethodPost, Path, bytes.NewReader(body))
+	if err != nil && q.OnlyDependencies {
+		if standby, standbyErr := unixhttp.Request(ctx, socket+StandbySuffix, http.MethodPost, Path, bytes.NewReader(body)); standbyErr == nil {
+			response, err = standby, nil
+		}
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -22,6 +22,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/dependency"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -69,8 +70,13 @@ func (d *Dir) notFound(of schema.GroupResource, namespace, name string) error {
 // changes the pod meanwhile, but any may delete its file. If the pod is gone, or one of the same name
 // has another UID, the error is that of a pod that does not exist.
 func (d *Dir) AnnotatePod(ctx context.Context, namespace, name string, uid types.UID, annotation string, change func(old string) (string, error)) (err error) {
+	attempt := dependency.From(ctx).Begin(dependency.APIWrite, "write a pod")
+	defer attempt.Close()
 	unlock, err := d.lock(ctx)
 	if err != nil {
+		if !errors.Is(err, context.Canceled) {
+			attempt.Report(err)
+		}
 		return err
 	}
 	defer func() { err = errors.Join(err, unlock()) }()
@@ -96,6 +102,9 @@ func (d *Dir) AnnotatePod(ctx context.Context, namespace, name string, uid types
 	}
 	if err == nil {
 		err = updateFile(path, text)
+		if !errors.Is(err, fs.ErrNotExist) {
+			attempt.Report(err)
+		}
 	}
 	if errors.Is(err, fs.ErrNotExist) {
 		return d.notFound(corev1.Resource("pods"), namespace, name)

@@ -16,6 +16,7 @@
 package directory
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -284,6 +285,9 @@ func (d *Dir) Pod(namespace, name string) *corev1.Pod {
 func (d *Dir) Node(name string) *corev1.Node {
 	return d.lookup(Key{"Node", "", name}).node
 }
+
+// KnownNode is like Node, but a node needs no file.
+func (d *Dir) KnownNode(name string) *corev1.Node { return cmp.Or(d.Node(name), &corev1.Node{}) }
 
 // Object returns an object as it was last read, nil when there is none.
 func (d *Dir) Object(kind, namespace, name string) *unstructured.Unstructured {

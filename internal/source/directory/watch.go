@@ -13,6 +13,8 @@ import (
 	"github.com/fsnotify/fsnotify"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/dependency"
 )
 
 // Run implements controller.Source. It calls the functions one at a time.
@@ -45,7 +47,12 @@ func (d *Dir) watch(ctx context.Context, changed func(kind, namespace, name stri
 	synced()
 	tick := time.NewTicker(rescanInterval)
 	defer tick.Stop()
+	use := dependency.From(ctx).Track(dependency.APIRead)
+	defer use.Close()
+	errHangs := fmt.Errorf("read object directory %s: no answer", d.path)
 	for {
+		use.Report(nil)
+		use.Expect(time.Minute, errHangs)
 		rescan := false
 		select {
 		case <-ctx.Done():

@@ -186,8 +186,10 @@ func (s *Source) updateStatus(ctx context.Context, object *unstructured.Unstruct
 // applyStatus replaces a field manager's part of an object's status. nil removes it.
 func (s *Source) applyStatus(ctx context.Context, object *unstructured.Unstructured, manager string, status map[string]any) error {
 	options := metav1.ApplyOptions{FieldManager: manager, Force: true}
-	_, err := s.resourceOf(object).ApplyStatus(ctx, object.GetName(), statusPatch(object, status), options)
-	return err
+	return write(ctx, "write a condition", isOutage, func() error {
+		_, err := s.resourceOf(object).ApplyStatus(ctx, object.GetName(), statusPatch(object, status), options)
+		return err
+	})
 }
 
 // statusPatch returns what is applied to give an object a status, which may be nil.

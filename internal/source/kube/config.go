@@ -46,6 +46,9 @@ type Client struct {
 	tooMany   *record.EventSourceObjectSpamFilter
 	// watchedPods holds the pods of FollowPods or of a Source, once either runs.
 	watchedPods atomic.Pointer[store]
+	// ownNode holds the Node of PublishNodeAddresses, once that has read it.
+	ownNode     atomic.Pointer[corev1.Node]
+	podRefusals podRefusals
 	// withoutStatus maps a schema.GroupResource to whether its CRD is known to have no status subresource.
 	withoutStatus sync.Map
 }

@@ -11,6 +11,8 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/cache"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/dependency"
 )
 
 const (
@@ -52,6 +54,9 @@ func (c *Client) followInformer(ctx context.Context, kind string, informer cache
 	}
 	defer informer.RemoveEventHandler(registration) // fails only for a registration that it hasn't made
 
+	use := dependency.From(ctx).Track(dependency.APIRead)
+	defer use.Close()
+	use.Expect(syncWarningInterval, fmt.Errorf("the %s informer has not synced", kind))
 	synced := registration.HasSyncedChecker().Done()
 	syncWarning := time.Tick(syncWarningInterval)
 	stopCheck := time.Tick(stopCheckInterval)
@@ -66,6 +71,7 @@ func (c *Client) followInformer(ctx context.Context, kind string, informer cache
 		case <-synced:
 			synced = nil
 			syncWarning = nil
+			use.Report(nil)
 			s.filled()
 		case <-syncWarning:
 			c.log.Warn("an informer hasn't synced, so nothing is written; is it started, and may it list?", "kind", kind)

@@ -9,9 +9,12 @@ import (
 	"fmt"
 	"time"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/leaderelection"
 	"k8s.io/client-go/tools/leaderelection/resourcelock"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/dependency"
 )
 
 // Election says how a leader is elected: by a Lease of coordination.k8s.io, which the leader renews.
@@ -37,13 +40,15 @@ func (c *Client) Lead(ctx context.Context, e Election, lead func(ctx context.Con
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	elected, ended := make(chan context.Context, 1), make(chan struct{})
+	reads := dependency.From(ctx).Track(dependency.APIRead)
+	defer reads.Close()
 	elector, err := leaderelection.NewLeaderElector(leaderelection.LeaderElectionConfig{
-		Lock: &resourcelock.LeaseLock{
+		Lock: reportingLock{reads: reads, Interface: &resourcelock.LeaseLock{
 			LeaseMeta:  metav1.ObjectMeta{Namespace: e.Namespace, Name: e.Name},
 			Labels:     e.Labels,
 			Client:     c.typed.CoordinationV1(),
 			LockConfig: resourcelock.ResourceLockConfig{Identity: e.Identity},
-		},
+		}},
 		LeaseDuration:   e.Duration,
 		RenewDeadline:   e.Duration * 2 / 3,
 		RetryPeriod:     e.Duration * 2 / 15,
@@ -85,4 +90,42 @@ func (c *Client) Elected(ctx context.Context, e Election) (bool, error) {
 	}
 	holder := lease.Spec.HolderIdentity
 	return holder != nil && *holder == e.Identity, nil
+}
+
+// reportingLock feeds the list of dependencies, so that a process that can't be elected doesn't pass for a standby.
+type reportingLock struct {
+	resourcelock.Interface
+	reads *dependency.Use
+}
+
+// Get implements resourcelock.Interface.
+func (l reportingLock) Get(ctx context.Context) (*resourcelock.LeaderElectionRecord, []byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, 20*time.Second) // A standby's request has no deadline.
+	defer cancel()
+	record, raw, err := l.Interface.Get(ctx)
+	if apierrors.IsNotFound(err) {
+		l.reads.Report(nil)
+	} else {
+		l.reads.Report(err)
+	}
+	return record, raw, err
+}
+
+// Create implements resourcelock.Interface.
+func (l reportingLock) Create(ctx context.Context, record resourcelock.LeaderElectionRecord) error {
+	return l.write(ctx, func() error { return l.Interface.Create(ctx, record) })
+}
+
+// Update implements resourcelock.Interface.
+func (l reportingLock) Update(ctx context.Context, record resourcelock.LeaderElectionRecord) error {
+	return l.write(ctx, func() error { return l.Interface.Update(ctx, record) })
+}
+
+func (l reportingLock) write(ctx context.Context, send func() error) error {
+	counts := func(err error) bool { return !apierrors.IsConflict(err) && !apierrors.IsAlreadyExists(err) }
+	err := write(ctx, "write the election's Lease", counts, send)
+	if err == nil {
+		l.reads.Forget() // A leader renews without reading.
+	}
+	return err
 }

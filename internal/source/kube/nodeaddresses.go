@@ -6,6 +6,7 @@ package kube
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"sync"
 	"time"
 
@@ -17,6 +18,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/nodeaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/dependency"
 )
 
 // PublishNodeAddresses implements cniserver.Config.PublishNodeAddresses. It watches the Node, since a kubelet that
@@ -25,8 +27,19 @@ func (c *Client) PublishNodeAddresses(ctx context.Context, node, value string) {
 	named := fields.OneTermEqualSelector("metadata.name", node)
 	nodes := c.follow("Node", &corev1.Node{}, cache.NewListWatchFromClient(c.typed.CoreV1().RESTClient(), "nodes", "", named))
 	changed := make(chan struct{}, 1)
-	nodes.filled = func() {}
+	use := dependency.From(ctx).Track(dependency.Node)
+	defer use.Close()
+	nodes.filled = func() {
+		own, exists := nodes.object("", node).(*corev1.Node)
+		c.ownNode.Store(own)
+		if !exists {
+			use.Report(fmt.Errorf("the Kubernetes API has no Node %q", node))
+			return
+		}
+		use.Report(nil)
+	}
 	nodes.changed = func(_, _ string) {
+		nodes.filled()
 		select {
 		case changed <- struct{}{}:
 		default:
@@ -56,11 +69,16 @@ func (c *Client) PublishNodeAddresses(ctx context.Context, node, value string) {
 	}
 }
 
+// KnownNode returns the Node that PublishNodeAddresses watches, or nil.
+func (c *Client) KnownNode(string) *corev1.Node { return c.ownNode.Load() }
+
 // annotateNode sets an annotation through the Node's status, which gives no access to its spec.
 func (c *Client) annotateNode(ctx context.Context, node, annotation, value string) error {
 	patch, _ := json.Marshal(map[string]any{"metadata": map[string]any{"annotations": map[string]string{annotation: value}}}) // strings can always be encoded
-	_, err := c.typed.CoreV1().Nodes().Patch(ctx, node, types.MergePatchType, patch, metav1.PatchOptions{}, "status")
-	return err
+	return write(ctx, "write the Node", isOutage, func() error {
+		_, err := c.typed.CoreV1().Nodes().Patch(ctx, node, types.MergePatchType, patch, metav1.PatchOptions{}, "status")
+		return err
+	})
 }
 
 // FollowNodes implements cniserver.Config.FollowNodes.

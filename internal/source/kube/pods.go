@@ -137,13 +137,16 @@ func (c *Client) patchAnnotation(ctx context.Context, pod *corev1.Pod, annotatio
 	if watched := c.watchedPods.Load(); watched != nil {
 		watched.markPatched(pod.Namespace, pod.Name)
 	}
-	// A node may write only a pod's status. That includes the annotations.
-	//
-	// Error: … is not allowed to set the following annotations on pod …
-	// Remedy: OVN-Kubernetes' webhook rejected the update. Check the
-	// [annotation key](../installation/ovn-kubernetes.md#the-annotations-key).
-	_, err = c.typed.CoreV1().Pods(pod.Namespace).Patch(ctx, pod.Name, types.JSONPatchType, patch, metav1.PatchOptions{}, "status")
-	return err
+	counts := func(err error) bool { return c.podRefusals.counts(pod.Namespace, err) }
+	return write(ctx, "write a pod", counts, func() error {
+		// A node may write only a pod's status. That includes the annotations.
+		//
+		// Error: … is not allowed to set the following annotations on pod …
+		// Remedy: OVN-Kubernetes' webhook rejected the update. Check the
+		// [annotation key](../installation/ovn-kubernetes.md#the-annotations-key).
+		_, err := c.typed.CoreV1().Pods(pod.Namespace).Patch(ctx, pod.Name, types.JSONPatchType, patch, metav1.PatchOptions{}, "status")
+		return err
+	})
 }
 
 // conflictPause is the shortest pause before another try to write an annotation that others write, too.

@@ -6,6 +6,7 @@ package kube
 import (
 	"context"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -28,6 +29,7 @@ import (
 	"k8s.io/klog/v2"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1alpha1"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/dependency"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plugintype"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/records/storedlease"
@@ -45,6 +47,7 @@ var nadResource = schema.GroupVersionResource{Group: "k8s.cni.cncf.io", Version:
 type Source struct {
 	client     *Client
 	author     author
+	annotation podnet.AnnotationKey
 	followed   map[string]followed // by kind
 	recorder   record.EventRecorder
 	events     record.EventBroadcaster
@@ -133,6 +136,12 @@ func (s *Source) ForPlugin(pluginType string) *Source {
 	return s
 }
 
+// WithAnnotation sets the controller's annotation, and returns s. Call it before Run.
+func (s *Source) WithAnnotation(key podnet.AnnotationKey) *Source {
+	s.annotation = key
+	return s
+}
+
 func (c *Client) follow(kind string, example runtime.Object, from cache.ListerWatcher) followed {
 	s := newStore()
 	return followed{store: s, run: func(ctx context.Context) error { return c.reflect(ctx, kind, example, from, s) }}
@@ -140,6 +149,11 @@ func (c *Client) follow(kind string, example runtime.Object, from cache.ListerWa
 
 // reflect keeps s in step with the API until ctx ends.
 func (c *Client) reflect(ctx context.Context, kind string, example runtime.Object, from cache.ListerWatcher, s *store) error {
+	use := dependency.From(ctx).Track(dependency.APIRead)
+	defer use.Close()
+	if c.typed != nil && c.typed.Discovery().RESTClient() != nil { // A fake client can neither end nor resume a watch.
+		from = newReading(kind, from, use)
+	}
 	r := cache.NewReflectorWithOptions(from, example, s, cache.ReflectorOptions{Name: "ovn-dhcp-ipam", TypeDescription: kind})
 	r.RunWithContext(klog.NewContext(ctx, logr.FromSlogHandler(c.log.Handler()))) // logs its errors there, and goes on
 	return ctx.Err()
@@ -251,7 +265,8 @@ func (s *Source) AnnotatedReport(_ context.Context, kind, namespace, name string
 		delete(s.reported, o)
 		return nil // nobody looks for the events of an object that is gone
 	}
-	old := s.reported[o].messages
+	before := s.reported[o]
+	old := before.messages
 	if len(problems) == 0 {
 		delete(s.reported, o)
 	} else {
@@ -269,10 +284,21 @@ func (s *Source) AnnotatedReport(_ context.Context, kind, namespace, name string
 	}
 	for reason := range old {
 		if _, present := problems[reason]; !present {
-			tell(corev1.EventTypeNormal, reason, "this problem is over", nil)
+			tell(corev1.EventTypeNormal, reason, s.endOf(o, podevent.NewProblem(reason, old[reason], before.annotations[reason])), nil)
 		}
 	}
 	return nil
+}
+
+// endOf returns the message for a problem that is no longer found. The undo of a failed ADD repairs nothing.
+func (s *Source) endOf(o objectName, p podevent.Problem) string {
+	if pod := s.Pod(o.Namespace, o.Name); o.kind == "Pod" && pod != nil {
+		networks, err := s.annotation.Parse(s.annotation.Value(pod))
+		if err == nil && p.Attachment() != "" && !slices.ContainsFunc(networks.Keys(), p.IsAboutAttachment) {
+			return "the attachment was removed, so this problem is no longer checked"
+		}
+	}
+	return "this problem is over"
 }
 
 // teller returns a function that creates Events on an object, and on the virtual machine of a pod. It returns nil

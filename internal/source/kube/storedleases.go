@@ -7,6 +7,7 @@ import (
 	"context"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	typedcoordinationv1 "k8s.io/client-go/kubernetes/typed/coordination/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/records/storedlease"
@@ -41,4 +42,22 @@ func (n namespaceLeases) Follow(ctx context.Context, selector string, changed fu
 		changed(name, lease)
 	}
 	return n.client.followLeases(ctx, n, selector, leases)
+}
+
+// Create creates a Lease, and reports the result to the list of dependencies.
+func (n namespaceLeases) Create(ctx context.Context, lease *coordinationv1.Lease, options metav1.CreateOptions) (stored *coordinationv1.Lease, err error) {
+	err = write(ctx, "write a Lease", isOutage, func() error {
+		stored, err = n.LeaseInterface.Create(ctx, lease, options)
+		return err
+	})
+	return stored, err
+}
+
+// Update updates a Lease, and reports the result to the list of dependencies.
+func (n namespaceLeases) Update(ctx context.Context, lease *coordinationv1.Lease, options metav1.UpdateOptions) (stored *coordinationv1.Lease, err error) {
+	err = write(ctx, "write a Lease", isOutage, func() error {
+		stored, err = n.LeaseInterface.Update(ctx, lease, options)
+		return err
+	})
+	return stored, err
 }

@@ -67,7 +67,7 @@ func (s *Source) ForAnnotation(key podnet.AnnotationKey) *Source {
 		return s.client.reflect(ctx, "Pod", &corev1.Pod{}, s.client.allPods(trimPod), pods)
 	}
 	s.followed["Pod"] = followed{store: pods, run: run}
-	return s
+	return s.WithAnnotation(key)
 }
 
 // mayHavePorts is false for a pod that is on no network but the cluster's own.

@@ -1,0 +1,73 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/tracesocket"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/dependency"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/unixsocket"
+)
+
+// serveReadiness says why the process is not ready. With the parameter verbose it lists the dependencies first, as
+// kube-apiserver does.
+func (m *metricsServer) serveReadiness(w http.ResponseWriter, r *http.Request) {
+	all := m.dependencies.States()
+	err := cmp.Or(m.ready(r.Context()), all.Err())
+	var list strings.Builder
+	for _, s := range all {
+		fmt.Fprintln(&list, readinessLine(s))
+	}
+	isVerbose := r.URL.Query().Has("verbose")
+	switch {
+	case err != nil && isVerbose:
+		http.Error(w, fmt.Sprintf("%sreadyz check failed: %v", &list, err), http.StatusServiceUnavailable)
+	case err != nil:
+		http.Error(w, err.Error(), http.StatusServiceUnavailable)
+	case isVerbose:
+		fmt.Fprintf(w, "%sreadyz check passed\n", &list)
+	}
+}
+
+func readinessLine(s dependency.State) string {
+	switch {
+	case s.Failing:
+		return fmt.Sprintf("[-]%s failed: %s (began %s; last success %s)", s.Name, s.LastError, ago(s.Since), ago(s.LastSuccess))
+	case !s.Since.IsZero():
+		return fmt.Sprintf("[+]%s retrying: %s (began %s; last success %s)", s.Name, s.LastError, ago(s.Since), ago(s.LastSuccess))
+	case s.LastError != "":
+		return fmt.Sprintf("[+]%s ok (last success %s; last error %s: %s)", s.Name, ago(s.LastSuccess), ago(s.LastErrorTime), s.LastError)
+	}
+	return fmt.Sprintf("[+]%s ok (last success %s)", s.Name, ago(s.LastSuccess))
+}
+
+func ago(t time.Time) string {
+	if t.IsZero() {
+		return "never"
+	}
+	return time.Since(t).Round(time.Second).String() + " ago"
+}
+
+// answerAsStandby lets "health" ask a controller why it can't be elected. The controller's own socket is for the leader,
+// since several processes may share a machine.
+func answerAsStandby(socket string, list *dependency.List, log *slog.Logger) (stop func()) {
+	listener, err := unixsocket.ListenFor(socket+tracesocket.StandbySuffix, log)
+	if err != nil {
+		log.Debug("can't listen on the standby's socket", "err", err)
+		return func() {}
+	}
+	answer := func(context.Context, evidence.Question) evidence.Controller {
+		return evidence.Controller{Dependencies: list.States()}
+	}
+	go serve(context.Background(), listener, tracesocket.Handler(answer)) // It ends with the listener.
+	return func() { _ = listener.Close() }
+}

@@ -1,0 +1,117 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cniserver
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/portlimit"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/dependency"
+)
+
+const (
+	// A program on the node is asked for its state at the first interval, and at the second while it fails.
+	dependencyInterval = 5 * time.Second
+	dependencyRetry    = time.Second
+	// dependencyTimeout is long, because ovn-controller doesn't answer while it computes flows.
+	dependencyTimeout = 20 * time.Second
+)
+
+// errUnchecked is the result of a check that could show nothing.
+var errUnchecked = errors.New("not checked")
+
+// follow returns a function that reports the results of a check until its context ends.
+func (s *Server) follow(name dependency.Name, check func(context.Context) error) func(context.Context) error {
+	return func(ctx context.Context) error {
+		use := s.dependencies.Track(name)
+		defer use.Close()
+		for {
+			// All checks need the database, whose session reports its own errors.
+			if _, err := s.vswitch.Chassis(ctx); err != nil {
+				return err
+			}
+			limited, cancel := context.WithTimeout(ctx, dependencyTimeout)
+			err := check(limited)
+			cancel()
+			pause := dependencyInterval
+			switch {
+			case errors.Is(err, errUnchecked):
+				use.Forget()
+			case err != nil:
+				use.Report(err)
+				pause = dependencyRetry
+			default:
+				use.Report(nil)
+			}
+			if err := backoff.Sleep(ctx, pause); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+// checkOVNController returns what ovn-controller says against itself.
+func (s *Server) checkOVNController(ctx context.Context) error {
+	chassis, err := s.vswitch.Chassis(ctx)
+	if err != nil {
+		return errUnchecked
+	}
+	status, err := s.ports.AskOVNController(ctx, "connection-status")
+	isHidden := errors.Is(err, portlimit.ErrNoSocket) || errors.Is(err, os.ErrPermission)
+	if isHidden && s.ports.OVNVersion() == "" && chassis.HasController() {
+		return errUnchecked // An installation need not give the daemon access to the socket.
+	}
+	if err != nil {
+		return err
+	}
+	if status != "connected" {
+		return fmt.Errorf("ovn-controller is %s to the southbound database", status)
+	}
+	if status, _ := s.ports.AskOVNController(ctx, "debug/status"); status == "paused" {
+		return errors.New("ovn-controller is paused")
+	}
+	return nil
+}
+
+// nodeKnower is an optional interface of Pods.
+type nodeKnower interface {
+	// KnownNode returns the daemon's Node from memory, or nil.
+	KnownNode(name string) *corev1.Node
+}
+
+// checkChassis returns why the node's chassis can't get the ports of its pods.
+func (s *Server) checkChassis(ctx context.Context) error {
+	chassis, err := s.vswitch.Chassis(ctx)
+	if err != nil {
+		return errUnchecked
+	}
+	var requested string
+	if source, ok := s.cfg.Pods.(nodeKnower); ok {
+		if node := source.KnownNode(s.cfg.NodeName); node != nil {
+			requested = cmp.Or(node.Annotations["k8s.ovn.org/node-chassis-id"], s.cfg.NodeName)
+		}
+	}
+	hostname, _ := os.Hostname() // Without one, only the names in Open vSwitch count.
+	return chassis.Check(requested, hostname)
+}
+
+// withCause puts the first of the dependencies that OVN needs to install a port, if it has an error, before that of an ADD
+// that has waited in vain. An ADD gets the errors of the API and the disk itself, and the list's may name another tenant's pod.
+func withCause(err error, all dependency.States) error {
+	causes := all.InError().Only(dependency.Node, dependency.OVSDatabase, dependency.VSwitchd, dependency.OVNController, dependency.Chassis)
+	if len(causes) == 0 || !errors.Is(err, context.DeadlineExceeded) {
+		return err
+	}
+	// Error: the node daemon …: …
+	// Remedy: Repair what the error names first. `kubectl ovn-dhcp health` lists all that the daemons can't use.
+	return fmt.Errorf("the node daemon %s: %s; %w", causes[0].Name.Problem(), causes[0].LastError, err)
+}

@@ -1,0 +1,181 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package kube
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/watch"
+	"k8s.io/client-go/tools/cache"
+	"k8s.io/client-go/util/watchlist"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1alpha1"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/dependency"
+)
+
+const (
+	// bookmarkInterval is how often the API server sends a bookmark, if its resource version has moved at all.
+	bookmarkInterval = time.Minute
+	// shortWatch is the timeout of a watch that has to show soon that it works. A reflector takes less than a second for a fault.
+	shortWatch = 2 * time.Second
+	// watchLag is how late a bookmark or the end of a watch may come.
+	watchLag = 8 * time.Second
+	// longestSilence allows for a watch without bookmarks, and for the short one that follows it.
+	longestSilence = bookmarkInterval + shortWatch + 2*watchLag
+	// listTimeout ends a list that the server, which allows a minute by default, has failed to end.
+	listTimeout = 5 * time.Minute
+)
+
+// reading reports whether the lists and watches of one reflector work.
+//
+// An open watch shows nothing, since it may hang. An event does, and so does a watch that the server ends at its timeout.
+// A silent watch is therefore resumed with a timeout. That needs no list, and no request at all while bookmarks come.
+type reading struct {
+	from      cache.ListerWatcher
+	kind      string
+	use       *dependency.Use
+	errSilent error
+
+	// The reflector and its current watch use these fields in turn.
+	heard       time.Time // zero after an error
+	isQuiet     bool      // the last watch has had no event
+	hasBeenRead bool
+}
+
+func newReading(kind string, from cache.ListerWatcher, use *dependency.Use) cache.ListerWatcher {
+	r := &reading{from: from, kind: kind, use: use, errSilent: fmt.Errorf("watch %s objects: no answer from the API server", kind)}
+	use.Expect(longestSilence, r.errSilent)
+	return cache.ToListWatcherWithWatchListSemantics(&cache.ListWatch{ListWithContextFunc: r.list, WatchFuncWithContext: r.watch}, r)
+}
+
+// IsWatchListSemanticsUnSupported passes on whether the reflector may ask for a streaming list.
+func (r *reading) IsWatchListSemanticsUnSupported() bool {
+	return watchlist.DoesClientNotSupportWatchListSemantics(r.from)
+}
+
+func (r *reading) succeed() {
+	r.heard = time.Now()
+	r.hasBeenRead = true
+	r.use.Report(nil)
+	r.use.Expect(longestSilence, r.errSilent)
+}
+
+func (r *reading) fail(err error) {
+	r.heard = time.Time{}
+	switch {
+	case errors.Is(err, context.Canceled):
+	case apierrors.IsResourceExpired(err), apierrors.IsGone(err), apierrors.IsInvalid(err): // The reflector lists instead.
+		r.use.Expect(longestSilence, r.errSilent)
+	case r.isDispensable(err):
+		r.use.Forget()
+	default:
+		r.use.Report(fmt.Errorf("watch %s objects: %w", r.kind, err))
+	}
+}
+
+// isDispensable reports whether err only says that the installation lacks a CRD, or the rights for an optional feature.
+func (r *reading) isDispensable(err error) bool {
+	if apierrors.IsNotFound(err) {
+		return r.kind != "Pod"
+	}
+	isOptional := r.kind == v1alpha1.NetworkGrantKind || r.kind == "ClusterUserDefinedNetwork" || r.kind == "Lease"
+	return isOptional && !r.hasBeenRead && apierrors.IsForbidden(err)
+}
+
+// list ends no error, because the objects stay current only if the watch works too.
+func (r *reading) list(ctx context.Context, options metav1.ListOptions) (runtime.Object, error) {
+	ctx, cancel := context.WithTimeout(ctx, listTimeout)
+	defer cancel()
+	list, err := cache.ToListerWithContext(r.from).ListWithContext(ctx, options)
+	if err != nil {
+		r.fail(err)
+	}
+	return list, err
+}
+
+// timeout returns the timeout of the next watch, given the reflector's choice.
+func (r *reading) timeout(options metav1.ListOptions) time.Duration {
+	isList := options.SendInitialEvents != nil
+	switch {
+	case !isList && time.Since(r.heard) > shortWatch:
+		return shortWatch
+	case !isList && r.isQuiet, options.TimeoutSeconds == nil:
+		return bookmarkInterval
+	}
+	return time.Duration(*options.TimeoutSeconds) * time.Second
+}
+
+func (r *reading) watch(ctx context.Context, options metav1.ListOptions) (watch.Interface, error) {
+	timeout := r.timeout(options)
+	options.TimeoutSeconds = new(int64(timeout.Seconds()))
+	ctx, cancel := context.WithCancel(ctx)
+	w := &checkedWatch{
+		events: make(chan watch.Event), cancel: cancel,
+		ends: time.Now().Add(timeout * 9 / 10), patience: min(timeout, bookmarkInterval) + watchLag,
+	}
+	// A busy server makes a request wait, and a canceled one would cost it a list.
+	unanswered := time.AfterFunc(longestSilence, cancel)
+	from, err := cache.ToWatcherWithContext(r.from).WatchWithContext(ctx, options)
+	unanswered.Stop()
+	if err != nil {
+		cancel()
+		r.fail(err)
+		return nil, err
+	}
+	go r.forward(ctx, from, w)
+	return w, nil
+}
+
+// forward passes the events of a watch on until it ends, or is silent for too long.
+func (r *reading) forward(ctx context.Context, from watch.Interface, to *checkedWatch) {
+	defer close(to.events)
+	defer from.Stop()
+	r.isQuiet = true
+	for silence := time.NewTimer(to.patience); ; silence.Reset(to.patience) {
+		select {
+		case <-ctx.Done():
+			return
+		case <-silence.C:
+			return
+		case event, isOpen := <-from.ResultChan():
+			if ctx.Err() != nil || !isOpen && time.Now().Before(to.ends) {
+				return
+			}
+			if event.Type == watch.Error {
+				r.fail(apierrors.FromObject(event.Object))
+			} else {
+				r.succeed()
+			}
+			if !isOpen {
+				return
+			}
+			r.isQuiet = false
+			to.events <- event
+		}
+	}
+}
+
+// checkedWatch is the watch that a reflector gets from a reading.
+type checkedWatch struct {
+	events   chan watch.Event
+	cancel   context.CancelFunc
+	ends     time.Time // the earliest end that can be due to the timeout
+	patience time.Duration
+}
+
+// ResultChan implements watch.Interface.
+func (w *checkedWatch) ResultChan() <-chan watch.Event { return w.events }
+
+// Stop implements watch.Interface. It returns when the forwarding has ended.
+func (w *checkedWatch) Stop() {
+	w.cancel()
+	for range w.events {
+	}
+}

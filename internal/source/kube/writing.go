@@ -1,0 +1,91 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package kube
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/dependency"
+)
+
+// write makes a write, and reports a success, or an error that counts, to the list of dependencies.
+func write(ctx context.Context, what string, counts func(error) bool, send func() error) error {
+	if ctx.Err() != nil {
+		return send() // It fails through no fault of the API.
+	}
+	attempt := dependency.From(ctx).Begin(dependency.APIWrite, what)
+	defer attempt.Close()
+	err := send()
+	if err == nil || counts(err) {
+		attempt.Report(err)
+	}
+	return err
+}
+
+// isOutage reports whether a request has failed whatever its content was. A webhook that is down causes an internal error.
+func isOutage(err error) bool {
+	answer, ok := errors.AsType[*apierrors.StatusError](err)
+	if !ok {
+		return !errors.Is(err, context.Canceled)
+	}
+	s := answer.Status()
+	return s.Reason == metav1.StatusReasonInternalError || s.Reason == metav1.StatusReasonServerTimeout ||
+		s.Code > http.StatusInternalServerError || s.Code == http.StatusUnauthorized || s.Code == http.StatusTooManyRequests
+}
+
+// podRefusals tells the refusal of all pods from that of one tenant's.
+type podRefusals struct {
+	mu sync.Mutex
+	// last is the latest denial, and other the latest one in another namespace.
+	last, other denial
+}
+
+type denial struct {
+	namespace string
+	at        time.Time
+}
+
+// counts reports whether the error of a pod's write is a fault of the daemon's access. A denial by admission control is
+// one only if another namespace has lately had one too.
+func (p *podRefusals) counts(namespace string, err error) bool {
+	answer, ok := errors.AsType[*apierrors.StatusError](err)
+	if isOutage(err) || ok && lacksRight(answer.Status()) {
+		return true
+	}
+	if !ok || !isDenial(answer.Status()) {
+		return false
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.last.namespace != namespace {
+		p.other = p.last
+	}
+	p.last = denial{namespace, time.Now()}
+	return time.Since(p.other.at) < dependency.LongestRetry
+}
+
+// lacksRight recognizes the authorizer's refusal. That of an admission policy has a cause, and a webhook's has no details.
+func lacksRight(s metav1.Status) bool {
+	isFromServer := func(c metav1.StatusCause) bool { return c.Type != metav1.CauseTypeUnexpectedServerResponse }
+	return s.Code == http.StatusForbidden && s.Details != nil && !slices.ContainsFunc(s.Details.Causes, isFromServer)
+}
+
+// isDenial is false if the pod is gone, has changed, or would become invalid or too large.
+func isDenial(s metav1.Status) bool {
+	switch s.Code {
+	case http.StatusNotFound, http.StatusConflict, http.StatusRequestEntityTooLarge:
+		return false
+	case http.StatusUnprocessableEntity: // A patch whose test fails has no cause, and an invalid pod has a field.
+		return s.Details != nil && slices.ContainsFunc(s.Details.Causes, func(c metav1.StatusCause) bool { return c.Field == "" })
+	}
+	return true
+}

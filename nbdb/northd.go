@@ -1,0 +1,81 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package nbdb
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/dependency"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/models/nb"
+)
+
+// NB_Global is read at the first interval, and at the second while ovn-northd is behind.
+const (
+	northdInterval = 10 * time.Second
+	northdRetry    = time.Second
+)
+
+// followNorthd reports whether ovn-northd keeps up with nb_cfg, until ctx ends. An increment makes every ovn-controller
+// write, so it makes one only when ovn-northd has left a new port without the column up for some seconds.
+func (s *Session) followNorthd(ctx context.Context) {
+	use := dependency.From(ctx).Track(dependency.Northd)
+	defer use.Close()
+	var unseen sync.Map // when each such port was created, by UUID
+	s.session.Follow(func(_ string, before, after any) {
+		port, isPort := after.(*nb.PeeredSwitchPort)
+		isUnseen := isPort && port.Up == nil
+		if isUnseen && before == nil && isGroup(owner(port)) {
+			unseen.Store(port.UUID, time.Now())
+		}
+		if old, wasPort := before.(*nb.PeeredSwitchPort); wasPort && !isUnseen {
+			unseen.Delete(old.UUID)
+		}
+	})
+	var awaited float64
+	for pause := northdInterval; backoff.Sleep(ctx, pause) == nil; {
+		g, err := s.readGlobal(ctx)
+		if err != nil {
+			continue // The session reports the database's errors.
+		}
+		isDoubted := takeOlder(&unseen, northdInterval/2)
+		err = g.checkNorthd(awaited)
+		use.Report(err)
+		pause = northdRetry
+		if err != nil {
+			continue
+		}
+		pause = northdInterval
+		awaited = g.nbCfg
+		if isDoubted && s.incrementNBCfg(ctx, g) == nil {
+			awaited++
+		}
+	}
+}
+
+// takeOlder removes the times that have reached an age, and reports whether there were any.
+func takeOlder(times *sync.Map, age time.Duration) (found bool) {
+	for key, at := range times.Range {
+		if time.Since(at.(time.Time)) >= age {
+			times.Delete(key)
+			found = true
+		}
+	}
+	return found
+}
+
+// checkNorthd returns an error unless ovn-northd has handled an earlier value of nb_cfg, which may have been reset since.
+func (g global) checkNorthd(awaited float64) error {
+	if !g.hasNorthd() {
+		return errors.New("no ovn-northd has ever run on this northbound database")
+	}
+	if g.sbCfg < min(awaited, g.nbCfg) {
+		return fmt.Errorf("changes don't reach the southbound database: NB_Global has nb_cfg %.0f, but sb_cfg %.0f", g.nbCfg, g.sbCfg)
+	}
+	return nil
+}
