@@ -18,7 +18,7 @@ import (
 
 func TestNADOfAnotherTypeIsReported(t *testing.T) {
 	for _, c := range []struct{ ours, written string }{
-		{plugintype.OVNKubernetes, plugintype.Beside},
+		{plugintype.OVNKubernetes, "ovn-dhcp-ipam"},
 		{plugintype.Beside, plugintype.OVNKubernetes},
 		{plugintype.Beside, "ovn-dhcp-ipam"},
 	} {
@@ -32,6 +32,44 @@ func TestNADOfAnotherTypeIsReported(t *testing.T) {
 			if got := m.reported(); got != "" {
 				t.Errorf("%+v: problems after the change: %s", c, got)
 			}
+		})
+	}
+}
+
+func TestDefaultTypeServesBothTypes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		red := networkObjects(DefaultPluginType, "red", "lan")
+		blue := edited(networkObjects(DefaultPluginType, "blue", "lan"), mac1, mac2, "192.0.2.7", "192.0.2.8")
+		alike := &sharedDatabase{}
+		alike.control(t, DefaultPluginType, red, blue)
+		db := &sharedDatabase{}
+		m, _ := db.control(t, DefaultPluginType, red, edited(blue, DefaultPluginType, plugintype.Beside))
+		db.wantRows(t, "with a NAD of each type", alike.String())
+
+		before := db.Transactions()
+		m.set(t, edited(red, DefaultPluginType, plugintype.Beside))
+		settle()
+		if got := db.Transactions() - before; got > 0 || m.reported() != "" {
+			t.Errorf("%d transactions for a change of the type; problems: %s", got, m.reported())
+		}
+		m.set(t, edited(red, DefaultPluginType, "ovn-dchp"))
+		settle()
+		if !strings.Contains(db.String(), "ns.red_ns_red") {
+			t.Errorf("a misspelled type has removed the port:\n%s", db)
+		}
+	})
+}
+
+func TestControllerOfTheWrittenTypeGetsTheNetwork(t *testing.T) {
+	for _, order := range [][]string{{plugintype.Beside, DefaultPluginType}, {DefaultPluginType, plugintype.Beside}} {
+		synctest.Test(t, func(t *testing.T) {
+			red := networkObjects(plugintype.Beside, "red", "red")
+			alone := &sharedDatabase{}
+			alone.control(t, plugintype.Beside, red)
+			db := &sharedDatabase{}
+			db.control(t, order[0], red)
+			db.control(t, order[1], red)
+			db.wantRows(t, "when "+order[0]+" starts first", alone.String())
 		})
 	}
 }

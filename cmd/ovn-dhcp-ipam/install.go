@@ -11,12 +11,12 @@ import (
 
 	"github.com/google/renameio/v2"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plugintype"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
-// runInstall copies the CNI plugin to where the container runtime finds it.
+// runInstall copies the CNI plugin to where the container runtime finds it, under each type that the daemons serve.
 func runInstall(ctx context.Context, args []string) error {
 	flags := newFlags("install", "Copy the CNI plugin from this program's directory to the container runtime's plugin directory.\nThe command never overwrites another project's plugin.")
 	flags.addPluginType()
@@ -45,7 +45,16 @@ func runInstall(ctx context.Context, args []string) error {
 	if err != nil {
 		return fmt.Errorf("find the CNI plugin: %w", err)
 	}
-	return install(filepath.Join(filepath.Dir(self), wire.OVNKubernetes), path)
+	plugin := filepath.Join(filepath.Dir(self), plugintype.OVNKubernetes)
+	if err := install(plugin, path); err != nil || flags.pluginType != plugintype.OVNKubernetes {
+		return err
+	}
+	second := filepath.Join(folder, plugintype.Beside)
+	if installation.CheckPlugin(second) != nil {
+		log.Warn("another program has the plugin's second name, so NADs of that type won't work on this node", "path", second)
+		return nil
+	}
+	return install(plugin, second)
 }
 
 // install replaces the plugin by renaming. So the runtime always finds a complete one, old or new,

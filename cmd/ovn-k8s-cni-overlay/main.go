@@ -73,7 +73,7 @@ func handOver(ctx context.Context, args *skel.CmdArgs) error {
 		}
 	}
 	plugin := filepath.Base(os.Args[0])
-	result, err := wire.Call(ctx, wire.SocketPath(plugin), request)
+	result, err := wire.Call(ctx, wire.FindSocket(plugin), request)
 	if err != nil || len(result) == 0 {
 		return err
 	}

@@ -17,6 +17,7 @@ import (
 	"math"
 	"net"
 	"net/http"
+	"os"
 	"strconv"
 	"time"
 
@@ -35,6 +36,28 @@ func SocketPath(plugin string) string {
 		return "/var/run/ovn-kubernetes/cni/ovn-cni-server.sock"
 	}
 	return "/var/run/" + plugin + "/cni-server.sock"
+}
+
+// FindSocket returns the socket of the node daemon that serves a plugin on this machine. Unless ovn-dhcp has a daemon of its
+// own, that of the default type serves it. A socket that belongs to OVN-Kubernetes never gets its calls.
+func FindSocket(plugin string) string {
+	if plugin != plugintype.Beside {
+		return SocketPath(plugin)
+	}
+	return chooseSocket(SocketPath(plugin), SocketPath(OVNKubernetes))
+}
+
+// chooseSocket goes by the mark, which outlasts the daemon, so that a DEL is postponed where the daemon will find it.
+func chooseSocket(own, shared string) string {
+	if _, err := os.Lstat(shared + plugintype.SocketMark); err != nil {
+		return own
+	}
+	conn, err := net.Dial("unix", own)
+	if err != nil {
+		return shared
+	}
+	conn.Close()
+	return own
 }
 
 // maxResponse limits the length of an answer, in bytes.

@@ -2,7 +2,6 @@
 # admits them to a pod. See docs/guides/appliances.md.
 #
 # A cluster administrator grants that.
-# For a ClusterUserDefinedNetwork, write "network: {clusterUserDefinedNetwork: lan}".
 apiVersion: ovn-dhcp-ipam.io/v1alpha1
 kind: NetworkGrant
 metadata: {name: hypervisor}

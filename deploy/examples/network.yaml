@@ -1,5 +1,4 @@
-# The network "lan" for pods in the namespace default: what is behind the nodes' bridge mapping
-# "physnet", untagged. The site's DHCP server gives the addresses.
+# The network of lan.yaml as a ClusterUserDefinedNetwork, for a cluster without OVN-Kubernetes.
 apiVersion: k8s.ovn.org/v1
 kind: ClusterUserDefinedNetwork
 metadata:

@@ -3,7 +3,6 @@
 #
 # The branch's subnets are behind the router as "lan" sees it, and everything else is behind it as "branch" sees it.
 # A cluster administrator grants that, together with the branch's static addresses.
-# For a ClusterUserDefinedNetwork, write "network: {clusterUserDefinedNetwork: lan}".
 apiVersion: ovn-dhcp-ipam.io/v1alpha1
 kind: NetworkGrant
 metadata: {name: router-lan}

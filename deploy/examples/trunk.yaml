@@ -1,11 +1,11 @@
-# A VM whose NIC has the network of network.yaml without a tag, and the network dmz with the tag 200. Alongside
-# OVN-Kubernetes, change the type to ovn-dhcp. docs/guides/trunks.md shows the guest's configuration.
+# A VM whose NIC has the network of lan.yaml without a tag, and the network dmz with the tag 200.
+# docs/guides/trunks.md shows the guest's configuration.
 apiVersion: k8s.cni.cncf.io/v1
 kind: NetworkAttachmentDefinition
 metadata: {name: dmz, namespace: default}
 spec:
   config: |
-    {"cniVersion": "1.0.0", "name": "dmz", "type": "ovn-k8s-cni-overlay", "netAttachDefName": "default/dmz",
+    {"cniVersion": "1.0.0", "name": "dmz", "type": "ovn-dhcp", "netAttachDefName": "default/dmz",
      "topology": "localnet", "physicalNetworkName": "physnet", "vlanID": 200, "ipam": {"type": "dhcp"}}
 ---
 apiVersion: kubevirt.io/v1

@@ -2,7 +2,6 @@
 # VRRP pass. See docs/guides/appliances.md.
 #
 # The last byte of the MAC address is virtual_router_id in hexadecimal. A cluster administrator grants both addresses.
-# For a ClusterUserDefinedNetwork, write "network: {clusterUserDefinedNetwork: lan}".
 apiVersion: ovn-dhcp-ipam.io/v1alpha1
 kind: NetworkGrant
 metadata: {name: proxy}

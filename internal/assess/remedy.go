@@ -11,6 +11,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/propose"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plugintype"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -64,7 +65,7 @@ func (a *attachment) recreate() string {
 // follows from the plugin type, so a misspelt type looks like a stopped daemon.
 func (a *attachment) reachDaemon() string {
 	const running = `check that "ovn-dhcp-ipam node" is running there: see its log, and the nodeSelector and tolerations of its DaemonSet`
-	if a.Controller != nil && a.Controller.PluginType == a.PluginType {
+	if a.Controller != nil && plugintype.Serves(a.Controller.PluginType, a.PluginType) {
 		return running
 	}
 	if nadconfig.StandardType(a.PluginType) {

@@ -106,15 +106,27 @@ func TestCausesAtTheServer(t *testing.T) {
 func TestNetworkOfAnotherType(t *testing.T) {
 	e := healthy()
 	failing(e, "", "")
-	e.Controller.PluginType = e.PluginType
-	e.NADConfig = strings.Replace(lan, e.PluginType, "ovn-dhcp", 1)
-	e.PluginType = "ovn-dhcp"
+	e.Controller.PluginType = "ovn-dhcp"
 	e.Node = nil
-	if r := tracedAt(e, "network"); r.Verdict != Failed || !strings.Contains(r.Advice(), `change the NAD's type to "ovn-k8s-cni-overlay"`) {
+	if r := tracedAt(e, "network"); r.Verdict != Failed || !strings.Contains(r.Advice(), `change the NAD's type to "ovn-dhcp"`) {
 		t.Errorf("network: %+v", r.Row())
 	}
 	if r := tracedAt(e, finding.PlaceDaemon); r.Verdict == Failed {
 		t.Errorf("a daemon that runs is blamed: %+v", r.Row())
+	}
+}
+
+func TestNetworkOfTheSecondType(t *testing.T) {
+	e := healthy()
+	e.Controller.PluginType = e.PluginType
+	e.NADConfig = strings.Replace(lan, e.PluginType, "ovn-dhcp", 1)
+	e.PluginType = "ovn-dhcp"
+	e.Node = nil
+	if r := tracedAt(e, "network"); r.Verdict == Failed {
+		t.Errorf("network: %+v", r.Row())
+	}
+	if r := tracedAt(e, finding.PlaceDaemon); r.Verdict != Failed || strings.Contains(r.Advice(), "type") {
+		t.Errorf("a stopped daemon: %+v", r.Row())
 	}
 }
 

@@ -10,6 +10,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plugintype"
 )
 
 // pluginPackage is the main package of our CNI plugin. Go records it in the program, so all versions have it.
@@ -42,11 +44,8 @@ func CheckPlugin(path string) error {
 // nothing: ovnkube-node may be restarting. A file beside the socket marks it as ours; ovnkube-node empties the
 // directory when it starts. Earlier versions left no such mark, but records in stateDir.
 func ClaimSocket(socket, stateDir string) error {
-	mark := socket + ".ovn-dhcp-ipam"
-	if exists(socket) {
-		if exists(mark) || exists(filepath.Join(stateDir, "attachments")) {
-			return nil
-		}
+	mark := socket + plugintype.SocketMark
+	if exists(socket) && !exists(mark) && !exists(filepath.Join(stateDir, "attachments")) {
 		return fmt.Errorf("socket %s is another program's, and stays as it is; %s", socket, besideRemedy)
 	}
 	if err := os.MkdirAll(filepath.Dir(socket), 0o700); err != nil {

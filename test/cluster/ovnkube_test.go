@@ -6,7 +6,6 @@
 package cluster
 
 import (
-	"strings"
 	"testing"
 )
 
@@ -58,10 +57,7 @@ func (ovnKube) install(t *testing.T) {
 	if _, err := try("helm status ovn-dhcp-ipam --namespace ovn-dhcp-ipam"); err == nil {
 		return
 	}
-	// The page indents the command that is for OVN-Kubernetes, and fences the others.
-	const page = "docs/getting-started/quickstart.md"
-	network := shell(t, "grep '^    kubectl create -f' "+page) + "\n"
-	t.Log(shell(t, strings.Replace(quickstart(t, "."), commands(t, page, "Create a network"), network, 1)))
+	t.Log(shell(t, quickstart(t, ".")))
 	shell(t, `ln -sf "$PWD/bin/kubectl-ovn_dhcp" "$CLUSTER/bin/"`)
 }
 

@@ -41,7 +41,7 @@ metadata:
   annotations: {k8s.v1.cni.cncf.io/resourceName: `+lanResource+`}
 spec:
   config: |
-    {"cniVersion": "1.0.0", "name": "scheduled", "type": "ovn-k8s-cni-overlay", "netAttachDefName": "default/scheduled",
+    {"cniVersion": "1.0.0", "name": "scheduled", "type": "ovn-dhcp", "netAttachDefName": "default/scheduled",
      "topology": "localnet", "physicalNetworkName": "physnet", "ipam": {"type": "dhcp"}}`)
 	t.Cleanup(func() {
 		shell(t, "kubectl delete pods -l scheduled --wait")

@@ -221,7 +221,6 @@ func (w *world) guideNetwork(guide string) site.Network {
 	w.must(yaml.Unmarshal([]byte(w.guideObject(guide, "NetworkAttachmentDefinition")), &nad))
 	network := site.Network{Namespace: nad.Metadata.Namespace, Name: nad.Metadata.Name}
 	w.must(json.Unmarshal([]byte(nad.Spec.Config), &network.Config))
-	network.Config["type"] = w.PluginType()
 	return network
 }
 

@@ -115,6 +115,14 @@ func TestForeignPluginStays(t *testing.T) {
 			t.Fatalf("install: %v: %s", err, out)
 		}
 	}
+	second := filepath.Join(dir, "ovn-dhcp")
+	w.must(os.Truncate(second, 0)) // It is installed, and now stands for another program's file.
+	if out, err := install(); err != nil || !bytes.Contains(out, []byte("second name")) {
+		t.Errorf("install beside another ovn-dhcp: %v: %s", err, out)
+	}
+	if now, err := os.ReadFile(second); err != nil || len(now) > 0 {
+		t.Errorf("ovn-dhcp was replaced (%v)", err)
+	}
 	plugin := filepath.Join(dir, "ovn-k8s-cni-overlay")
 	for _, name := range []string{"go", "sleep"} { // with and without Go's build information
 		path, err := exec.LookPath(name)

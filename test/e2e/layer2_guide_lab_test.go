@@ -11,7 +11,6 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -66,7 +65,6 @@ func (w *world) applyOverlayExample() *corev1.Pod {
 		w.t.Fatal("docs/guides/layer2.md has another network than deploy/examples/overlay.yaml")
 	}
 	w.must(w.Delete("nad", "default", "lan")) // it has the same addresses
-	nadText = strings.Replace(nadText, `"ovn-k8s-cni-overlay"`, strconv.Quote(w.PluginType()), 1)
 	w.apply(nadText)
 	var nad struct{ Spec struct{ Config string } }
 	w.must(yaml.Unmarshal([]byte(nadText), &nad))

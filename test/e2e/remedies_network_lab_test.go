@@ -13,12 +13,16 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 )
 
-// testOtherPluginType has a NAD that was written for another form of installation, so that the runtime never calls our plugin.
+// testOtherPluginType has a NAD that was written for another installation, so that the runtime never calls our plugin.
 func (l *remedyLab) testOtherPluginType() {
-	otherType := map[string]string{"ovn-dhcp": "ovn-k8s-cni-overlay", "ovn-k8s-cni-overlay": "ovn-dhcp"}
+	otherType := map[string]string{"ovn-dhcp": "ovn-k8s-cni-overlay", "ovn-k8s-cni-overlay": "ovn-dhcp-ipam"}
 	l.configure(map[string]any{"type": otherType[l.PluginType()]})
 	l.createPod()
-	l.waitForReport(0, l.traceNetworkArgs("default/"+l.lan.Name), fmt.Sprintf("change the NAD's type to %q", l.PluginType()))
+	args := l.traceNetworkArgs("default/" + l.lan.Name)
+	if l.PluginType() != "ovn-dhcp" { // A NAD alone can't make the command ask the daemons of an unknown type.
+		args = append(args, "--plugin-type", otherType[l.PluginType()])
+	}
+	l.waitForReport(0, args, fmt.Sprintf("change the NAD's type to %q", l.PluginType()))
 	l.applyRemedy()
 	l.retryAdd()
 }

@@ -33,7 +33,7 @@ func (w kubeWorld) followGuide(guide string) (others []string) {
 	return blocks[1:]
 }
 
-// TestGuidesWithGrants follows the guides whose pods need a grant, on the ClusterUserDefinedNetwork of the quickstart.
+// TestGuidesWithGrants follows the guides whose pods need a grant, on a ClusterUserDefinedNetwork.
 func TestGuidesWithGrants(t *testing.T) {
 	t.Parallel()
 	useForm(t, installation.InPlace, needsOurNADs)
@@ -42,8 +42,7 @@ func TestGuidesWithGrants(t *testing.T) {
 	w.applyFile("../../deploy/examples/network.yaml")
 	w.joinClusterNetwork("lan")
 	host := w.Lab.Phys.Gateway.String()
-	// The comment in the first guide's grant says how to name such a network.
-	network := w.guideText("static-addresses.md", `write (\{.*\})\.\n  network: `)
+	network := w.guideText("../reference/grants.md", "`(.*)` \\| A ClusterUserDefinedNetwork")
 	follow := func(guide string) (netns string, addr netip.Prefix) {
 		grant := w.guideObject(guide, "NetworkGrant")
 		w.applyGrant(strings.Replace(grant, "{networkAttachmentDefinition: default/lan}", network, 1))

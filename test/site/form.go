@@ -4,6 +4,7 @@
 package site
 
 import (
+	"encoding/json"
 	"os"
 	"path/filepath"
 
@@ -51,11 +52,17 @@ func (s *Site) plugin() string {
 	return s.binary("ovn-k8s-cni-overlay")
 }
 
-func (s *Site) installPlugin() error {
-	if !s.besideOVNKubernetes() {
-		return nil
+// pluginFor is like plugin, but calls a configuration of the type ovn-dhcp by that name in every form, as a runtime does.
+func (s *Site) pluginFor(config []byte) string {
+	var conf struct{ Type string }
+	if json.Unmarshal(config, &conf) == nil && conf.Type == besideType {
+		return filepath.Join(s.Lab.Dir, besideType)
 	}
-	return os.Symlink(s.binary("ovn-k8s-cni-overlay"), s.plugin())
+	return s.plugin()
+}
+
+func (s *Site) installPlugin() error {
+	return os.Symlink(s.binary("ovn-k8s-cni-overlay"), filepath.Join(s.Lab.Dir, besideType))
 }
 
 // CNISocket returns the socket of the i-th node's daemon, by a path that is also valid outside the node.

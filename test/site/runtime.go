@@ -61,7 +61,7 @@ func podArgs(pod *corev1.Pod) string {
 // CNI runs the plugin on the i-th node and returns its result; nil if the command has none. An
 // error that the plugin reports is of type *types.Error.
 func (s *Site) CNI(ctx context.Context, i int, c Call) (*types100.Result, error) {
-	cmd := s.Lab.Nodes[i].Command(ctx, s.plugin())
+	cmd := s.Lab.Nodes[i].Command(ctx, s.pluginFor(c.Config))
 	cmd.Env = append(os.Environ(), "CNI_COMMAND="+c.Command, "CNI_CONTAINERID="+c.ContainerID, "CNI_NETNS="+c.Netns,
 		"CNI_IFNAME="+c.IfName, "CNI_ARGS="+c.Args, "CNI_PATH="+s.options.Bin)
 	cmd.Stdin = bytes.NewReader(c.Config)

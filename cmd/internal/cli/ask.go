@@ -68,7 +68,7 @@ func (d *daemons) locate(ctx context.Context) (err error) {
 func (d daemons) node(ctx context.Context, name string, q evidence.Question) ([]byte, error) {
 	if d.nodeSocket != "" || d.api == nil {
 		first, _, _ := strings.Cut(d.nodeSocket, ",") // the others are for comparison
-		return tracesocket.Ask(ctx, cmp.Or(first, wire.SocketPath(d.pluginType)), q)
+		return tracesocket.Ask(ctx, cmp.Or(first, wire.FindSocket(d.pluginType)), q)
 	}
 	return d.exec(ctx, "node", name, q)
 }

@@ -44,7 +44,7 @@ func askLocalDaemon(ctx context.Context, socket, pluginType string, arguments []
 	switch {
 	case socket != "":
 	case arguments[0] == "node", arguments[0] == "capture":
-		socket = wire.SocketPath(pluginType)
+		socket = wire.FindSocket(pluginType)
 	case arguments[0] == "controller":
 		socket = controllerSocket
 	default:

@@ -190,7 +190,7 @@ func (c *captureCommand) completeRequest(ctx context.Context, from cluster, work
 func (c *captureCommand) chooseNodes(from cluster, workload resourceArg, pod *corev1.Pod) captureview.Nodes {
 	d := c.daemons
 	if d.nodeSocket == "" && d.api == nil {
-		d.nodeSocket = wire.SocketPath(d.pluginType)
+		d.nodeSocket = wire.FindSocket(d.pluginType)
 	}
 	if d.nodeSocket != "" {
 		return captureview.Nodes{

@@ -22,7 +22,7 @@ func newDump() *cobra.Command {
 		Long: `Print a node's bridges, attachments and rules, or the controller's rows in OVN's northbound database.
 bundle runs this command in the daemons' pods. The output is for bug reports, and its form can change.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			sockets := map[string]string{"node": wire.SocketPath(pluginType), "controller": controllerSocket}
+			sockets := map[string]string{"node": wire.FindSocket(pluginType), "controller": controllerSocket}
 			if len(args) != 1 || sockets[args[0]] == "" {
 				return errors.New("one argument is needed: node or controller")
 			}

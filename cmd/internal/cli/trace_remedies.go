@@ -14,6 +14,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/droprules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plugintype"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -62,9 +63,14 @@ func siblingNADs(ctx context.Context, from cluster, e evidence.Evidence) map[str
 	if network.Network == "" {
 		return nil
 	}
+	served := e.PluginType
+	if e.Controller != nil && plugintype.Serves(e.Controller.PluginType, served) {
+		served = e.Controller.PluginType
+	}
 	siblings := map[string]string{}
 	_ = from.EachNAD(ctx, "", func(nad *unstructured.Unstructured) {
-		if other := netcheck.DefinitionOf(nad); other.Key() != own && other.Read(e.PluginType).Declared == network {
+		other := netcheck.DefinitionOf(nad)
+		if config := other.Read(served); other.Key() != own && config.Ours && config.Declared.Network == network.Network {
 			siblings[other.Key()] = other.Config
 		}
 	})

@@ -13,7 +13,9 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/policy"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/connrules"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/netsettings"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plugintype"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/policyquery"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/source/kube"
 )
@@ -72,7 +74,11 @@ func (r *reader) namesNetworkOf(nad string, own *port) (policyquery.Match, error
 		return r.keepsPortsBeside(nad, own)
 	}
 	hasName := config.Conf.Name == own.network.name || config.Legacy != nil && config.Legacy.Name == own.network.name
-	return policyquery.If(hasName && config.PluginType == own.network.plugin), nil
+	daemonType := own.network.plugin
+	if daemonType == plugintype.Beside && !nadconfig.IsPodOfOVNKubernetes(own.pod) {
+		daemonType = plugintype.OVNKubernetes
+	}
+	return policyquery.If(hasName && plugintype.Serves(daemonType, config.PluginType)), nil
 }
 
 // agreesWith returns Maybe if a NAD and that of a port define their network differently. The controller rejects one of the

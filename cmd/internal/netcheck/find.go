@@ -20,6 +20,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/cudn"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plugintype"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -175,9 +176,9 @@ func (s Search) choose(named []Definition) (Definition, error) {
 func sameWiring(a, b *Network) bool {
 	wiring := func(n *Network) string {
 		c := n.Conf
-		return fmt.Sprintln(c.Type, c.Topology, c.PhysicalNetworkName, c.VLANID, c.MTU, c.Subnets, c.DHCP.Relay, n.IPv6Only, n.StaticOnly)
+		return fmt.Sprintln(c.Topology, c.PhysicalNetworkName, c.VLANID, c.MTU, c.Subnets, c.DHCP.Relay, n.IPv6Only, n.StaticOnly)
 	}
-	return wiring(a) == wiring(b)
+	return wiring(a) == wiring(b) && plugintype.CanShareNetwork(a.Conf.Type, b.Conf.Type)
 }
 
 // notFound returns the error for an unknown name. listErrs are the errors of the searches.

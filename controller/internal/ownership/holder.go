@@ -23,7 +23,7 @@ const clusterNetwork = "default"
 type networkState struct {
 	name   string
 	plugin string // ours
-	// wanted means that a valid NAD of ours names the network. others are the NADs of others that do, by name.
+	// wanted means that a valid NAD of ours names the network. others are the NADs that do and that others may serve, by name.
 	wanted bool
 	others []input.NADInfo
 	// wantedSince is when the oldest valid NAD of ours was created.

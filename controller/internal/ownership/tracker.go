@@ -182,7 +182,7 @@ func (t *Tracker) networkState(db Database, network string, ports func() map[str
 			s.wanted = true
 			s.wantedSince = n.Created
 		}
-		if !n.Ours {
+		if !n.Ours || n.Valid && n.Plugin != t.plugin { // A controller of the very type that a NAD has keeps its network.
 			s.others = append(s.others, n)
 		}
 	}

@@ -140,7 +140,7 @@ func (c Cluster) collidingNames(nads []string) (faults []finding.Finding) {
 		case byPrefix[prefix] != key:
 			faults = append(faults, nadFinding(key, podevent.NameCollision,
 				"its ports would have the same names as those of %s %s, so one of the two is rejected", nadKind, byPrefix[prefix]))
-		case first.Name != conf.Name || first.Type != conf.Type:
+		case first.Name != conf.Name || !plugintype.CanShareNetwork(first.Type, conf.Type):
 			faults = append(faults, nadFinding(key, podevent.NameCollision,
 				"network %q of type %s would have the same switch as network %q of type %s in %s %s, so one of the two is rejected",
 				conf.Name, conf.Type, first.Name, first.Type, nadKind, bySwitch[switchName]))
@@ -152,7 +152,8 @@ func (c Cluster) collidingNames(nads []string) (faults []finding.Finding) {
 			continue
 		}
 		ours := bySwitch[podnet.SwitchName(declared.Network)]
-		if conf := c.NADs[ours].Conf; conf != nil && conf.Name == declared.Network && conf.Type != declared.Plugin {
+		conf := c.NADs[ours].Conf
+		if conf != nil && conf.Name == declared.Network && (c.IsBesideOVNKubernetes || !plugintype.Serves(declared.Plugin, conf.Type)) {
 			faults = append(faults, nadFinding(key, podevent.NameCollision,
 				"network %q is also a network of plugin type %s in %s %s, whose rows have the same names", conf.Name, conf.Type, nadKind, ours))
 		}

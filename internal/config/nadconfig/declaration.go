@@ -47,6 +47,17 @@ func readDeclaredNetwork(config string) Declaration {
 	return Declaration{}
 }
 
+// writtenType returns the type under which the daemons of a type look for their plugin in a configuration.
+func writtenType(config string, d Declaration, daemonType string) string {
+	if daemonType != "" && daemonType == d.Plugin {
+		return daemonType
+	}
+	if guess := guessPluginType(config, d); daemonType == "" || plugintype.Serves(daemonType, guess) {
+		return guess
+	}
+	return daemonType
+}
+
 // guessPluginType returns the plugin type of the installation that would serve a configuration.
 func guessPluginType(config string, d Declaration) string {
 	types := findTypeValues(config)

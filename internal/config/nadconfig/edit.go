@@ -15,6 +15,9 @@ import (
 // Edit returns a NAD's spec.config with other settings of our plugin. Their keys are paths such as "ipam.ipv6", and the value
 // nil removes a setting. All else keeps its content and order.
 func Edit(config, pluginType string, settings map[string]any) (string, error) {
+	if StandardType(pluginType) { // The NADs of one network may have either.
+		pluginType = guessPluginType(config, readDeclaredNetwork(config))
+	}
 	d, err := parseDocument([]byte(config), pluginType)
 	if err != nil {
 		return "", err

@@ -22,11 +22,20 @@ func (c Config) HasOVNKubernetesType() bool {
 	return c.Declared.DHCP && c.Declared.Plugin == plugintype.OVNKubernetes
 }
 
+// IsPodOfOVNKubernetes reports whether a pod's annotations show that it was started in a cluster that runs OVN-Kubernetes.
+func IsPodOfOVNKubernetes(pod metav1.Object) bool {
+	return podnet.AnnotationKeyOf(pod) == podnet.OwnAnnotation || isOnClusterNetwork(pod)
+}
+
+func isOnClusterNetwork(pod metav1.Object) bool {
+	networks, _ := podnet.AnnotationKey(podnet.Annotation).Networks(pod) // an unreadable annotation has no entries
+	return slices.Contains(networks.Keys(), clusterNetwork)
+}
+
 // AttachedByOVNKubernetes reports whether ovnkube-node, and not our node daemon, makes a pod's attachment to this
 // network. It decides from the pod alone, since most users aren't allowed to read how this product is installed.
 func (c Config) AttachedByOVNKubernetes(pod metav1.Object, nadKey string) bool {
-	networks, _ := podnet.AnnotationKey(podnet.Annotation).Networks(pod) // an unreadable annotation has no entries
-	if !c.HasOVNKubernetesType() || !slices.Contains(networks.Keys(), clusterNetwork) {
+	if !c.HasOVNKubernetesType() || !isOnClusterNetwork(pod) {
 		return false
 	}
 	entry, exists, _ := podnet.AnnotationKeyOf(pod).Entry(pod, nadKey)

@@ -24,7 +24,7 @@ import (
 type Config struct {
 	// Declared is the OVN network that the configuration names, even if it is invalid or another program serves it.
 	Declared Declaration
-	// PluginType is the CNI plugin type that Read looked for.
+	// PluginType is the CNI plugin type that Read looked for. If the daemons serve two, it is the one that is written.
 	PluginType string
 	// Runtime holds what the container runtime has added for one attachment. Only ReadCall sets it.
 	Runtime Runtime
@@ -56,10 +56,10 @@ type Config struct {
 }
 
 // Read reads the spec.config of the NAD "namespace/name". An empty name stands for the NAD that the configuration
-// names, and an empty pluginType for the type of any installation.
-func Read(name, config, pluginType string) Config {
+// names. daemonType is the daemons' plugin type, or "" for that of any installation.
+func Read(name, config, daemonType string) Config {
 	c := Config{Declared: readDeclaredNetwork(config)}
-	pluginType = cmp.Or(pluginType, guessPluginType(config, c.Declared))
+	pluginType := writtenType(config, c.Declared, daemonType)
 	c.PluginType = pluginType
 	if !isMeantForPlugin(pluginType, config, c.Declared) {
 		return c
@@ -96,7 +96,7 @@ func ReadCall(config []byte, pluginType string) Config {
 	c := Read("", string(config), pluginType)
 	c.Runtime = readRuntime(config)
 	if !c.Ours {
-		c.Conf, c.Err = parseNetConf("", config, pluginType)
+		c.Conf, c.Err = parseNetConf("", config, c.PluginType)
 	}
 	return c
 }

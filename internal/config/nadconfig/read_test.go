@@ -99,10 +99,32 @@ func TestNetworksOfOtherPlugins(t *testing.T) {
 		`{"name":"lan","type":"macvlan","vlan":7,` + dhcp + `}`,
 		`{"name":"lan","type":"macvlan",}`,
 		`{"name":"dhcp",` + base + `,"vlan":7,"subnets":"192.0.2.0/24"}`,
-		strings.Replace(single(dhcp), plugintype.OVNKubernetes, plugintype.Beside, 1),
+		strings.Replace(single(dhcp), plugintype.OVNKubernetes, "third", 1),
 	} {
 		if c := Read("default/lan", config, plugintype.OVNKubernetes); c.Ours || c.Refusal() != nil || c.Warning() != "" {
 			t.Errorf("Read(%s) = %+v, want it left alone", config, c)
+		}
+	}
+}
+
+func TestWhichDaemonsServeAType(t *testing.T) {
+	for _, c := range []struct {
+		daemons, written string
+		want             bool
+	}{
+		{plugintype.OVNKubernetes, plugintype.Beside, true},
+		{plugintype.Beside, plugintype.Beside, true},
+		{plugintype.Beside, plugintype.OVNKubernetes, false},
+		{"third", plugintype.Beside, false},
+	} {
+		for _, config := range []string{single(dhcp), list("", dhcp, "")} {
+			config = strings.Replace(config, plugintype.OVNKubernetes, c.written, 1)
+			if got := ReadCall([]byte(config), c.daemons); got.Ours != c.want || (got.Refusal() == nil) != c.want {
+				t.Errorf("%+v: ReadCall(%s) = %+v", c, config, got)
+			}
+			if got := Read("", config+",", c.daemons); got.Ours != c.want {
+				t.Errorf("%+v: with invalid JSON, Ours = %t", c, got.Ours)
+			}
 		}
 	}
 }

@@ -68,7 +68,7 @@ func parseNAD(u *unstructured.Unstructured, pluginType string) *NAD {
 	n.warning = read.Warning()
 	if n.Ours {
 		warnings := cudn.NADWarnings(u)
-		if n.Conf != nil && n.Conf.Type != plugintype.OVNKubernetes {
+		if n.Conf != nil && pluginType != plugintype.OVNKubernetes {
 			warnings = append(warnings, cudn.LabelledNADWarnings(u)...)
 		}
 		n.misplaced = strings.Join(warnings, "; ")
@@ -83,11 +83,11 @@ func parseNAD(u *unstructured.Unstructured, pluginType string) *NAD {
 // existing attachments, but accepts no new ones.
 func (n *NAD) HasInvalidJSONKey() bool { return n.Conf != nil && n.Err != nil }
 
-// MayBeTypoOf reports whether a NAD is a DHCP network whose type may be a misspelling of pluginType. The NAD may also
-// belong to another installation, so the result is used only to keep existing ports.
+// MayBeTypoOf reports whether a NAD is a DHCP network whose type may be a misspelling of one that pluginType serves.
+// The NAD may also belong to another installation, so the result is used only to keep existing ports.
 func (n *NAD) MayBeTypoOf(pluginType string) bool {
-	_, near := spelling.Nearest(n.Declared.Plugin, []string{pluginType})
-	return n.Declared.DHCP && near
+	meant, near := spelling.Nearest(n.Declared.Plugin, []string{pluginType, plugintype.Beside})
+	return n.Declared.DHCP && near && plugintype.Serves(pluginType, meant)
 }
 
 func (n *NAD) isGenerated() bool {

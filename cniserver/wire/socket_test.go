@@ -1,0 +1,29 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package wire
+
+import (
+	"net"
+	"os"
+	"testing"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plugintype"
+)
+
+func TestChooseSocket(t *testing.T) {
+	t.Chdir(t.TempDir())
+	expect := func(when, want string, err error) {
+		t.Helper()
+		if got := chooseSocket("own", "shared"); err != nil || got != want {
+			t.Fatalf("%s: got %s, want %s; error: %v", when, got, want, err)
+		}
+	}
+	expect("beside OVN-Kubernetes", "own", os.WriteFile("shared", nil, 0o600))
+	expect("in its place", "shared", os.WriteFile("shared"+plugintype.SocketMark, nil, 0o600))
+	expect("while the daemon restarts", "shared", os.Remove("shared"))
+	listener, err := net.ListenUnix("unix", &net.UnixAddr{Name: "own"})
+	expect("with a daemon of its own", "own", err)
+	listener.SetUnlinkOnClose(false)
+	expect("when that one has left its socket behind", "shared", listener.Close())
+}
