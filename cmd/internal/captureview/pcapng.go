@@ -34,8 +34,11 @@ func NewFile(w io.Writer, workload string) (*File, error) {
 	return &File{writer: writer, interfaces: map[string]int{}}, writer.Flush()
 }
 
+// snapLength is tcpdump's default, and more than a node captures of a frame. The tcpdump of macOS rejects 0, which means no limit.
+const snapLength = 256 << 10
+
 func ethernet(name string) pcapgo.NgInterface {
-	return pcapgo.NgInterface{Name: plaintext.Line(name), LinkType: layers.LinkTypeEthernet}
+	return pcapgo.NgInterface{Name: plaintext.Line(name), LinkType: layers.LinkTypeEthernet, SnapLength: snapLength}
 }
 
 // Comment adds a comment to the next frame.

@@ -12,6 +12,7 @@ import (
 	"github.com/go-logr/logr"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+	_ "k8s.io/client-go/plugin/pkg/client/auth" // This registers a kubeconfig's auth-provider, such as oidc.
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/klog/v2"
 
@@ -26,6 +27,7 @@ type sourceFlags struct {
 	kubernetes *pflag.FlagSet
 	kubeconfig string
 	overrides  clientcmd.ConfigOverrides
+	userExtras []string
 	directory  string
 }
 
@@ -37,6 +39,8 @@ func (s *sourceFlags) addKubernetes(root *cobra.Command) {
 	names.ClusterOverrideFlags.APIServer.ShortName = "s"
 	names.Timeout.Description = "How long to wait for each request to the API server, such as 5s; 0 means no limit"
 	clientcmd.BindOverrideFlags(&s.overrides, s.kubernetes, names)
+	s.kubernetes.StringArrayVar(&s.userExtras, "as-user-extra", nil, "Extra `KEY=VALUE` of the user to impersonate; this flag can be repeated")
+	s.kubernetes.String("cache-dir", "", "Ignored, because the commands keep no cache")
 	s.completeKubernetesFlags(root)
 }
 
@@ -56,7 +60,7 @@ func (s *sourceFlags) addDaemonNamespace(cmd *cobra.Command, sought string) {
 
 // overridden returns the flags on the command line that replace settings of the kubeconfig's cluster or user.
 func (s *sourceFlags) overridden() (set []*pflag.Flag) {
-	others := []string{"kubeconfig", "context", "namespace", "request-timeout", "disable-compression", "help"}
+	others := []string{"kubeconfig", "context", "namespace", "request-timeout", "disable-compression", "cache-dir", "help"}
 	s.kubernetes.VisitAll(func(f *pflag.Flag) {
 		if f.Changed && !slices.Contains(others, f.Name) {
 			set = append(set, f)
@@ -68,6 +72,15 @@ func (s *sourceFlags) overridden() (set []*pflag.Flag) {
 // user returns a client of the API server. It doesn't connect yet.
 func (s *sourceFlags) user() (*kube.User, error) {
 	klog.SetLogger(logr.Discard())
+	extras := map[string][]string{}
+	for _, extra := range s.userExtras {
+		key, value, ok := strings.Cut(extra, "=")
+		if !ok {
+			return nil, fmt.Errorf("flag --as-user-extra: %q is not KEY=VALUE", extra)
+		}
+		extras[key] = append(extras[key], value)
+		s.overrides.AuthInfo.ImpersonateUserExtra = extras
+	}
 	return kube.LoadUser(s.kubeconfig, &s.overrides)
 }
 

@@ -9,6 +9,8 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"net/url"
+	"os"
 	"strings"
 
 	authorizationv1 "k8s.io/api/authorization/v1"
@@ -21,6 +23,7 @@ import (
 	"k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/remotecommand"
+	"k8s.io/streaming/pkg/httpstream"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
@@ -60,6 +63,7 @@ func LoadUser(kubeconfig string, overrides *clientcmd.ConfigOverrides) (*User, e
 		config.Impersonate.UserName = as.Impersonate
 		config.Impersonate.UID = as.ImpersonateUID
 		config.Impersonate.Groups = as.ImpersonateGroups
+		config.Impersonate.Extra = as.ImpersonateUserExtra
 	}
 	access, err := newAPI(config, "kubectl-ovn_dhcp")
 	return &User{Namespace: namespace, api: access}, err
@@ -204,7 +208,7 @@ func (e commandError) Unwrap() error { return e.exit }
 func (u *User) Stream(ctx context.Context, namespace, pod, container string, stdin io.Reader, stdout io.Writer, command ...string) error {
 	request := u.typed.CoreV1().RESTClient().Post().Resource("pods").Namespace(namespace).Name(pod).SubResource("exec").
 		VersionedParams(&corev1.PodExecOptions{Container: container, Command: command, Stdin: stdin != nil, Stdout: true, Stderr: true}, scheme.ParameterCodec)
-	executor, err := remotecommand.NewWebSocketExecutor(u.config, "GET", request.URL().String())
+	executor, err := u.executor(request.URL())
 	if err != nil {
 		return err
 	}
@@ -230,18 +234,31 @@ func (u *User) Stream(ctx context.Context, namespace, pod, container string, std
 	return nil
 }
 
+// executor chooses the protocol as kubectl does: WebSocket, unless that is turned off or a proxy rejects it, and otherwise SPDY.
+func (u *User) executor(address *url.URL) (remotecommand.Executor, error) {
+	spdy, err := remotecommand.NewSPDYExecutor(u.config, "POST", address)
+	if err != nil || strings.EqualFold(os.Getenv("KUBECTL_REMOTE_COMMAND_WEBSOCKETS"), "false") {
+		return spdy, err
+	}
+	webSocket, err := remotecommand.NewWebSocketExecutor(u.config, "GET", address.String())
+	if err != nil {
+		return nil, err
+	}
+	return remotecommand.NewFallbackExecutor(webSocket, spdy, func(err error) bool {
+		return httpstream.IsUpgradeFailure(err) || httpstream.IsHTTPSProxyError(err)
+	})
+}
+
 // mayExec returns the API's error if the user may not run commands in the pods of a namespace.
 // Programs can't recognise the refusal of exec itself.
 func (u *User) mayExec(ctx context.Context, namespace string) error {
-	for _, verb := range []string{"get", "create"} { // before Kubernetes 1.35, exec needs only get
-		review, err := u.typed.AuthorizationV1().SelfSubjectAccessReviews().Create(ctx, &authorizationv1.SelfSubjectAccessReview{
-			Spec: authorizationv1.SelfSubjectAccessReviewSpec{ResourceAttributes: &authorizationv1.ResourceAttributes{
-				Namespace: namespace, Verb: verb, Resource: "pods", Subresource: "exec",
-			}},
-		}, metav1.CreateOptions{})
-		if err == nil && !review.Status.Allowed {
-			return apierrors.NewForbidden(corev1.Resource("pods/exec"), "", fmt.Errorf("you may not %s it in namespace %s", verb, namespace))
-		}
+	review, err := u.typed.AuthorizationV1().SelfSubjectAccessReviews().Create(ctx, &authorizationv1.SelfSubjectAccessReview{
+		Spec: authorizationv1.SelfSubjectAccessReviewSpec{ResourceAttributes: &authorizationv1.ResourceAttributes{
+			Namespace: namespace, Verb: "create", Resource: "pods", Subresource: "exec",
+		}},
+	}, metav1.CreateOptions{})
+	if err == nil && !review.Status.Allowed {
+		return apierrors.NewForbidden(corev1.Resource("pods/exec"), "", fmt.Errorf("you may not create it in namespace %s", namespace))
 	}
 	return nil
 }

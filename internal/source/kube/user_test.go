@@ -13,10 +13,13 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"golang.org/x/net/websocket"
+	"k8s.io/streaming/pkg/httpstream"
+	"k8s.io/streaming/pkg/httpstream/spdy"
 )
 
 // TestExec checks that Exec speaks the API server's protocol. Each message begins with its channel: 1 for the output,
@@ -53,6 +56,38 @@ func TestExec(t *testing.T) {
 	if _, err := u.Exec(t.Context(), "ns", "pod", "", "ask"); err == nil || !strings.Contains(err.Error(), "no socket") {
 		t.Errorf("a command that fails: error %v", err)
 	}
+}
+
+func TestExecWithoutWebSocket(t *testing.T) {
+	for setting, want := range map[string]int32{"": 1, "false": 0} {
+		t.Setenv("KUBECTL_REMOTE_COMMAND_WEBSOCKETS", setting)
+		var rejected atomic.Int32
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.Header.Get("Upgrade") != spdy.HeaderSpdy31 {
+				rejected.Add(1)
+				w.WriteHeader(http.StatusBadRequest)
+				return
+			}
+			w.Header().Set(httpstream.HeaderProtocolVersion, "v4.channel.k8s.io")
+			spdy.NewResponseUpgrader().UpgradeResponse(w, r, answerStream)
+		}))
+		t.Cleanup(server.Close)
+		out, err := userOf(t, server).Exec(t.Context(), "ns", "pod", "", "ask")
+		if err != nil || string(out) != "answer" || rejected.Load() != want {
+			t.Errorf("setting %q: got %q, %v after %d other requests, want %d", setting, out, err, rejected.Load(), want)
+		}
+	}
+}
+
+func answerStream(stream httpstream.Stream, replied <-chan struct{}) error {
+	go func() {
+		defer stream.Close()
+		<-replied
+		if stream.Headers().Get("streamType") == "stdout" {
+			fmt.Fprint(stream, "answer")
+		}
+	}()
+	return nil
 }
 
 func TestExecIsCanceledDuringHandshake(t *testing.T) {
