@@ -24,7 +24,7 @@ import (
 type adoptedCommand struct {
 	adoptionFlags
 	allNamespaces bool
-	output        string
+	output        outputFormat
 }
 
 func newAdopted(program string, source *sourceFlags) *cobra.Command {
@@ -44,8 +44,7 @@ $ adopted -n shop --network servers -o json`),
 	}
 	c.add(cmd)
 	cmd.Flags().BoolVarP(&c.allNamespaces, "all-namespaces", "A", false, "List the addresses of all namespaces")
-	cmd.Flags().StringVarP(&c.output, "output", "o", "", "Output `format`: json (default: a table)")
-	completeFlag(cmd, "output", oneOf("json"))
+	c.output.add(cmd, "Output `format`: json or yaml (default: a table)")
 	return cmd
 }
 
@@ -53,8 +52,8 @@ func (c *adoptedCommand) run(cmd *cobra.Command, args []string) error {
 	if len(args) > 0 {
 		return fmt.Errorf("unexpected argument %q: narrow the list with -n or --network", args[0])
 	}
-	if c.output != "" && c.output != "json" {
-		return fmt.Errorf("flag -o: %q is not json", c.output)
+	if err := c.output.check(); err != nil {
+		return err
 	}
 	all, err := c.open(cmd.Context(), cmd)
 	if err != nil {
@@ -76,8 +75,8 @@ func (c *adoptedCommand) run(cmd *cobra.Command, args []string) error {
 		}
 	}
 	switch {
-	case c.output == "json":
-		return printJSON(map[string]any{"items": items})
+	case c.output.isDocument():
+		return c.output.print(map[string]any{"items": items})
 	case len(items) > 0:
 		return printAdopted(os.Stdout, items, now)
 	case len(records) > 0:

@@ -141,7 +141,11 @@ func TestRelease(t *testing.T) {
 		{"10.1.192.21 --network servers", "", "no virtual machine that has adopted 10.1.192.21 on network servers;"},
 		{"10.1.192.21 -n other", "", "no virtual machine in namespace other that has adopted 10.1.192.21;"},
 		{"--vm db -n shop --network servers", "", "no adopted address of virtual machine shop/db on network servers;"},
-		{"10.1.192.21/24", "", `"10.1.192.21/24" is not a single address: specify 10.1.192.21, without`},
+		{"10.1.192.20/30", "", `"10.1.192.20/30" is a subnet, not a single address`},
+		{"10.1.192.9/24", "", "in use by virtual machine shop/web"},
+		{"10.1.192.9(Preferred)", "", "in use by virtual machine shop/web"},
+		{"0100.5056.0000.01", "", "in use by virtual machine shop/web"},
+		{"00:50:56:00:00:02", "", "has adopted several addresses"},
 		{"--vm shop/db", "", `flag --vm: "shop/db" is not a name`},
 		{"10.1.192.21 --network shop/none", "", `--network: "shop/none"`},
 		{"--vm db", "", "no adopted address of virtual machine default/db"},
@@ -185,5 +189,12 @@ func TestReleaseKeepsChangedRecord(t *testing.T) {
 	err = release(t.Context(), all, releaseRequest{vm: "db", namespace: "shop"})
 	if got := listAdopted(t, dir, "-A"); !apierrors.IsConflict(err) || got != allAdopted {
 		t.Errorf("got %v and %q, want a conflict and all records", err, got)
+	}
+}
+
+func TestAdoptedAsYAML(t *testing.T) {
+	out, err := runOnDirectory(t, Plugin, adoptionDirectory(t), "adopted -A -o yaml")
+	if err != nil || !strings.HasPrefix(out, "items:\n- address: 10.1.192.") {
+		t.Errorf("got %q, %v", out, err)
 	}
 }

@@ -15,6 +15,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/internal/lookup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/policyquery"
 )
 
@@ -32,9 +33,9 @@ type destinationArg struct {
 
 func portProtocols() []string { return []string{"tcp", "udp", "sctp"} }
 
-// parseDestination parses "HOST[:PORT[/PROTOCOL]]". An IPv6 address needs brackets before a port.
+// parseDestination parses "HOST[:PORT[/PROTOCOL]]". An address with colons needs brackets before a port.
 func parseDestination(text string) (destinationArg, error) {
-	host, port, hasPort, err := splitDestination(text)
+	host, port, hasPort, err := splitDestination(lookup.Plain(text))
 	if err != nil {
 		return destinationArg{}, err
 	}
@@ -42,7 +43,7 @@ func parseDestination(text string) (destinationArg, error) {
 	if d.hostArg, err = parseHost([]string{host}); err != nil {
 		return destinationArg{}, err
 	}
-	if !d.addr.IsValid() && !isWorkloadName(d.workload) {
+	if _, err := lookup.ParseAddress(host); err != nil && !isWorkloadName(d.workload) {
 		return destinationArg{}, fmt.Errorf("%q is not an IP address, or the name of a pod or virtual machine", host)
 	}
 	if hasPort {
@@ -52,7 +53,7 @@ func parseDestination(text string) (destinationArg, error) {
 }
 
 func splitDestination(text string) (host, port string, hasPort bool, err error) {
-	if _, err := netip.ParseAddr(text); err == nil {
+	if _, err := lookup.ParseAddress(text); err == nil {
 		return text, "", false, nil
 	}
 	bracketed, hasBracket := strings.CutPrefix(text, "[")
@@ -62,8 +63,8 @@ func splitDestination(text string) (host, port string, hasPort bool, err error) 
 	}
 	host, rest, isClosed := strings.Cut(bracketed, "]")
 	port, hasPort = strings.CutPrefix(rest, ":")
-	addr, _ := netip.ParseAddr(host)
-	if !hasBracket || !isClosed || !addr.Is6() || rest != "" && !hasPort {
+	_, err = lookup.ParseAddress(host)
+	if !hasBracket || !isClosed || err != nil || rest != "" && !hasPort {
 		return "", "", false, errors.New("must be HOST[:PORT[/PROTOCOL]], such as vm/db:5432, 192.0.2.1:53/udp or [2001:db8::1]:443")
 	}
 	return host, port, hasPort, nil
@@ -71,15 +72,15 @@ func splitDestination(text string) (host, port string, hasPort bool, err error) 
 
 // parseHost parses an IP address, or what parseResourceOrAddress parses.
 func parseHost(args []string) (hostArg, error) {
-	addr, err := netip.ParseAddr(strings.Join(args, " "))
-	if err != nil {
+	address, _ := lookup.ParseAddress(strings.Join(args, " "))
+	if !address.IP.IsValid() {
 		workload, err := parseResourceOrAddress(args)
 		return hostArg{workload: workload}, err
 	}
-	if !addr.IsGlobalUnicast() || addr.Zone() != "" {
+	if !address.IP.IsGlobalUnicast() || strings.Contains(args[0], "%") {
 		return hostArg{}, fmt.Errorf("address %q must be a unicast address without a zone, and not a loopback or link-local one", args[0])
 	}
-	return hostArg{addr: addr.Unmap()}, nil
+	return hostArg{addr: address.IP}, nil
 }
 
 func isWorkloadName(r resourceArg) bool {

@@ -19,6 +19,9 @@ func (d destinationArg) canonical() string {
 	if d.addr.IsValid() {
 		host = strings.TrimSuffix(netip.AddrPortFrom(d.addr, 0).String(), ":0")
 	}
+	if d.workload.kind == addressKind {
+		host = "[" + d.workload.name + "]"
+	}
 	if d.service.Protocol == policyquery.ICMP {
 		return host
 	}
@@ -28,6 +31,10 @@ func (d destinationArg) canonical() string {
 var validDestinations = map[string]string{
 	"vm/db:5432":             "vm/db:5432/TCP",
 	"vmi/shop/db:53/udp":     "vm/shop/db:53/UDP",
+	" 192.0.2.1:80\r":        "192.0.2.1:80/TCP",
+	"192.0.2.1(Preferred)":   "192.0.2.1",
+	"192.0.2.1/24:53/udp":    "192.0.2.1:53/UDP",
+	"0100.5056.0abc.0d:80":   "[0100.5056.0abc.0d]:80/TCP",
 	"web":                    "pod/web",
 	"pod/udp:65535/SCTP":     "pod/udp:65535/SCTP",
 	"192.0.2.1":              "192.0.2.1",
@@ -51,6 +58,7 @@ func TestParseDestination(t *testing.T) {
 		"vm/db:1/icmp":       `protocol "icmp"`,
 		"svc/db:80":          `resource type "svc"`,
 		"192.0.2.300:80":     "is not an IP address",
+		"192.0.2.0/24":       "is not an IP address",
 		"pod/../x":           "is not an IP address, or the name",
 		"2001:db8::1:53/udp": "[2001:db8::1]:443",
 		"[2001:db8::1]80":    "must be HOST",

@@ -31,7 +31,8 @@ func looksLikeAddress(arg string) bool {
 	if _, err := lookup.ParseAddress(arg); err == nil {
 		return true
 	}
-	return strings.Count(arg, ":") > 1 || strings.Contains(arg, ".") && strings.Trim(arg, "0123456789./:") == ""
+	arg = lookup.Bare(arg)
+	return strings.Count(arg, ":") > 1 || strings.Contains(arg, ".") && strings.Trim(arg, "0123456789./:, ") == ""
 }
 
 // addressHolder is an attachment that has an address, or was seen with it.

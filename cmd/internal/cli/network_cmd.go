@@ -20,6 +20,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	v1 "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/internal/lookup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/internal/netcheck"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 )
@@ -65,7 +66,8 @@ func (f *nodeFlags) check() (gateway netip.Addr, err error) {
 	if f.gateway == "" {
 		return gateway, nil
 	}
-	gateway, err = netip.ParseAddr(f.gateway)
+	address, err := lookup.ParseAddress(f.gateway)
+	gateway = address.IP
 	if err != nil || !gateway.Is4() || !gateway.IsGlobalUnicast() {
 		return gateway, fmt.Errorf("flag --gateway: %q: must be the IPv4 address of a host", f.gateway)
 	}

@@ -8,7 +8,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/netip"
 	"os"
 	"slices"
 	"strings"
@@ -18,6 +17,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/client-go/util/retry"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/internal/lookup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/records/adopted"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -76,7 +76,7 @@ func (c *releaseCommand) run(cmd *cobra.Command, args []string) error {
 
 // releaseRequest names either an address or a VM.
 type releaseRequest struct {
-	addr netip.Addr
+	addr lookup.Address
 	vm   string
 	// namespace is "" for an address of any namespace.
 	namespace string
@@ -95,14 +95,11 @@ func parseRelease(args []string, vm string) (releaseRequest, error) {
 	case len(args) > 1 || vm != "":
 		return releaseRequest{}, fmt.Errorf("unexpected argument %q: specify only one address, or only --vm", args[len(args)-1])
 	}
-	if prefix, err := netip.ParsePrefix(args[0]); err == nil {
-		return releaseRequest{}, fmt.Errorf("%q is not a single address: specify %s, without the prefix length", args[0], prefix.Addr())
-	}
-	addr, err := netip.ParseAddr(args[0])
-	if err != nil {
+	if !looksLikeAddress(args[0]) {
 		return releaseRequest{}, fmt.Errorf("%q is not an IP address; to name a virtual machine, use --vm", args[0])
 	}
-	return releaseRequest{addr: addr}, nil
+	addr, err := lookup.ParseAddress(args[0])
+	return releaseRequest{addr: addr}, err
 }
 
 // choose returns the records to delete. They are all of one namespace.
@@ -110,7 +107,7 @@ func (q releaseRequest) choose(records []adopted.Record) ([]adopted.Record, erro
 	var chosen []adopted.Record
 	var networks []string
 	for _, r := range records {
-		if (q.namespace == "" || r.Namespace == q.namespace) && (r.Addr == q.addr || q.vm != "" && r.VM == q.vm) {
+		if (q.namespace == "" || r.Namespace == q.namespace) && (r.Addr == q.addr.IP || r.MAC == q.addr.String() || q.vm != "" && r.VM == q.vm) {
 			chosen = append(chosen, r)
 			networks = append(networks, r.Network)
 		}
@@ -123,6 +120,8 @@ func (q releaseRequest) choose(records []adopted.Record) ([]adopted.Record, erro
 		return nil, fmt.Errorf("found no virtual machine in namespace %s that has adopted %s%s; %s", q.namespace, q.addr, networkClause(q.network), hint)
 	case len(chosen) == 0:
 		return nil, fmt.Errorf("found no virtual machine that has adopted %s%s; %s", q.addr, networkClause(q.network), hint)
+	case len(chosen) > 1 && q.addr.MAC != "":
+		return nil, fmt.Errorf("%s has adopted several addresses: specify one, or use --vm; %s", q.addr, hint)
 	case len(chosen) > 1 && q.vm == "":
 		return nil, fmt.Errorf("%s is adopted on the networks %s: choose one with --network", q.addr, strings.Join(networks, ", "))
 	}

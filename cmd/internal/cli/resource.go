@@ -11,6 +11,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/internal/lookup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -45,7 +46,7 @@ func kindOf(resourceType string) string {
 // parseResourceOrAddress is like parseResource, and also accepts an IP or MAC address. sourceFlags.resolve finds its workload.
 func parseResourceOrAddress(args []string) (resourceArg, error) {
 	if len(args) == 1 && looksLikeAddress(args[0]) {
-		return resourceArg{kind: addressKind, name: args[0]}, nil
+		return resourceArg{kind: addressKind, name: lookup.Bare(args[0])}, nil
 	}
 	return parseResource(args)
 }
@@ -58,7 +59,7 @@ func parseResource(args []string) (resourceArg, error) {
 	if len(args) > 2 || len(args) == 2 && strings.Contains(args[0], "/") {
 		return resourceArg{}, fmt.Errorf("unexpected argument %q: specify only one pod or virtual machine", args[len(args)-1])
 	}
-	parts := strings.Split(strings.Join(args, "/"), "/")
+	parts := strings.Split(lookup.Plain(strings.Join(args, "/")), "/")
 	if len(parts) == 1 {
 		parts = []string{"pod", parts[0]}
 	}

@@ -6,9 +6,7 @@ package lookup
 
 import (
 	"cmp"
-	"encoding/hex"
 	"fmt"
-	"net"
 	"net/netip"
 	"slices"
 	"strings"
@@ -21,49 +19,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podend"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
-
-// Address is an IP or MAC address that somebody looks for. Exactly one field is set.
-type Address struct {
-	IP netip.Addr
-	// MAC is in lower case, with colons.
-	MAC string
-}
-
-func (a Address) String() string { return cmp.Or(a.MAC, a.IP.String()) }
-
-// ParseAddress parses an address as people paste it. An IP address may have a prefix length or a zone. A MAC address may
-// be written as by Linux, Windows (0A-58-0A-01-02-03), Cisco (0a58.0a01.0203), Huawei (0a58-0a01-0203), HP (0a580a-010203)
-// or macOS (a:58:a:1:2:3), or without separators.
-func ParseAddress(text string) (Address, error) {
-	if prefix, err := netip.ParsePrefix(text); err == nil {
-		return Address{IP: prefix.Addr().Unmap()}, nil
-	}
-	if ip, err := netip.ParseAddr(text); err == nil {
-		return Address{IP: ip.WithZone("").Unmap()}, nil
-	}
-	for _, separator := range []string{":", "-", "."} {
-		if mac := macOfGroups(strings.Split(text, separator)); mac != nil {
-			return Address{MAC: mac.String()}, nil
-		}
-	}
-	return Address{}, fmt.Errorf("%q is not a valid IP or MAC address", text)
-}
-
-// macOfGroups returns the MAC address that some groups of hexadecimal digits spell, or nil.
-func macOfGroups(groups []string) (mac net.HardwareAddr) {
-	const length = 6
-	for _, group := range groups {
-		if len(group) == 1 {
-			group = "0" + group
-		}
-		octets, err := hex.DecodeString(group)
-		if err != nil || len(octets)*len(groups) != length {
-			return nil
-		}
-		mac = append(mac, octets...)
-	}
-	return mac
-}
 
 // Holding says what an attachment has to do with an address.
 type Holding struct {

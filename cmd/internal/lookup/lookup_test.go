@@ -34,6 +34,23 @@ func TestParseAddress(t *testing.T) {
 	}
 }
 
+func TestParsePastedAddress(t *testing.T) {
+	for want, texts := range map[string][]string{
+		"00:50:56:0a:bc:0d": {"0100.5056.0abc.0d", "01:00:50:56:0a:bc:0d", "1:0:50:56:a:bc:d", "010050560abc0d", "00 50 56 0A BC 0D", "00–50–56–0a–bc–0d\r"},
+		"10.1.2.3":          {" 10.1.2.3\r\n", "10.1.2.3(Preferred) ", "10.1.2.3 (préféré)", "\ufeff10.1.2.3\u00a0", "(10.1.2.3)", `"10.1.2.3",`, "“10.1.2.3”", "10.1.2.3.", "１０.1.2.3"},
+		"10.1.2.0":          {"10.1.2.0/16", "10.1.2.0/31", "10.1.2.0/32"},
+		"fe80::a":           {"fe80::a%12(Preferred)", "[fe80::a]"},
+		"1:0:50:56:a:b:c:d": {"01:00:50:56:0a:0b:0c:0d"},
+		"":                  {"", "ff00.5056.0abc.0d", "0100.5056.0abc.d", "10.1.2.0/24", "010.001.002.003", "10.1.2.3 10.1.2.4", "10.1.2.3 (10.1.2.4)", "10.1.2.3-9", "10.1.2.3 4"},
+	} {
+		for _, text := range texts {
+			if got, err := ParseAddress(text); (err != nil) != (want == "") || err == nil && got.String() != want {
+				t.Errorf("ParseAddress(%q) = %v, %v; want %q", text, got, err, want)
+			}
+		}
+	}
+}
+
 func FuzzParseAddress(f *testing.F) {
 	f.Add("0a58.0a01.0203")
 	f.Add("fe80::1%eth0")
