@@ -45,7 +45,9 @@ done
 template monitoring/token.yaml monitoring-token.yaml .Values.monitoring <monitoring/token.yaml
 
 # shellcheck disable=SC2094 # as above
-template base/flowschema.yaml flowschema.yaml "$with_controller" <base/flowschema.yaml
+for file in flowschema.yaml view.yaml; do
+	template base/$file $file "$with_controller" <base/$file
+done
 
 # shellcheck disable=SC2094 # as above
 template overlays/beside-ovn-kubernetes/labelled-networks.yaml labelled-networks.yaml 'include "ovn-dhcp-ipam.isBeside" .' \

@@ -4,6 +4,7 @@ kind: Kustomization
 resources:
 - namespace.yaml
 - rbac.yaml
+- view.yaml
 - admission.yaml
 - flowschema.yaml
 - node.yaml
