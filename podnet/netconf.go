@@ -174,6 +174,9 @@ func ParseNetConf(config []byte) (*NetConf, error) {
 	if err := json.Unmarshal(config, conf); err != nil {
 		return nil, fmt.Errorf("network configuration: %w", jsonerr.Explain(config, err))
 	}
+	// A ClusterUserDefinedNetwork spells these two with a capital.
+	conf.Topology = strings.ToLower(strings.TrimSpace(conf.Topology))
+	conf.Role = strings.ToLower(strings.TrimSpace(conf.Role))
 	conf.MTU = cmp.Or(conf.MTU, defaultMTU(conf.Topology))
 	conf.PhysicalNetworkName = cmp.Or(conf.PhysicalNetworkName, conf.Name)
 	if err := conf.validate().ToAggregate(); err != nil {
@@ -210,13 +213,11 @@ func (c *NetConf) validate() field.ErrorList {
 		{"vlanID", c.VLANID, c.VLANID >= 0 && c.VLANID <= maxVLAN, fmt.Sprintf("must be between 0 (untagged) and %d", maxVLAN)},
 		{"mtu", c.MTU, c.MTU >= minMTU && c.MTU <= maxMTU, fmt.Sprintf("must be between %d and %d", minMTU, maxMTU)},
 		{"mtu", c.MTU, c.MTU >= minMTUIPv6 || !c.DHCP.HasIPv6(), fmt.Sprintf("must be at least %d with ipam.ipv6 %s", minMTUIPv6, c.DHCP.IPv6)},
+		{"name", c.Name, utils.ValidateNetworkName(c.Name) == nil, "must begin with a letter or digit, and consist of ASCII letters, digits, '_', '.' and '-'"},
 	} {
 		if !f.valid {
 			errs = append(errs, field.Invalid(field.NewPath(f.name), f.value, f.why))
 		}
-	}
-	if err := utils.ValidateNetworkName(c.Name); err != nil {
-		errs = append(errs, field.Invalid(field.NewPath("name"), c.Name, err.Details))
 	}
 	errs = append(errs, c.validateIPv4()...)
 	return append(errs, c.DHCP.validate(field.NewPath("ipam"))...)

@@ -96,7 +96,7 @@ func TestParseNetConfRefuses(t *testing.T) {
 		{"VLAN negative", string(config(`"vlanID":-1`)), "vlanID: Invalid value: -1"},
 		{"MTU too low", string(config(`"mtu":100`)), "mtu: Invalid value: 100"},
 		{"MTU too high", string(config(`"mtu":65537`)), "mtu: Invalid value: 65537"},
-		{"network name", string(config(`"name":"a b"`)), `name: Invalid value: "a b"`},
+		{"network name", string(config(`"name":"a b"`)), `name: Invalid value: "a b": must begin with`},
 		{"option name", string(config(`"ipam":{"type":"dhcp","provide":[{"option":"nonsense","value":"x"}]}`)), `ipam.provide[0].option: Invalid value: "nonsense"`},
 		{"option too long", string(config(`"ipam":{"type":"dhcp","provide":[{"option":"60","value":"` + strings.Repeat("x", 256) + `"}]}`)), "ipam.provide[0].value: Too long"},
 		{"option that is no hexadecimal", string(config(`"ipam":{"type":"dhcp","provide":[{"option":"61","hex":"0x00"}]}`)), `ipam.provide[0].hex: Invalid value: "0x00"`},

@@ -34,6 +34,8 @@ var readCases = []struct {
 }{
 	{name: "valid", config: single(`"vlanID":7,` + dhcp), vlan: 7},
 	{name: "other case", config: single(`"vlanId":7,"IPAM":{"Type":"dhcp"}`), vlan: 7},
+	{name: "values of a CUDN", config: strings.Replace(single(`"role":"Secondary",`+dhcp), `"localnet"`, `"Localnet "`, 1)},
+	{name: "other role of a CUDN", config: single(`"role":"Primary",` + dhcp), refusal: `role: Invalid value`, vlan: -1},
 	{name: "harmless keys", config: single(`"logFile":"f","logfile-maxsize":0,"pciBusID":"p","capabilities":{"mac":true},"args":{"cni":{"learn":1}},"joinSubnet":"","ipam":{"type":"dhcp","daemonSocketPath":"/s"}`)},
 	{name: "keys of another plugin", config: list(`"disableCheck":true,`, dhcp, `"mtu":1400,"promisc":true,`)},
 	{name: "unknown keys", config: single(`"bridge":"br0","joinSubnet":"x","ipam":{"type":"dhcp","gateway":"g"}`), warning: `"bridge", "joinSubnet", "ipam.gateway"`},
