@@ -207,7 +207,7 @@ func lookAtRequest(a *attachment) Result {
 	if networkRequests(a.Subject)[a.NADResource] > 0 {
 		return ok("the pod requests %s", a.NADResource)
 	}
-	remedy := "add it to the resources.limits of a container, or install the network resources injector"
+	remedy := "add it to the resources.limits of a container, or install the network resources injector for all pods"
 	switch {
 	case trunk.IsVLAN(a.Interface):
 		remedy = "add it to the VM's domain.resources.limits, since nothing requests it for the VLAN of a trunk"

@@ -15,22 +15,23 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 )
 
-// These are further reasons why the scheduler doesn't see a resource on a node. No daemon reports them.
+// These are further reasons why a node doesn't count as offering a resource. No daemon reports them.
 const (
-	notReported    noderesource.Reason = "NotReported"
+	// NotReported says that a node has no ready daemon, or that this doesn't know the resource.
+	NotReported noderesource.Reason = "NotReported"
+	// NodeNotReady says that a node gets no new workloads, whatever resources its Node still has.
+	NodeNotReady   noderesource.Reason = "NodeNotReady"
 	notAllocatable noderesource.Reason = "NotAllocatable"
 )
 
-// NodeNotReady says that a node gets no new workloads, whatever resources its Node still has.
-const NodeNotReady noderesource.Reason = "NodeNotReady"
-
-// WhyNotOffered returns "" if the scheduler sees the resource, whatever the node's daemon has decided since.
+// WhyNotOffered returns "" if the scheduler sees the resource, whatever the node's daemon has decided since. A full node may
+// still list a resource that is used up.
 func WhyNotOffered(o noderesource.Offer) noderesource.Reason {
 	switch {
-	case o.Quantity > 0:
+	case o.Quantity > 0 && o.Withheld != noderesource.Full:
 		return ""
 	case !o.IsReported:
-		return notReported
+		return NotReported
 	case o.Withheld == "":
 		return notAllocatable
 	}
@@ -48,7 +49,7 @@ var offerObstacles = map[noderesource.Reason]obstacle{
 	noderesource.CutOff:    {"nothing on the VLAN answers, although another node was answered", "repair the node's connection to the VLAN"},
 	noderesource.Full:      {"the port limit is reached", freePorts},
 	noderesource.Testing:   {"the first test of the network is under way", "wait for a minute"},
-	notReported:            {"the node daemon has not reported on it", "check that a network has this name in its annotation " + noderesource.NADAnnotation + ", and that the node runs a daemon that is newer than v0.6.0"},
+	NotReported:            {"the node daemon is missing, is not ready, or has not reported on it", "check that the node has a ready daemon, and that a network has this name in its annotation " + noderesource.NADAnnotation},
 	NodeNotReady:           {"the node is not ready", "see the node's conditions: kubectl describe node"},
 	notAllocatable:         {"the node daemon wants to offer it, but the Node's status doesn't have it", "if that lasts, see the logs of the node daemon and the kubelet"},
 }

@@ -43,14 +43,20 @@ func (h *Health) addResources(c Cluster) {
 	if len(c.Nodes) == 0 { // They were not read.
 		return
 	}
-	h.Resources = offersOn(c.Nodes, slices.Sorted(maps.Keys(users)))
+	h.Resources = offersOn(c.Nodes, c.Daemons, slices.Sorted(maps.Keys(users)))
 	for _, r := range h.Resources {
-		h.addMissingOffer(r, users[r.Name])
+		// A daemon that is not ready has a finding of its own, and its node may well have the network.
+		isUnknown := slices.ContainsFunc(r.NotOfferedBy[assess.NotReported], func(node string) bool {
+			return !c.Daemons.MayServe(node) && len(c.Daemons.Nodes[node]) > 0
+		})
+		if !isUnknown {
+			h.addMissingOffer(r, users[r.Name])
+		}
 	}
 }
 
 // offersOn returns the resources that the fewest nodes offer first. It parses the reports of each node only once.
-func offersOn(nodes []*corev1.Node, names []corev1.ResourceName) (resources []ResourceHealth) {
+func offersOn(nodes []*corev1.Node, daemons *assess.Daemons, names []corev1.ResourceName) (resources []ResourceHealth) {
 	for _, name := range names {
 		resources = append(resources, ResourceHealth{Name: name, OfferedBy: []string{}, NotOfferedBy: map[noderesource.Reason][]string{}})
 	}
@@ -62,8 +68,11 @@ func offersOn(nodes []*corev1.Node, names []corev1.ResourceName) (resources []Re
 		for i := range resources {
 			r := &resources[i]
 			why := assess.WhyNotOffered(reports.Offer(node, r.Name))
-			if isDown { // Its report is outdated too.
+			switch { // In both cases, what the Node says may be outdated.
+			case isDown:
 				why = assess.NodeNotReady
+			case !daemons.MayServe(node.Name):
+				why = assess.NotReported
 			}
 			if why != "" {
 				r.NotOfferedBy[why] = append(r.NotOfferedBy[why], node.Name)

@@ -4,6 +4,7 @@
 package healthrules
 
 import (
+	"slices"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
@@ -31,8 +32,40 @@ func nodeWithLAN(name string, withheld noderesource.Reason) *corev1.Node {
 func TestLostNodeOffersNothing(t *testing.T) {
 	node := nodeWithLAN("lost", "")
 	node.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionUnknown}}
-	got := offersOn([]*corev1.Node{node}, []corev1.ResourceName{lanResource})[0]
+	got := offersOn([]*corev1.Node{node}, nil, []corev1.ResourceName{lanResource})[0]
 	if len(got.OfferedBy) > 0 || len(got.NotOfferedBy[assess.NodeNotReady]) != 1 {
+		t.Errorf("got %+v", got)
+	}
+}
+
+func TestOfferNeedsReadyDaemon(t *testing.T) {
+	for name, test := range map[string]struct {
+		pods             []assess.DaemonPod
+		offers, findings int
+	}{
+		"ready":     {pods: []assess.DaemonPod{{IsReady: true}}, offers: 1},
+		"not ready": {pods: []assess.DaemonPod{{}}},
+		"missing":   {findings: 1},
+	} {
+		var h Health
+		h.addResources(Cluster{
+			Daemons:      &assess.Daemons{Nodes: map[string][]assess.DaemonPod{"n1": test.pods}},
+			Nodes:        []*corev1.Node{nodeWithLAN("n1", "")},
+			NADs:         map[string]nadconfig.Config{"default/lan": nadconfig.Read("default/lan", lan, "")},
+			NADResources: map[string]corev1.ResourceName{"default/lan": lanResource},
+		})
+		r := h.Resources[0]
+		if len(r.OfferedBy) != test.offers || len(r.NotOfferedBy[assess.NotReported]) != 1-test.offers || len(h.Findings) != test.findings {
+			t.Errorf("%s: got %+v", name, h)
+		}
+	}
+}
+
+func TestUsedUpResourceIsShownAsFull(t *testing.T) {
+	node := nodeWithLAN("n1", noderesource.Full)
+	node.Status = nodeWithLAN("n1", "").Status
+	got := offersOn([]*corev1.Node{node}, nil, []corev1.ResourceName{lanResource})[0]
+	if !slices.Contains(got.NotOfferedBy[noderesource.Full], "n1") {
 		t.Errorf("got %+v", got)
 	}
 }
