@@ -9,7 +9,12 @@ import (
 )
 
 // NodeResources is the part of the Kubernetes API through which a node offers extended resources for its networks.
+// It should also implement NodeLeases.
 type NodeResources interface{ offering.API }
+
+// NodeLeases is the optional part of NodeResources through which nodes compare their tests. Without it they use the labels of their
+// Nodes, whose changes make work for other controllers.
+type NodeLeases interface{ offering.Leases }
 
 // newOfferer returns nil if the node offers no resources.
 func (s *Server) newOfferer(prober *probe.Prober) *offering.Offerer {

@@ -316,6 +316,22 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
+  name: ovn-dhcp-ipam-node-tests
+rules:
+- apiGroups:
+  - coordination.k8s.io
+  resources:
+  - leases
+  verbs:
+  - list
+  - watch
+  - create
+  - patch
+  - delete
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
   name: ovn-dhcp-ipam-view
 rules:
 - apiGroups:
@@ -354,6 +370,20 @@ roleRef:
 subjects:
 - kind: ServiceAccount
   name: ovn-dhcp-ipam-controller
+  namespace: ovn-dhcp-ipam
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: ovn-dhcp-ipam-node-tests
+  namespace: ovn-dhcp-ipam
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: ovn-dhcp-ipam-node-tests
+subjects:
+- kind: ServiceAccount
+  name: ovn-dhcp-ipam-node
   namespace: ovn-dhcp-ipam
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -638,6 +668,37 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
+  name: ovn-dhcp-ipam-node-tests
+spec:
+  failurePolicy: Fail
+  matchConditions:
+  - expression: request.userInfo.username == "system:serviceaccount:ovn-dhcp-ipam:ovn-dhcp-ipam-node"
+    name: node-daemon
+  matchConstraints:
+    resourceRules:
+    - apiGroups:
+      - coordination.k8s.io
+      apiVersions:
+      - v1
+      operations:
+      - CREATE
+      - UPDATE
+      - DELETE
+      resources:
+      - leases
+  validations:
+  - expression: 'request.userInfo.?extra["authentication.kubernetes.io/node-name"].orValue([]).exists(node,
+      "network-tests-" + node == (object == null ? oldObject : object).metadata.name)'
+    message: a node daemon writes only the Lease network-tests-NODE of its own node
+  - expression: object == null || object.metadata.?labels.orValue({}).all(k, !k.startsWith("ovn-dhcp-ipam"))
+    message: the Lease of a node can't have the labels of the controllers' records
+  - expression: object == null || !has(object.metadata.finalizers) && object.metadata.?ownerReferences.orValue([]).map(owner,
+      owner.kind + " network-tests-" + owner.name) == ["Node " + object.metadata.name]
+    message: the Lease of a node must have that Node as its only owner, and no finalizer
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
   name: ovn-dhcp-ipam-nodes
 spec:
   failurePolicy: Fail
@@ -701,6 +762,15 @@ metadata:
   name: ovn-dhcp-ipam-daemons
 spec:
   policyName: ovn-dhcp-ipam-daemons
+  validationActions:
+  - Deny
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: ovn-dhcp-ipam-node-tests
+spec:
+  policyName: ovn-dhcp-ipam-node-tests
   validationActions:
   - Deny
 ---

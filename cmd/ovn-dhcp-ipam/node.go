@@ -107,7 +107,7 @@ func newServer(ctx context.Context, cfg *cniserver.Config, flags *common, from s
 	cfg.FollowNodes = from.nodes
 	if from.kube != nil {
 		cfg.NodeEvent = from.kube.NodeEvent
-		cfg.NodeResources = from.kube.NodeResources()
+		cfg.NodeResources = from.kube.NodeResources(flags.namespace)
 	}
 	var err error
 	if cfg.NodeName == "" {

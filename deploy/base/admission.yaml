@@ -140,6 +140,7 @@ spec:
       k in variables.before && variables.before[k] == variables.after[k]) &&
       variables.before.all(k, k == "ovn-dhcp-ipam/network-resources" || k in variables.after)
     message: of the annotations only ovn-dhcp-ipam/node-addresses and ovn-dhcp-ipam/network-resources may be changed
+  # The daemons of v0.7.0 write these labels until they are replaced, and later ones remove them.
   - expression: >-
       variables.labels.all(labels, labels.all(k,
       k.startsWith("answered.ovn-dhcp-ipam.io/") || k.startsWith("asks.ovn-dhcp-ipam.io/") ||
@@ -162,4 +163,37 @@ metadata:
   name: ovn-dhcp-ipam-nodes
 spec:
   policyName: ovn-dhcp-ipam-nodes
+  validationActions: [Deny]
+---
+# A node's daemon writes one Lease. The controllers find their records by name or label, so it can't pass for one of those.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: ovn-dhcp-ipam-node-tests
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+    - {apiGroups: [coordination.k8s.io], apiVersions: [v1], operations: [CREATE, UPDATE, DELETE], resources: [leases]}
+  matchConditions:
+  - name: node-daemon
+    expression: request.userInfo.username == "system:serviceaccount:ovn-dhcp-ipam:ovn-dhcp-ipam-node"
+  validations:
+  - expression: >-
+      request.userInfo.?extra["authentication.kubernetes.io/node-name"].orValue([]).exists(node,
+      "network-tests-" + node == (object == null ? oldObject : object).metadata.name)
+    message: a node daemon writes only the Lease network-tests-NODE of its own node
+  - expression: object == null || object.metadata.?labels.orValue({}).all(k, !k.startsWith("ovn-dhcp-ipam"))
+    message: the Lease of a node can't have the labels of the controllers' records
+  - expression: >-
+      object == null || !has(object.metadata.finalizers) &&
+      object.metadata.?ownerReferences.orValue([]).map(owner, owner.kind + " network-tests-" + owner.name) == ["Node " + object.metadata.name]
+    message: the Lease of a node must have that Node as its only owner, and no finalizer
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: ovn-dhcp-ipam-node-tests
+spec:
+  policyName: ovn-dhcp-ipam-node-tests
   validationActions: [Deny]

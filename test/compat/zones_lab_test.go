@@ -72,7 +72,7 @@ func TestStoredDataInZones(t *testing.T) {
 		if !slices.Contains(withoutResources, name) {
 			s.checkOffersKept(storedOffers)
 		}
-		s.checkKept(stored, slices.Concat(s.facts(sandboxes), s.apiFacts(apiKinds...)), slices.Concat(transient, migrated[name])...)
+		s.checkKept(stored, slices.Concat(s.facts(sandboxes), s.apiFacts(apiKinds...)), slices.Concat(transient, migrated[name], []*regexp.Regexp{movedToLease})...)
 		s.awaitGateway(sandboxes)
 
 		for i, m := range recordedMigrations {

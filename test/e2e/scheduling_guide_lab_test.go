@@ -6,7 +6,6 @@
 package e2e
 
 import (
-	"strconv"
 	"strings"
 	"testing"
 
@@ -35,7 +34,7 @@ func TestSchedulingGuide(t *testing.T) {
 	}
 	// Nodes compare themselves only with ready ones, and a lab has no kubelet to report that.
 	patchNode("node1", `{"status": {"conditions": [{"type": "Ready", "status": "True"}]}}`, "status")
-	nad := strings.Replace(w.guideObject(guide, "NetworkAttachmentDefinition"), `"ovn-dhcp"`, strconv.Quote(w.PluginType()), 1)
+	nad := w.guideObject(guide, "NetworkAttachmentDefinition")
 
 	w.apply(strings.Replace(nad, "physnet.100", "office", 1))
 	w.waitForWarning("NetworkAttachmentDefinition", "office", podevent.WrongResourceName, "must be ovn-dhcp-ipam.io/physnet.100")

@@ -14,6 +14,7 @@ import (
 	"sync"
 	"testing"
 
+	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
@@ -23,6 +24,9 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/nodeaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/noderesource"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/records/adopted"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/records/storedlease"
 	source "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/source/kube"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
@@ -71,6 +75,7 @@ func testNodeAdmission(t *testing.T, plane *kube.ControlPlane, daemon *kubernete
 
 	setAllResources(t, daemon, "1")
 	setAllResources(t, daemon, nil)
+	checkLeaseAdmission(t, plane, daemon)
 
 	const value = `[{"mac":"02:00:00:00:00:01"}]`
 	var publishing sync.WaitGroup
@@ -90,6 +95,54 @@ func testNodeAdmission(t *testing.T, plane *kube.ControlPlane, daemon *kubernete
 	poll.Eventually(t, isPublished)
 }
 
+// checkLeaseAdmission checks that the daemon of n1 can write its own Lease, and has no power over the controllers' or another node's.
+func checkLeaseAdmission(t *testing.T, plane *kube.ControlPlane, daemon *kubernetes.Clientset) {
+	ctx := t.Context()
+	reports := noderesource.Reports{}
+	for vlan := range noderesource.MaxResources {
+		reports[corev1.ResourceName(fmt.Sprint(noderesource.Prefix, "physnet.", vlan))] = noderesource.Report{Proof: 1}
+	}
+	own := reports.Lease(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1", UID: "1"}})
+	poll.Eventually(t, poll.True("the policy for Leases", func() bool {
+		_, err := daemon.CoordinationV1().Leases(namespace).Create(ctx, &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Name: "other"}},
+			metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
+		return strings.Contains(fmt.Sprint(err), "of its own node")
+	}))
+	client := source.ForClients(daemon, nil, slog.Default())
+	api := client.NodeResources(namespace)
+	checkRejected := func(err error, want string) {
+		t.Helper()
+		if !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("got %v, want a rejection that says %q", err, want)
+		}
+	}
+	for _, name := range []string{noderesource.LeasePrefix + "n2", installation.Election} {
+		other := own.DeepCopy()
+		other.Name = name
+		checkRejected(api.PutLease(ctx, name, other), "of its own node")
+		_, err := plane.Client.CoordinationV1().Leases(namespace).Create(ctx, other, metav1.CreateOptions{})
+		must(t, err)
+		checkRejected(api.PutLease(ctx, name, other), "of its own node")
+		checkRejected(api.PutLease(ctx, name, nil), "of its own node")
+	}
+	checkRejected(client.NodeResources("default").PutLease(ctx, own.Name, own), "cannot patch")
+	changed := own.DeepCopy()
+	changed.Finalizers = []string{"example.com/stay"}
+	checkRejected(api.PutLease(ctx, own.Name, changed), "no finalizer")
+	for range 2 { // The first round creates the Lease, and the second one changes it.
+		for _, label := range []string{adopted.Key, storedlease.Key, "ovn-dhcp-ipam/conditions"} {
+			changed = own.DeepCopy()
+			changed.Labels[label] = "true"
+			checkRejected(api.PutLease(ctx, own.Name, changed), "the labels of the controllers")
+		}
+		changed = own.DeepCopy()
+		changed.OwnerReferences = nil
+		checkRejected(api.PutLease(ctx, own.Name, changed), "its only owner")
+		must(t, api.PutLease(ctx, own.Name, own))
+	}
+	must(t, api.PutLease(ctx, own.Name, nil))
+}
+
 // setAllResources writes or removes the most resources that a node can have, which must fit into the policy's budget.
 func setAllResources(t *testing.T, daemon *kubernetes.Clientset, value any) {
 	resources := map[corev1.ResourceName]any{}
@@ -104,7 +157,7 @@ func setAllResources(t *testing.T, daemon *kubernetes.Clientset, value any) {
 		"status":   map[string]any{"capacity": resources, "allocatable": resources},
 	})
 	must(t, err)
-	must(t, source.ForClients(daemon, nil, slog.Default()).NodeResources().PatchNodeStatus(t.Context(), "n1", patch))
+	must(t, source.ForClients(daemon, nil, slog.Default()).NodeResources(namespace).PatchNodeStatus(t.Context(), "n1", patch))
 }
 
 // allowDeletingNode gives the node daemon the right to delete a Node. Without that right, the admission plugin

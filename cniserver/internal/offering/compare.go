@@ -15,9 +15,8 @@ import (
 )
 
 const (
-	// challengeTimeout is how long a witness has for its reply, and replyInterval how often its Node is read meanwhile.
-	challengeTimeout = 20 * time.Second
-	replyInterval    = 2 * time.Second
+	// challengeTimeout is how long a witness has for its test. Both nodes may also have to pause before they write.
+	challengeTimeout = 16 * time.Second
 	// witnessInterval is how often a node that is cut off reads its witness's Node.
 	witnessInterval = time.Minute
 	// longestSearchPause limits the growing pause between two searches for a witness.
@@ -25,6 +24,8 @@ const (
 	// retryAfter is how long a proof that was not replaced isn't challenged again.
 	retryAfter = 10 * time.Minute
 )
+
+var errNoTurn = errors.New("the node has searched for too many witnesses")
 
 // witnessSearch is what a tester remembers about other nodes during one silence.
 type witnessSearch struct {
@@ -50,8 +51,8 @@ func (t *tester) updateWitness(ctx context.Context) error {
 	isCutOff := old.Withheld == noderesource.CutOff
 	if isCutOff {
 		// The witness need not be answered any more. An outage of the gateway doesn't repair this node.
-		w, err := t.witnesses.read(ctx, old.Witness, t.name, witnessInterval)
-		if err != nil || w.isUsable {
+		isUsable, err := t.witnesses.isUsable(ctx, old.Witness, t.name)
+		if err != nil || isUsable {
 			return err
 		}
 	}
@@ -69,6 +70,9 @@ func (t *tester) updateWitness(ctx context.Context) error {
 
 // findDifference reports false if no other node can show that it is answered now.
 func (t *tester) findDifference(ctx context.Context) (isDecided bool, err error) {
+	if err := t.awaitTurn(ctx); err != nil {
+		return false, err
+	}
 	candidates, err := t.witnesses.find(ctx, t.name, t.search.isWorthAsking)
 	if err != nil {
 		return false, err
@@ -83,6 +87,7 @@ func (t *tester) findDifference(ctx context.Context) (isDecided bool, err error)
 		if !hasPassed {
 			continue
 		}
+		t.pace.onPassedChallenge()
 		if t.test(ctx, w.Peer) == outcome.Failed {
 			t.onCutOff(w)
 		}
@@ -91,16 +96,30 @@ func (t *tester) findDifference(ctx context.Context) (isDecided bool, err error)
 	return false, nil
 }
 
+// awaitTurn gives up soon, so that a repair is still noticed in time.
+func (t *tester) awaitTurn(ctx context.Context) error {
+	for start := time.Now(); !t.pace.maySearch(); {
+		if time.Since(start) >= settleInterval {
+			return errNoTurn
+		}
+		if err := backoff.Sleep(ctx, time.Second); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // challenge has another node test the segment, and returns its new report.
 func (t *tester) challenge(ctx context.Context, old witness) (w witness, hasPassed bool, err error) {
 	t.update(func(r *noderesource.Report) { r.Challenge = old.challenge() })
-	for start := time.Now(); time.Since(start) < challengeTimeout; {
-		if err := backoff.Sleep(ctx, replyInterval); err != nil {
+	for start := time.Now(); time.Since(start) < challengeTimeout+2*t.pace.pause(); {
+		pause := t.pace.pause()
+		if err := backoff.Sleep(ctx, pause); err != nil {
 			return w, false, err
 		}
-		w, err = t.witnesses.read(ctx, old.node, t.name, replyInterval)
+		w, err = t.witnesses.read(ctx, old.node, t.name, pause)
 		if err != nil || w.Proof != old.Proof {
-			return w, w.isAnswered(), err
+			return w, w.Proof != 0, err
 		}
 	}
 	if t.search.unanswered == nil {

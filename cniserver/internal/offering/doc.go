@@ -13,13 +13,16 @@
 //
 // # The comparison
 //
-// Silence alone withholds nothing, because the site's hosts may be down for all nodes. Nor does another Node's report, because its
+// Silence alone withholds nothing, because the site's hosts may be down for all nodes. Nor does another node's report, because its
 // daemon may have ended long ago, and idle nodes write no heartbeat. So a node that hears nothing does this:
 //
-//  1. It finds a Node that claims to be answered, the witness, and publishes a challenge for it.
+//  1. It finds a node that claims to be answered, the witness, and publishes a challenge for it.
 //  2. The witness tests the segment, and replaces its proof if it is answered.
 //  3. The node asks the witness's peer. It is cut off if it still hears nothing, unless that may be another rack's gateway (neighbor.go).
 //
 // That lasts only while the witness is ready and not cut off itself, so the nodes can't all withhold a resource. Each node
 // watches only itself and its challengers, so its cost doesn't grow with the cluster.
+//
+// Proofs and challenges are on one Lease for each node, and the Node changes only with the result. Many programs watch all Nodes,
+// and kubernetes-nmstate applies a node's policies again when any of its labels changes.
 package offering

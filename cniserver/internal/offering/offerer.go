@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
+	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -22,7 +23,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/outcome"
 )
 
-// API is the part of the Kubernetes API that an Offerer uses.
+// API is the part of the Kubernetes API that an Offerer uses. It should also implement Leases.
 type API interface {
 	// FollowNADs calls changed for each NAD, then synced, and then changed for each change until ctx ends. nad is nil if it was
 	// deleted. A NAD that names none of our resources may be treated as if it didn't exist.
@@ -62,6 +63,8 @@ type Offerer struct {
 	nads      *nadSet
 	site      *site
 	witnesses *witnesses
+	pace      *pace
+	lease     *leaseWriter
 	// node is the daemon's own Node, or nil until that has been read.
 	node atomic.Pointer[corev1.Node]
 	// changed tells the publisher to look again.
@@ -73,10 +76,18 @@ type Offerer struct {
 // New returns an Offerer. The caller must call Run.
 func New(cfg Config) *Offerer {
 	changed := make(signal, 1)
-	return &Offerer{cfg: cfg, nads: newNADSet(cfg, changed), site: newSite(cfg), witnesses: newWitnesses(cfg), changed: changed}
+	leases, hasLeases := cfg.API.(Leases)
+	if !hasLeases {
+		leases = nodesAsLeases{cfg.API}
+	}
+	pace := newPace(cfg.API)
+	return &Offerer{
+		cfg: cfg, nads: newNADSet(cfg, changed), site: newSite(cfg), witnesses: &witnesses{cfg: cfg, api: leases},
+		pace: pace, lease: newLeaseWriter(cfg, leases, pace), changed: changed,
+	}
 }
 
-// Run works until ctx ends. It leaves the Node as it is then, so that a restart of the daemon changes nothing.
+// Run works until ctx ends. It leaves the Node and the Lease as they are then, so that a restart of the daemon changes nothing.
 func (o *Offerer) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return o.nads.follow(ctx) })
@@ -87,13 +98,20 @@ func (o *Offerer) Run(ctx context.Context) error {
 		})
 	})
 	g.Go(func() error { return newPublisher(o, g).run(ctx) })
+	g.Go(func() error { return o.lease.run(ctx) })
 	return g.Wait()
 }
 
-// followChallenges passes the challenges of other nodes to the testers, until ctx ends.
-func (o *Offerer) followChallenges(ctx context.Context) error {
-	return o.cfg.API.FollowNodes(ctx, metav1.ListOptions{LabelSelector: noderesource.AsksLabel(o.cfg.Node)}, func(node *corev1.Node) {
-		for name, r := range noderesource.ReportsOf(node) {
+// followLeases passes the node's own Lease to its writer, and the challenges of other nodes to the testers, until ctx ends.
+func (o *Offerer) followLeases(ctx context.Context) error {
+	return o.lease.api.FollowLeases(ctx, noderesource.AsksLabel(o.cfg.Node), func(leaseName string, lease *coordinationv1.Lease) {
+		if leaseName == o.lease.name {
+			o.lease.present.Store(lease)
+		}
+		if lease == nil {
+			return
+		}
+		for name, r := range noderesource.ReportsOf(lease) {
 			if t := o.testerOf(name); t != nil && r.Challenge.Node == o.cfg.Node {
 				t.onChallenge(r.Challenge.Proof)
 			}
@@ -108,8 +126,8 @@ func (o *Offerer) testerOf(name corev1.ResourceName) *tester {
 	return t
 }
 
-func named(node string) metav1.ListOptions {
-	return metav1.ListOptions{FieldSelector: fields.OneTermEqualSelector("metadata.name", node).String()}
+func named(name string) metav1.ListOptions {
+	return metav1.ListOptions{FieldSelector: fields.OneTermEqualSelector("metadata.name", name).String()}
 }
 
 // signal wakes one goroutine. It has a buffer of one.

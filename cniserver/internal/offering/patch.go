@@ -19,6 +19,7 @@ func patchFor(node *corev1.Node, quantities amounts, reports noderesource.Report
 		wanted[noderesource.Annotation] = reports.Format()
 	}
 	annotations := changes(node.Annotations, wanted, func(key string) bool { return key == noderesource.Annotation })
+	// Only nodesAsLeases needs labels. Otherwise the reports have none, and this removes those of v0.7.0.
 	labels := changes(node.Labels, reports.Labels(), noderesource.IsOurLabel)
 	capacity := changes(amountsOf(node.Status.Capacity), quantities, noderesource.IsOurs[corev1.ResourceName])
 	allocatable := changes(amountsOf(node.Status.Allocatable), quantities, noderesource.IsOurs[corev1.ResourceName])

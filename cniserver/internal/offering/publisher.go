@@ -38,7 +38,7 @@ type publisher struct {
 	demand     demand
 	// mapped has the segments that have a bridge, or have just lost it.
 	mapped map[state.Segment]*mappedSegment
-	// reports are the latest ones. At first they are those that the previous daemon has left on the Node.
+	// reports are the latest ones. At first they are those that the previous daemon has left.
 	reports noderesource.Reports
 }
 
@@ -87,25 +87,36 @@ func (p *publisher) publish(ctx context.Context) error {
 		return nil
 	}
 	if p.reports == nil {
-		p.reports = noderesource.ReportsOf(node)
+		if err := p.lease.load(ctx); err != nil {
+			return err
+		}
+		p.reports = noderesource.Restore(node, p.lease.present.Load())
 	}
 	if err := p.readRooms(ctx, networks); err != nil {
 		return fmt.Errorf("read the node's bridges and ports: %w", err)
 	}
 	reports := noderesource.Reports{}
 	capacities := amounts{}
+	full := amounts{}
 	for on := range networks {
 		name := noderesource.NameOf(on)
 		reports[name] = p.dated(name, p.reportOn(name, p.mapped[on]))
-		if reports[name].Withheld == "" {
+		switch reports[name].Withheld {
+		case "":
 			capacities[name] = int64(p.mapped[on].room.Capacity)
+		case noderesource.Full:
+			full[name] = int64(p.mapped[on].room.Capacity)
 		}
 	}
 	p.reports = reports
 	p.site.adjustPace(reports)
+	p.lease.want(reports.Lease(node))
+	if _, hasLeases := p.cfg.API.(Leases); hasLeases {
+		reports = reports.ForNode(node)
+	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	quantities, err := p.demand.quantities(ctx, node, capacities)
+	quantities, err := p.demand.quantities(ctx, node, capacities, full)
 	if err != nil {
 		return err
 	}
@@ -157,7 +168,7 @@ func (p *publisher) startTester(ctx context.Context, on state.Segment) (stop fun
 		t.run(testing)
 		return nil
 	})
-	p.challenges.Do(func() { p.running.Go(func() error { return p.followChallenges(ctx) }) })
+	p.challenges.Do(func() { p.running.Go(func() error { return p.followLeases(ctx) }) })
 	return func() {
 		cancel()
 		p.testers.Delete(name)

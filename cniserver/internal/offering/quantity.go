@@ -76,18 +76,20 @@ type demand struct {
 	requested amounts
 	// indispensable are the resources that stay on the Node even if they are withheld.
 	indispensable []corev1.ResourceName
-	counted       time.Time
+	// full has the capacities of the segments that were full at the last count.
+	full    amounts
+	counted time.Time
 	// isConfirmed says that the Node had its quantities already at the last count.
 	isConfirmed bool
 }
 
 // quantities returns the capacities, raised to what the Node's pods request.
-func (d *demand) quantities(ctx context.Context, node *corev1.Node, capacities amounts) (amounts, error) {
+func (d *demand) quantities(ctx context.Context, node *corev1.Node, capacities, full amounts) (amounts, error) {
 	quantities, isRaised := d.raise(capacities)
 	age := time.Since(d.counted)
 	isDue := !d.isConfirmed && age >= recountDelay || isRaised && age >= excessInterval
 	isUnused := len(capacities) == 0 && d.counted.IsZero()
-	if offers(node, quantities) && (isUnused || !isDue) {
+	if offers(node, quantities) && (isUnused || !isDue) && maps.Equal(full, d.full) {
 		return quantities, nil
 	}
 	pods, err := d.api.ListPodsOn(ctx, node.Name)
@@ -96,6 +98,7 @@ func (d *demand) quantities(ctx context.Context, node *corev1.Node, capacities a
 	}
 	d.requested = requestsOf(pods.Items)
 	d.indispensable = indispensableOn(node, pods.Items)
+	d.full = full
 	d.counted = time.Now()
 	quantities, _ = d.raise(capacities)
 	d.isConfirmed = offers(node, quantities)
@@ -109,6 +112,14 @@ func (d *demand) raise(capacities amounts) (quantities amounts, isRaised bool) {
 		isRaised = isRaised || quantity > capacities[name]
 		if quantity <= maxQuantity {
 			quantities[name] = quantity
+		}
+	}
+	// If requests have used a resource up, it keeps pods away without being removed. cluster-autoscaler takes an existing Node as
+	// the model of new ones, and would add none if that lacked the resource.
+	for name, capacity := range d.full {
+		if capacity > 0 && d.requested[name] == capacity {
+			quantities[name] = capacity
+			isRaised = true
 		}
 	}
 	return quantities, isRaised

@@ -13,7 +13,9 @@ import (
 	"sync"
 	"time"
 
+	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/fields"
@@ -26,7 +28,10 @@ import (
 // watchDelay is how far the watches of a simAPI lag behind.
 const watchDelay = 500 * time.Millisecond
 
-var errAPIDown = errors.New("the API is down")
+var (
+	errAPIDown = errors.New("the API is down")
+	errOldRole = apierrors.NewForbidden(coordinationv1.Resource("leases"), "", errors.New("the role is that of v0.7.0"))
+)
 
 // simAPI is an API in memory. A stored object is never changed, only replaced.
 type simAPI struct {
@@ -35,14 +40,19 @@ type simAPI struct {
 	// nads has nil for a deleted NAD.
 	nads   map[string]*unstructured.Unstructured
 	pods   []corev1.Pod
+	leases map[string]*coordinationv1.Lease
 	isDown bool
-	usage  apiUsage
+	// leaseError is the answer to all requests for Leases, unless it is nil.
+	leaseError error
+	// furtherNodes only add to the count of the Nodes.
+	furtherNodes int
+	usage        apiUsage
 }
 
-// apiUsage counts requests. written has the result of each write.
+// apiUsage counts requests. written has the result of each write of a Node, and listedNodes includes their Leases.
 type apiUsage struct {
-	lists, listedNodes int
-	written            []*corev1.Node
+	lists, listedNodes, leaseWrites int
+	written                         []*corev1.Node
 }
 
 func (a *simAPI) locked(do func()) {
@@ -80,12 +90,12 @@ func (a *simAPI) FollowNADs(ctx context.Context, changed func(string, string, *u
 	})
 }
 
-func isSelected(node *corev1.Node, by metav1.ListOptions) bool {
+func isSelected(object metav1.Object, by metav1.ListOptions) bool {
 	byLabel, err := labels.Parse(by.LabelSelector)
 	if err != nil {
 		panic(err)
 	}
-	return byLabel.Matches(labels.Set(node.Labels)) && fields.ParseSelectorOrDie(by.FieldSelector).Matches(fields.Set{"metadata.name": node.Name})
+	return byLabel.Matches(labels.Set(object.GetLabels())) && fields.ParseSelectorOrDie(by.FieldSelector).Matches(fields.Set{"metadata.name": object.GetName()})
 }
 
 func (a *simAPI) FollowNodes(ctx context.Context, selected metav1.ListOptions, changed func(*corev1.Node)) error {
@@ -116,6 +126,8 @@ func (a *simAPI) ListNodes(_ context.Context, options metav1.ListOptions) (*core
 		list.Items = append(list.Items, *a.nodes[name])
 		if len(list.Items) == int(options.Limit) {
 			list.Continue = name
+			remaining := int64(len(a.nodes) + a.furtherNodes - len(list.Items))
+			list.RemainingItemCount = &remaining
 			break
 		}
 	}
@@ -148,4 +160,65 @@ func (a *simAPI) ListPodsOn(_ context.Context, node string) (*corev1.PodList, er
 	defer a.mu.Unlock()
 	a.usage.lists++
 	return &corev1.PodList{Items: slices.DeleteFunc(slices.Clone(a.pods), func(p corev1.Pod) bool { return p.Spec.NodeName != node })}, nil
+}
+
+func (a *simAPI) FollowLeases(ctx context.Context, selector string, changed func(string, *coordinationv1.Lease)) error {
+	seen := map[string]*coordinationv1.Lease{}
+	return a.watch(ctx, func() {
+		for name := range seen {
+			if a.leases[name] == nil {
+				delete(seen, name)
+				changed(name, nil)
+			}
+		}
+		for name, lease := range a.leases {
+			if seen[name] != lease && isSelected(lease, metav1.ListOptions{LabelSelector: selector}) {
+				changed(name, lease)
+			}
+			seen[name] = lease
+		}
+	})
+}
+
+func (a *simAPI) refusalOfLeases() error {
+	if a.isDown {
+		return errAPIDown
+	}
+	return a.leaseError
+}
+
+func (a *simAPI) ListLeases(_ context.Context, options metav1.ListOptions) (*coordinationv1.LeaseList, error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if err := a.refusalOfLeases(); err != nil {
+		return nil, err
+	}
+	a.usage.lists++
+	list := &coordinationv1.LeaseList{}
+	for _, name := range slices.Sorted(maps.Keys(a.leases)) {
+		if name <= options.Continue || !isSelected(a.leases[name], options) {
+			continue
+		}
+		a.usage.listedNodes++
+		list.Items = append(list.Items, *a.leases[name])
+		if len(list.Items) == int(options.Limit) {
+			list.Continue = name
+			break
+		}
+	}
+	return list, nil
+}
+
+func (a *simAPI) PutLease(_ context.Context, name string, lease *coordinationv1.Lease) error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if err := a.refusalOfLeases(); err != nil {
+		return err
+	}
+	a.usage.leaseWrites++
+	delete(a.leases, name)
+	if lease != nil {
+		a.leases[name] = lease
+	}
+	return nil
 }

@@ -5,6 +5,7 @@ package offering
 
 import (
 	"fmt"
+	"math"
 	"testing"
 	"time"
 
@@ -26,8 +27,8 @@ func TestIdleNodesMakeNoRequest(t *testing.T) {
 		time.Sleep(2 * time.Hour)
 		a.checkRate(probesPerIdleMinute, time.Minute)
 		b.checkSilent()
-		if usage := c.api.takeUsage(); usage.lists+len(usage.written) > 0 {
-			t.Errorf("there were %d reads and %d writes", usage.lists, len(usage.written))
+		if usage := c.api.takeUsage(); usage.lists+usage.leaseWrites+len(usage.written) > 0 {
+			t.Errorf("there were %d reads and %d writes", usage.lists, usage.leaseWrites+len(usage.written))
 		}
 	})
 }
@@ -68,19 +69,77 @@ func TestCostOfFaultInLargeCluster(t *testing.T) {
 		_, b := c.healthyPair()
 		b.cut()
 		b.await(noderesource.CutOff, toWithhold)
-		if usage := c.api.takeUsage(); len(usage.written) > 4 || usage.listedNodes > 2*pageSize {
-			t.Errorf("the fault took %d writes, and %d Nodes were read", len(usage.written), usage.listedNodes)
+		if usage := c.api.takeUsage(); len(usage.written) > 1 || usage.leaseWrites > 4 || usage.listedNodes > 2*pageSize {
+			t.Errorf("the fault took %d writes of Nodes and %d of Leases, and %d objects were read", len(usage.written), usage.leaseWrites, usage.listedNodes)
 		}
+	})
+}
+
+func (c *simCluster) addSegments(count int) {
+	for i := range count {
+		name := fmt.Sprint("physnet", i)
+		c.putNAD(name, name, noderesource.NameOf(state.Segment{PhysicalNetwork: name}))
+	}
+}
+
+// TestSharedFaultChangesNoNode runs six of a cluster's nodes, with ten segments.
+func TestSharedFaultChangesNoNode(t *testing.T) {
+	const (
+		running = 6
+		window  = 20 * time.Second
+	)
+	for _, size := range []int{running, 50, 500} {
+		for _, isServerDown := range []bool{false, true} {
+			simulate(t, 1, func(c *simCluster) {
+				c.api.furtherNodes = size - running
+				c.addSegments(9)
+				for i := range running {
+					c.join(fmt.Sprint(i))
+				}
+				time.Sleep(3 * time.Minute)
+				for _, node := range c.api.takeUsage().written {
+					if len(node.Labels) > 0 {
+						t.Fatalf("node %s has got the labels %v", node.Name, node.Labels)
+					}
+				}
+				c.Gateway.SetPaused(true)
+				c.DHCP.SetPaused(isServerDown)
+				time.AfterFunc(3*time.Minute, func() { c.setSiteDown(false) })
+				var writes, reads float64
+				perSecond := float64(size) / running / window.Seconds()
+				for range 8 * time.Minute / window {
+					time.Sleep(window)
+					usage := c.api.takeUsage()
+					if len(usage.written) > 0 {
+						t.Fatalf("a Node has changed: %+v", usage.written[0].ObjectMeta)
+					}
+					writes = max(writes, float64(usage.leaseWrites)*perSecond)
+					reads = max(reads, float64(usage.lists)*perSecond)
+				}
+				t.Logf("%d nodes, DHCP server down: %t; at most %.0f writes and %.0f reads a second", size, isServerDown, writes, reads)
+				if writes == 0 || math.Round(writes) > clusterRate || reads > 8*clusterRate {
+					t.Errorf("want some writes, but at most %d writes and %d reads a second", clusterRate, 8*clusterRate)
+				}
+			})
+		}
+	}
+}
+
+func TestFaultIsFoundAmong500Nodes(t *testing.T) {
+	simulate(t, 5, func(c *simCluster) {
+		c.api.furtherNodes = 498
+		_, b := c.healthyPair()
+		b.cut()
+		b.await(noderesource.CutOff, toWithhold+time.Minute)
+		b.Drop(nil)
+		b.await(offered, toOfferAgain)
 	})
 }
 
 func TestFailedUplinkWithManySegments(t *testing.T) {
 	const segments = 40
 	simulate(t, 1, func(c *simCluster) {
-		for i := range segments - 1 {
-			name := fmt.Sprint("physnet", i)
-			c.putNAD(name, name, noderesource.NameOf(state.Segment{PhysicalNetwork: name}))
-		}
+		c.addSegments(segments - 1)
 		a := c.join("a")
 		b := c.join("b")
 		check := func(after time.Duration, want int) {

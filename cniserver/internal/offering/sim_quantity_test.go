@@ -59,6 +59,24 @@ func TestQuantityCoversRunningPods(t *testing.T) {
 	})
 }
 
+// TestUsedUpResourceStaysListed checks what cluster-autoscaler needs of the Node that it copies.
+func TestUsedUpResourceStaysListed(t *testing.T) {
+	for requesting, want := range map[int]int64{232: 232, 231: 0} {
+		simulate(t, 1, func(c *simCluster) {
+			a, _ := c.healthyPair()
+			a.bind(requesting, corev1.PodRunning)
+			a.setRoom(portlimit.Room{Capacity: 232, IsFull: true})
+			a.checkAllocatable(5*time.Second, want)
+			c.api.takeUsage()
+			a.restart()
+			a.checkAllocatable(time.Hour, want)
+			c.checkNoWrites()
+			c.api.locked(func() { c.api.pods = c.api.pods[1:] }) // A pod without a request has taken the port.
+			a.checkAllocatable(excessInterval+roomInterval, 0)
+		})
+	}
+}
+
 // bindWithInitContainer adds a pod whose init container has the request.
 func (n *simNode) bindWithInitContainer(quantity string) {
 	container := corev1.Container{Resources: corev1.ResourceRequirements{Requests: corev1.ResourceList{lan: resource.MustParse(quantity)}}}
@@ -132,6 +150,9 @@ func TestOptOutLeavesNothing(t *testing.T) {
 		for _, n := range []*simNode{a, b} {
 			if node := n.object(); len(node.Labels)+len(node.Annotations)+len(node.Status.Capacity)+len(node.Status.Allocatable) > 0 {
 				t.Errorf("something is left on %v", node)
+			}
+			if lease := n.lease(); lease != nil {
+				t.Errorf("the Lease %s is left", lease.Name)
 			}
 			n.takeSent()
 			time.Sleep(time.Hour)

@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
@@ -46,7 +47,9 @@ type simNode struct {
 	cluster  *simCluster
 	name     string
 	noProbes bool
-	stop     func()
+	// hasNoLeases makes the daemon use its Node as v0.7.0 does.
+	hasNoLeases bool
+	stop        func()
 
 	// The API's lock guards these. room is zero without a bridge mapping.
 	room        portlimit.Room
@@ -59,7 +62,7 @@ func simulate(t *testing.T, seeds uint64, scenario func(*simCluster)) {
 	first := seed.FromEnv(t)
 	for i := range seeds {
 		synctest.Test(t, func(t *testing.T) {
-			api := &simAPI{nodes: map[string]*corev1.Node{}, nads: map[string]*unstructured.Unstructured{}}
+			api := &simAPI{nodes: map[string]*corev1.Node{}, leases: map[string]*coordinationv1.Lease{}, nads: map[string]*unstructured.Unstructured{}}
 			c := &simCluster{Segment: simnet.New(first+i, simnet.Noise{FrameDelay: 10 * time.Millisecond}), t: t, api: api}
 			c.putNAD("lan", "physnet", lan)
 			scenario(c)
@@ -110,7 +113,11 @@ func (c *simCluster) setSiteDown(isDown bool) {
 
 func (c *simCluster) checkNoWrites() {
 	c.t.Helper()
-	if written := c.api.takeUsage().written; len(written) > 0 {
+	usage := c.api.takeUsage()
+	if usage.leaseWrites > 0 {
+		c.t.Errorf("there were %d writes of Leases", usage.leaseWrites)
+	}
+	if written := usage.written; len(written) > 0 {
 		c.t.Errorf("there were %d writes, the first to %s: %v", len(written), written[0].Name, written[0].Annotations)
 	}
 }
@@ -127,9 +134,13 @@ func (c *simCluster) checkNeverWithheld() {
 
 func (n *simNode) restart() {
 	n.stop()
+	var api API = n.cluster.api
+	if n.hasNoLeases {
+		api = struct{ API }{api}
+	}
 	o := New(Config{
 		Node: n.name, ClusterID: "cluster", PluginType: "ovn-dhcp", NoProbes: n.noProbes,
-		API: n.cluster.api, Rooms: n.rooms, Prober: probe.New(n.Links()), Workloads: n, Log: slog.New(slog.DiscardHandler),
+		API: api, Rooms: n.rooms, Prober: probe.New(n.Links()), Workloads: n, Log: slog.New(slog.DiscardHandler),
 	})
 	budget, err := framebudget.New(0, nil)
 	if err != nil {
@@ -175,6 +186,11 @@ func (n *simNode) object() (node *corev1.Node) {
 	return node
 }
 
+func (n *simNode) lease() (lease *coordinationv1.Lease) {
+	n.cluster.api.locked(func() { lease = n.cluster.api.leases[noderesource.LeasePrefix+n.name] })
+	return lease
+}
+
 // edit changes the Node as another program would.
 func (n *simNode) edit(change func(*corev1.Node)) {
 	n.cluster.api.locked(func() {
@@ -189,7 +205,7 @@ func (n *simNode) await(want noderesource.Reason, within time.Duration) nodereso
 	n.cluster.t.Helper()
 	for start := time.Now(); ; time.Sleep(time.Second) {
 		node := n.object()
-		offer := noderesource.OfferOf(node, lan)
+		offer := noderesource.Restore(node, n.lease()).Offer(node, lan)
 		_, hasCapacity := node.Status.Capacity[lan]
 		_, isAllocatable := node.Status.Allocatable[lan]
 		if offer.IsReported && offer.Withheld == want && hasCapacity == (want == offered) && isAllocatable == hasCapacity {

@@ -5,15 +5,14 @@ package offering
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"slices"
+	"strings"
 	"sync"
 	"time"
 
-	"golang.org/x/time/rate"
+	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -21,121 +20,139 @@ import (
 )
 
 const (
-	// pageSize is how many Nodes a search reads at once, and maxCandidates how many of them it challenges.
+	// pageSize is how many Leases a search reads at once, and maxCandidates how many of their nodes it challenges.
 	pageSize      = 8
 	maxCandidates = 3
-	// These limit the searches of all segments together.
-	searchesPerSecond = 0.5
-	searchBurst       = 20
 )
 
-var errNoTurn = errors.New("the node has searched for too many witnesses")
-
-// witness is what another Node says about a resource.
+// witness is what another node's Lease says about a resource.
 type witness struct {
 	node string
-	// isUsable says that the Node is ready, and that nothing but its port limit keeps it from offering the resource.
-	isUsable bool
 	noderesource.Report
 }
 
-func witnessOf(node *corev1.Node, name corev1.ResourceName) witness {
-	offer := noderesource.OfferOf(node, name)
-	isReady := slices.ContainsFunc(node.Status.Conditions, func(c corev1.NodeCondition) bool {
-		return c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue
-	})
-	return witness{node: node.Name, isUsable: isReady && offer.IsReported && isConnected(offer.Report), Report: offer.Report}
+func witnessOf(lease *coordinationv1.Lease, name corev1.ResourceName) witness {
+	return witness{node: strings.TrimPrefix(lease.Name, noderesource.LeasePrefix), Report: noderesource.ReportsOf(lease)[name]}
+}
+
+func (w witness) challenge() noderesource.Challenge {
+	return noderesource.Challenge{Node: w.node, Proof: w.Proof}
 }
 
 func isConnected(r noderesource.Report) bool {
 	return r.Withheld == "" || r.Withheld == noderesource.Full
 }
 
-func (w witness) isAnswered() bool { return w.isUsable && w.Proof != 0 }
-
-func (w witness) challenge() noderesource.Challenge {
-	return noderesource.Challenge{Node: w.node, Proof: w.Proof}
-}
-
-// witnesses reads other Nodes for all testers.
+// witnesses reads the Leases and Nodes of other nodes for all testers.
 type witnesses struct {
-	cfg      Config
-	searches *rate.Limiter
-
-	mu     sync.Mutex
-	recent map[string]reading
+	cfg    Config
+	api    Leases
+	leases readings[*coordinationv1.LeaseList]
+	nodes  readings[*corev1.NodeList]
 }
 
-// reading has one Node, or none if that doesn't exist.
-type reading struct {
-	nodes []corev1.Node
-	began time.Time
-}
-
-func newWitnesses(cfg Config) *witnesses {
-	return &witnesses{cfg: cfg, searches: rate.NewLimiter(searchesPerSecond, searchBurst), recent: map[string]reading{}}
-}
-
-// find returns a few nodes that claim to be answered. It reads a further page only if the previous one has none.
+// find returns a few ready nodes that claim to be answered. It reads a further page only if the previous one has none.
 func (all *witnesses) find(ctx context.Context, name corev1.ResourceName, isWanted func(witness) bool) (found []witness, err error) {
-	if !all.searches.Allow() {
-		return nil, errNoTurn
-	}
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
 	options := metav1.ListOptions{LabelSelector: noderesource.AnsweredLabel(name), Limit: pageSize}
 	for {
-		page, err := all.list(ctx, options)
+		page, err := all.api.ListLeases(ctx, options)
 		if err != nil {
-			return nil, err
+			return nil, fmt.Errorf("list Leases: %w", err)
 		}
 		for _, i := range rand.Perm(len(page.Items)) {
-			if w := witnessOf(&page.Items[i], name); w.node != all.cfg.Node && w.isAnswered() && isWanted(w) {
+			w := witnessOf(&page.Items[i], name)
+			if len(found) == maxCandidates || w.node == all.cfg.Node || w.Proof == 0 || !isWanted(w) {
+				continue
+			}
+			node, err := all.readyNode(ctx, w.node)
+			if err != nil {
+				return nil, err
+			}
+			if node != nil {
 				found = append(found, w)
 			}
 		}
 		if len(found) > 0 || page.Continue == "" {
-			return found[:min(len(found), maxCandidates)], nil
+			return found, nil
 		}
 		options.Continue = page.Continue
 	}
 }
 
-// read returns what a Node said less than maxAge ago. The testers of a failed uplink share these requests.
+// read returns what a node's Lease said less than maxAge ago.
 func (all *witnesses) read(ctx context.Context, node string, name corev1.ResourceName, maxAge time.Duration) (witness, error) {
-	r := all.recall(node)
-	if time.Since(r.began) >= maxAge {
-		began := time.Now()
-		list, err := all.list(ctx, named(node))
-		if err != nil {
-			return witness{}, err
+	list, err := all.leases.get(ctx, all.api.ListLeases, noderesource.LeasePrefix+node, maxAge)
+	if err != nil || len(list.Items) == 0 {
+		return witness{}, err
+	}
+	return witnessOf(&list.Items[0], name), nil
+}
+
+// isUsable reports whether a Node is ready, and nothing but its port limit keeps it from offering a resource.
+func (all *witnesses) isUsable(ctx context.Context, nodeName string, name corev1.ResourceName) (bool, error) {
+	node, err := all.readyNode(ctx, nodeName)
+	if node == nil {
+		return false, err
+	}
+	offer := noderesource.OfferOf(node, name)
+	return offer.IsReported && isConnected(offer.Report), nil
+}
+
+// readyNode returns nil if a Node is gone or not ready.
+func (all *witnesses) readyNode(ctx context.Context, name string) (*corev1.Node, error) {
+	list, err := all.nodes.get(ctx, all.cfg.API.ListNodes, name, witnessInterval)
+	if err != nil || len(list.Items) == 0 {
+		return nil, err
+	}
+	for _, c := range list.Items[0].Status.Conditions {
+		if c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue {
+			return &list.Items[0], nil
 		}
-		r = reading{nodes: list.Items, began: began}
-		all.remember(node, r)
 	}
-	if len(r.nodes) == 0 {
-		return witness{}, nil
+	return nil, nil
+}
+
+// readings lets the testers of a failed uplink share their requests for single objects.
+type readings[List any] struct {
+	mu     sync.Mutex
+	recent map[string]reading[List]
+}
+
+type reading[List any] struct {
+	list  List
+	began time.Time
+}
+
+// get returns a list that is younger than maxAge, and has the named object if that exists.
+func (all *readings[List]) get(ctx context.Context, read func(context.Context, metav1.ListOptions) (List, error), name string, maxAge time.Duration) (List, error) {
+	if r := all.recall(name); time.Since(r.began) < maxAge {
+		return r.list, nil
 	}
-	return witnessOf(&r.nodes[0], name), nil
-}
-
-func (all *witnesses) recall(node string) reading {
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	return all.recent[node]
-}
-
-func (all *witnesses) remember(node string, r reading) {
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	maps.DeleteFunc(all.recent, func(_ string, old reading) bool { return time.Since(old.began) > witnessInterval })
-	all.recent[node] = r
-}
-
-func (all *witnesses) list(ctx context.Context, options metav1.ListOptions) (*corev1.NodeList, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	list, err := all.cfg.API.ListNodes(ctx, options)
+	began := time.Now()
+	list, err := read(ctx, named(name))
 	if err != nil {
-		return nil, fmt.Errorf("read Nodes: %w", err)
+		return list, fmt.Errorf("read %s: %w", name, err)
 	}
+	all.remember(name, reading[List]{list, began})
 	return list, nil
+}
+
+func (all *readings[List]) recall(name string) reading[List] {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	return all.recent[name]
+}
+
+func (all *readings[List]) remember(name string, r reading[List]) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	if all.recent == nil {
+		all.recent = map[string]reading[List]{}
+	}
+	maps.DeleteFunc(all.recent, func(_ string, old reading[List]) bool { return time.Since(old.began) > witnessInterval })
+	all.recent[name] = r
 }

@@ -34,7 +34,7 @@ rules:
 - apiGroups: [resource.k8s.io]
   resources: [resourceslices]
   verbs: [list]
-# Whether the cluster has OVN-Kubernetes, what the node has published, and whether a VLAN works on another node.
+# Whether the cluster has OVN-Kubernetes, what the node has published, how many nodes there are, and whether a VLAN works on another node.
 - apiGroups: [""]
   resources: [nodes]
   verbs: [list, watch]
@@ -221,4 +221,23 @@ metadata:
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: ovn-dhcp-ipam-controller-leader}
 subjects:
 - {kind: ServiceAccount, name: ovn-dhcp-ipam-controller, namespace: "{{ .Release.Namespace }}"}
+---
+# In the installation's namespace: the Leases through which nodes compare their tests of VLANs. admission.yaml limits each node to its own.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: ovn-dhcp-ipam-node-tests
+rules:
+- apiGroups: [coordination.k8s.io]
+  resources: [leases]
+  verbs: [list, watch, create, patch, delete]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: ovn-dhcp-ipam-node-tests
+  namespace: "{{ .Release.Namespace }}"
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: ovn-dhcp-ipam-node-tests}
+subjects:
+- {kind: ServiceAccount, name: ovn-dhcp-ipam-node, namespace: "{{ .Release.Namespace }}"}
 {{- end }}

@@ -9,9 +9,10 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// Annotation holds a Node's Reports as a JSON object.
+// Annotation holds Reports as a JSON object, on a Node and on its Lease.
 const Annotation = "ovn-dhcp-ipam/network-resources"
 
 // Reason says why a node doesn't offer a resource. A newer daemon may write other values than these.
@@ -39,7 +40,7 @@ type Report struct {
 	// Missed is who has answered the witness.
 	Missed Peer `json:"missed,omitzero"`
 
-	// The other fields are for the comparison between nodes.
+	// The other fields are for the comparison between nodes. They are current only on the Lease.
 
 	// Peer is who has last answered this node.
 	Peer Peer `json:"peer,omitzero"`
@@ -74,10 +75,10 @@ type Challenge struct {
 // Reports are those of one node.
 type Reports map[corev1.ResourceName]Report
 
-// ReportsOf returns a Node's reports. It returns none if they can't be read; the node's daemon then writes them again.
-func ReportsOf(node *corev1.Node) Reports {
+// ReportsOf returns the reports of a Node or Lease. It returns none if they can't be read; the node's daemon then writes them again.
+func ReportsOf(object metav1.Object) Reports {
 	var reports Reports
-	if json.Unmarshal([]byte(node.Annotations[Annotation]), &reports) != nil {
+	if json.Unmarshal([]byte(object.GetAnnotations()[Annotation]), &reports) != nil {
 		return nil
 	}
 	return reports

@@ -5,9 +5,12 @@ package kube
 
 import (
 	"context"
+	"encoding/json"
 	"time"
 
+	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/fields"
@@ -18,11 +21,14 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 )
 
-// NodeResources implements cniserver.NodeResources.
-type NodeResources struct{ client *Client }
+// NodeResources implements cniserver.NodeResources and cniserver.NodeLeases.
+type NodeResources struct {
+	client    *Client
+	namespace string
+}
 
-// NodeResources returns what a node daemon needs to offer resources.
-func (c *Client) NodeResources() NodeResources { return NodeResources{c} }
+// NodeResources returns what a node daemon needs to offer resources. The nodes' Leases are in the given namespace.
+func (c *Client) NodeResources(namespace string) NodeResources { return NodeResources{c, namespace} }
 
 // FollowNADs reports only the NADs that name one of our resources, and keeps no others in memory.
 func (r NodeResources) FollowNADs(ctx context.Context, changed func(namespace, name string, nad *unstructured.Unstructured), synced func()) error {
@@ -93,4 +99,35 @@ func (r NodeResources) PatchNodeStatus(ctx context.Context, node string, patch [
 // ListPodsOn returns the pods that are bound to a node now.
 func (r NodeResources) ListPodsOn(ctx context.Context, node string) (*corev1.PodList, error) {
 	return r.client.typed.CoreV1().Pods("").List(ctx, metav1.ListOptions{FieldSelector: fields.OneTermEqualSelector("spec.nodeName", node).String()})
+}
+
+// FollowLeases reports the Leases that match a label selector.
+func (r NodeResources) FollowLeases(ctx context.Context, selector string, changed func(name string, lease *coordinationv1.Lease)) error {
+	return r.client.leasesIn(r.namespace).Follow(ctx, selector, changed, func() {})
+}
+
+// ListLeases returns one page of Leases.
+func (r NodeResources) ListLeases(ctx context.Context, options metav1.ListOptions) (*coordinationv1.LeaseList, error) {
+	return r.client.leasesIn(r.namespace).List(ctx, options)
+}
+
+// PutLease creates, replaces or deletes a Lease. It needs no resource version, because each Lease has one writer.
+func (r NodeResources) PutLease(ctx context.Context, name string, lease *coordinationv1.Lease) error {
+	leases := r.client.leasesIn(r.namespace)
+	if lease == nil {
+		if err := leases.Delete(ctx, name, metav1.DeleteOptions{}); !apierrors.IsNotFound(err) {
+			return err
+		}
+		return nil
+	}
+	patch, _ := json.Marshal([]map[string]any{ // Strings can always be encoded.
+		{"op": "add", "path": "/metadata/labels", "value": lease.Labels},
+		{"op": "add", "path": "/metadata/annotations", "value": lease.Annotations},
+		{"op": "add", "path": "/metadata/ownerReferences", "value": lease.OwnerReferences},
+	})
+	_, err := leases.Patch(ctx, name, types.JSONPatchType, patch, metav1.PatchOptions{})
+	if apierrors.IsNotFound(err) {
+		_, err = leases.Create(ctx, lease, metav1.CreateOptions{})
+	}
+	return err
 }

@@ -45,7 +45,7 @@ func TestUnavailableNADsAreLoggedOnce(t *testing.T) {
 			ctx, cancel := context.WithDeadline(t.Context(), server.until.Add(2*time.Minute))
 			defer cancel()
 			var synced time.Time
-			_ = c.NodeResources().FollowNADs(ctx, nil, func() {
+			_ = c.NodeResources("").FollowNADs(ctx, nil, func() {
 				synced = time.Now()
 				cancel()
 			})

@@ -296,6 +296,9 @@ func usesOf() map[string]map[string]use {
 				return err
 			}},
 		},
+		"ovn-dhcp-ipam-node-tests": {
+			"list leases": publishTests, "watch leases": publishTests, "create leases": publishTests, "patch leases": publishTests, "delete leases": publishTests,
+		},
 		"ovn-dhcp-ipam-controller": {
 			"get pods": annotate, "patch pods/status": annotate,
 			"list pods": follow, "watch pods": follow,
@@ -400,7 +403,7 @@ var followResourceNADs = use{"follow the NADs that name resources", func(ctx con
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	following.Go(func() {
-		_ = c.NodeResources().FollowNADs(ctx, func(_, name string, _ *unstructured.Unstructured) { seen <- name }, func() { seen <- "synced" })
+		_ = c.NodeResources("").FollowNADs(ctx, func(_, name string, _ *unstructured.Unstructured) { seen <- name }, func() { seen <- "synced" })
 	})
 	if err := await(ctx, seen, "synced"); err != nil {
 		return err
@@ -412,6 +415,31 @@ var followResourceNADs = use{"follow the NADs that name resources", func(ctx con
 		return err
 	}
 	return await(ctx, seen, nad.GetName())
+}}
+
+var publishTests = use{"publish a node's tests", func(ctx context.Context, w *rightsWorld, c *Client) error {
+	api := c.NodeResources("default")
+	if _, err := api.ListLeases(ctx, metav1.ListOptions{}); err != nil {
+		return err
+	}
+	name := w.name()
+	seen := make(chan string, 100)
+	var following sync.WaitGroup
+	defer following.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	following.Go(func() {
+		_ = api.FollowLeases(ctx, name, func(name string, _ *coordinationv1.Lease) { seen <- name })
+	})
+	for _, lease := range []*coordinationv1.Lease{{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{name: ""}}}, nil} {
+		if err := api.PutLease(ctx, name, lease); err != nil {
+			return err
+		}
+		if err := await(ctx, seen, name); err != nil {
+			return err
+		}
+	}
+	return nil
 }}
 
 // readKubeVirt asks for an object of KubeVirt, whose CRDs the cluster lacks.
