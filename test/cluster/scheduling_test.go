@@ -17,22 +17,15 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/noderesource"
 )
 
-const (
-	lanResource = "ovn-dhcp-ipam.io/physnet.untagged"
-	// idleTime is long enough for two of each node's routine probes.
-	idleTime = 100 * time.Second
-)
+// idleTime is long enough for two of each node's routine probes.
+const idleTime = 100 * time.Second
 
 // TestScheduling has the real scheduler avoid a node whose switch port lacks the network. The real kubelets are restarted with
 // the resource missing, and with a port limit that is smaller than their pods need.
 func TestScheduling(t *testing.T) {
-	const (
-		cut    = "phys nft 'table netdev cut { chain in { type filter hook ingress device n2 priority 0; policy drop; }; }'"
-		repair = "phys nft 'add table netdev cut; delete table netdev cut'"
-	)
 	installed(t)
-	shell(t, cut)
-	t.Cleanup(func() { shell(t, repair) })
+	cutOnly(t, "n2")
+	t.Cleanup(func() { cutOnly(t) })
 	apply(t, `
 apiVersion: k8s.cni.cncf.io/v1
 kind: NetworkAttachmentDefinition
@@ -53,9 +46,11 @@ spec:
 		t.Fatalf("the pods are on %v, want all on n1", nodes)
 	}
 	awaitOffer(t, "n2", noderesource.CutOff)
-	checkIdle(t, `"resource":"nodes"`) // The pods' short leases are renewed meanwhile.
+	// Only n1 has this label once the challenge is over.
+	awaitLines(t, "kubectl -n ovn-dhcp-ipam get leases -o name -l "+noderesource.AsksLabel("n1"), 1)
+	checkIdle(t, `"resource":"(nodes|leases)"`) // The pods' short leases are renewed meanwhile.
 
-	shell(t, repair)
+	cutOnly(t)
 	repaired := time.Now()
 	awaitOffer(t, "n2", "")
 	t.Logf("n2 offers the resource %v after the repair", time.Since(repaired).Round(time.Second))
@@ -64,12 +59,12 @@ spec:
 	}
 	t.Logf("new pods run on both nodes %v after the repair", time.Since(repaired).Round(time.Second))
 
-	shell(t, cut)
+	cutOnly(t, "n2")
 	broken := time.Now()
 	awaitOffer(t, "n2", noderesource.CutOff)
 	t.Logf("n2 withholds the resource %v after the fault", time.Since(broken).Round(time.Second))
 	checkKubeletsKeepPods(t)
-	shell(t, repair)
+	cutOnly(t)
 
 	// A pod may request more than the ports that it has, so n2 is not full with the smaller limit.
 	shell(t, "kubectl apply -f - <<'END'\n"+requestingPod("large", "large", 30)+"\n  nodeName: n2\nEND")
@@ -86,12 +81,13 @@ spec:
 	shell(t, "kubectl -n ovn-dhcp-ipam rollout restart daemonset/ovn-dhcp-ipam-node; "+awaitNodeDaemons)
 	eventually(t, func() string {
 		for _, node := range []string{"n1", "n2"} {
-			if offer := awaitOffer(t, node, ""); offer.Quantity != 10 || offer.Proof == 0 {
+			if offer := awaitOffer(t, node, ""); offer.Quantity != 10 {
 				return fmt.Sprintf("%s shows %+v", node, offer)
 			}
 		}
 		return ""
 	})
+	awaitLines(t, "kubectl -n ovn-dhcp-ipam get leases -o name -l answered."+lanResource, 2)
 	checkIdle(t, "")
 
 	shell(t, "kubectl annotate net-attach-def scheduled k8s.v1.cni.cncf.io/resourceName-")
@@ -160,10 +156,10 @@ func awaitOffer(t *testing.T, name string, want noderesource.Reason) (offer node
 	return offer
 }
 
-// checkIdle fails the test if a node daemon makes a write whose line in the audit log contains a text.
-func checkIdle(t *testing.T, text string) {
+// checkIdle fails the test if a node daemon makes a write whose line in the audit log matches a pattern.
+func checkIdle(t *testing.T, pattern string) {
 	t.Helper()
-	writes := `grep -F '` + text + `' "$CLUSTER/log/audit.log"` // This fails if even the earlier writes are missing.
+	writes := `grep -E '` + pattern + `' "$CLUSTER/log/audit.log"` // This fails if even the earlier writes are missing.
 	before := shell(t, writes)
 	time.Sleep(idleTime)
 	if added := strings.TrimPrefix(shell(t, writes), before); added != "" {

@@ -21,14 +21,6 @@ import (
 // lastRelease is the commit of v0.7.0.
 const lastRelease = "14b56ea7"
 
-const (
-	helmUpgrade  = "helm upgrade --namespace ovn-dhcp-ipam ovn-dhcp-ipam "
-	awaitRollout = `
-		for workload in $(kubectl -n ovn-dhcp-ipam get daemonsets,deployments -o name); do
-			kubectl -n ovn-dhcp-ipam rollout status $workload --timeout 300s
-		done`
-)
-
 // TestUpgradeUnderTraffic upgrades from the last release's chart and image, while a host outside pings each pod.
 func TestUpgradeUnderTraffic(t *testing.T) {
 	released := olderVersion(t, lastRelease)
