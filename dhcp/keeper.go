@@ -13,6 +13,7 @@ import (
 	"net/netip"
 	"os"
 	"sync"
+	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/store"
 )
@@ -43,7 +44,8 @@ var (
 // lease before it expires.
 //
 // If the disk is full or broken, the Keeper keeps leases only in memory, until it can write them. But an Acquire that
-// has to ask a server for a lease then fails before it sends a REQUEST.
+// has to ask a server for a lease then fails before it sends a REQUEST. Since a record may thus lack a renewal, a new Keeper
+// asks the servers before it ends a lease that it finds expired.
 //
 // The Keeper has its own clock, which changes of the wall clock don't affect: see Now. The times of all leases that it
 // returns, or passes to callbacks, refer to that clock.
@@ -56,6 +58,7 @@ type Keeper struct {
 	records *store.Store[leaseRecord]
 	opener  netnsOpener
 	boot    bootTime
+	started time.Time
 	metrics *keeperMetrics
 	// withGuestConn calls KeeperConfig.Speak. Tests replace it.
 	withGuestConn func(ctx context.Context, key string, do func(conn) error) error
@@ -124,6 +127,7 @@ func (k *Keeper) loadRecords() (err error) {
 	if err := k.initClock(); err != nil {
 		return err
 	}
+	k.started = k.Now()
 	for key, r := range k.records.All() {
 		e := k.keyStateFor(key)
 		e.retry.jitter = rand.Float64()
@@ -313,7 +317,7 @@ func (k *Keeper) currentLease(key string, c Client, netnsID string) (Lease, bool
 // Lease returns the lease of a key, if it may be used now.
 func (k *Keeper) Lease(key string) (Lease, bool) {
 	r, _ := k.records.Get(key)
-	if k.outlastsExpiry(r) {
+	if k.outlastsExpiry(r) || k.mayBeOutdated(r) {
 		return *r.Lease, true
 	}
 	return r.currentLease(k.Now())

@@ -187,3 +187,41 @@ func TestDiskFillsUp(t *testing.T) {
 		}
 	})
 }
+
+// TestRestartWithOutdatedRecord: the disk was full until the recorded lease had ended. The servers decide whether the address stays.
+func TestRestartWithOutdatedRecord(t *testing.T) {
+	for name, test := range map[string]struct {
+		server func(sent) [][]byte
+		want   []string
+		isLost bool
+	}{
+		"renewed": {func(f sent) [][]byte { return honest(f) }, []string{"rebind"}, false},
+		"refused": {nak, []string{"rebind", "discover 192.0.2.77"}, true},
+		"silent":  {silent, []string{"rebind", "rebind", "discover 192.0.2.77"}, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onStage(t, func(s *stage) {
+				lease := s.acquire("a")
+				s.breakDisk()
+				s.until(lease.Expires.Add(10 * time.Minute))
+				s.stop()
+				s.mendDisk()
+				s.took()
+				s.heard()
+				s.serve(test.server)
+				s.start()
+				if _, ok := s.k.Lease("a"); !ok && name != "refused" {
+					t.Error("the lease has ended before a server could answer")
+				}
+				s.until(time.Now().Add(5 * time.Second))
+				if got := s.took(); !slices.Equal(got[:min(len(got), len(test.want))], test.want) {
+					t.Errorf("sent %v, want first %v", got, test.want)
+				}
+				_, ok := s.k.Lease("a")
+				if told := s.heard(); slices.Contains(told, "a: 192.0.2.77 lost") != test.isLost || ok == test.isLost {
+					t.Errorf("told %v, has a lease: %v", told, ok)
+				}
+			})
+		})
+	}
+}

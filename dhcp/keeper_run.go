@@ -122,7 +122,7 @@ func (a jobKind) queueID(guest bool) queueID {
 		return proxyQueue
 	case a == rediscover:
 		return discoverQueue
-	case a == confirm:
+	case a == confirm, a == checkOutdated:
 		return confirmQueue
 	default:
 		return renewQueue
@@ -154,6 +154,7 @@ func (k *Keeper) runNextJob(lock *keyLock) error {
 func (a jobKind) String() string {
 	return [...]string{
 		"idle", "renew", "rebind", "expire", "rediscover", "release", "drop", "report a change", "confirm", "check an expired lease", "renew for a guest",
+		"check an expired record",
 	}[a]
 }
 
@@ -167,6 +168,8 @@ func (k *Keeper) runJob(lock *keyLock, what jobKind, r leaseRecord) error {
 		k.checkOverdue(lock, r)
 	case checkGuest:
 		return k.checkGuestLease(lock, r)
+	case checkOutdated:
+		k.checkOutdatedRecord(lock, r)
 	case expire:
 		k.markExpired(lock, r)
 	case rediscover:

@@ -15,17 +15,18 @@ import (
 type jobKind int
 
 const (
-	idle         jobKind = iota // nothing to do until the next call for the key
-	renew                       // RENEWING: ask the lease's server to extend it
-	rebind                      // REBINDING: ask all servers
-	expire                      // the address must no longer be used
-	rediscover                  // INIT or INIT-REBOOT: get a new lease
-	releaseLease                // RELEASE
-	drop                        // forget a lease that has ended
-	notify                      // report a changed lease, or one that can't be written to disk
-	confirm                     // CONFIRM: ask whether the address is still valid on the link
-	checkOverdue                // decide whether a guest keeps the address of an expired lease
-	checkGuest                  // call KeeperConfig.CheckGuest in place of renew, rebind and checkOverdue
+	idle          jobKind = iota // nothing to do until the next call for the key
+	renew                        // RENEWING: ask the lease's server to extend it
+	rebind                       // REBINDING: ask all servers
+	expire                       // the address must no longer be used
+	rediscover                   // INIT or INIT-REBOOT: get a new lease
+	releaseLease                 // RELEASE
+	drop                         // forget a lease that has ended
+	notify                       // report a changed lease, or one that can't be written to disk
+	confirm                      // CONFIRM: ask whether the address is still valid on the link
+	checkOverdue                 // decide whether a guest keeps the address of an expired lease
+	checkGuest                   // call KeeperConfig.CheckGuest in place of renew, rebind and checkOverdue
+	checkOutdated                // ask all servers before a lease expires whose record may lack a renewal
 )
 
 // retryState holds what the Keeper needs to schedule a key's next job. It is only in memory.
@@ -81,6 +82,9 @@ const (
 // nextJob is the function nextJob, with the changes that the Keeper's configuration asks for.
 func (k *Keeper) nextJob(now time.Time, r leaseRecord, p retryState) (jobKind, time.Time) {
 	what, at := nextJob(now, r, p, k.cfg.LongestRenewalWait)
+	if what == expire && k.mayBeOutdated(r) {
+		what = checkOutdated
+	}
 	if what == expire && k.outlastsExpiry(r) {
 		what = checkOverdue
 		at = r.Lease.overdueCheckTime(p)

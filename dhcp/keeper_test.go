@@ -334,7 +334,7 @@ func TestKeeperResumes(t *testing.T) {
 		"before T1":    {10 * time.Minute, nil},
 		"after T1":     {35 * time.Minute, []string{"renew"}},
 		"after T2":     {55 * time.Minute, []string{"rebind"}},
-		"after expiry": {2 * time.Hour, []string{"discover 192.0.2.77", "select"}},
+		"after expiry": {2 * time.Hour, []string{"rebind"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			onStage(t, func(s *stage) {
