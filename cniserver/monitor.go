@@ -4,6 +4,7 @@
 package cniserver
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -15,6 +16,7 @@ import (
 	ktypes "k8s.io/apimachinery/pkg/types"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/portsync"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/reachability"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/reconcile"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
@@ -39,6 +41,7 @@ const (
 type attachmentMonitor struct {
 	attachments *state.Store
 	pods        *podapi.Writer
+	syncer      *portsync.Syncer
 	// inspect returns the problems that keep an attachment from working. Its result must be ignored if ctx has ended.
 	inspect func(context.Context, state.Attachment) []entryproblem.Problem
 	// leases is leasewatch.Inspector.Problems.
@@ -48,17 +51,19 @@ type attachmentMonitor struct {
 	measured func(state.Attachment) (reachability.Result, bool)
 	// suspects has the keys of the attachments whose last inspection has found a problem.
 	suspects sync.Map
-	verdicts verdictQueue
 	latest   latestFacts
 
 	mu       sync.Mutex
 	recorded map[podEntry]findings // what the annotations say
+	first    map[string]summary    // what the attachments that go first are writing, by their keys
 }
 
 // findings are the fields of an entry that the monitor writes.
 type findings struct {
 	problems []entryproblem.Problem
 	site     sitereport.Report
+	// subnet is only read from the entry.
+	subnet subnetName
 }
 
 // podEntry names an entry in a pod's annotation.
@@ -74,13 +79,16 @@ func (m *attachmentMonitor) onPodUpdate(pod *corev1.Pod) {
 	annotation := m.pods.Annotation().Value(pod)
 	reports := entryproblem.Node.Read(annotation)
 	verdicts := sitereport.ReportsIn(annotation)
+	networks, _ := podnet.ParseNetworks(annotation) // An unreadable annotation or entry has no gateway.
 	attachments := m.attachments.OfPod(pod)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	maps.DeleteFunc(m.recorded, func(e podEntry, _ findings) bool { return e.uid == uid })
 	for _, a := range attachments {
 		m.latest.setPod(a, pod)
-		m.recorded[podEntry{uid, a.NADKey}] = findings{reports[a.NADKey].Problems, verdicts.Of(a.NADKey)}
+		e, _, _ := networks.Entry(a.NADKey)
+		subnet := subnetName{a.Segment(), cmp.Or(e.Adoption.Gateway(), cmp.Or(e.Gateways...))}
+		m.recorded[podEntry{uid, a.NADKey}] = findings{reports[a.NADKey].Problems, verdicts.Of(a.NADKey), subnet}
 	}
 }
 
@@ -106,12 +114,12 @@ func (m *attachmentMonitor) withLeases(a state.Attachment, problems []entryprobl
 func (m *attachmentMonitor) withMeasurement(a state.Attachment, problems []entryproblem.Problem, recorded findings) findings {
 	result, ok := m.measured(a)
 	if !ok {
-		return findings{entryproblem.Trim(slices.Concat(problems, recorded.measuredProblems())), recorded.site}
+		return findings{entryproblem.Trim(slices.Concat(problems, recorded.measuredProblems())), recorded.site, recorded.subnet}
 	}
 	if result.Problem.Reason != "" {
 		problems = append(slices.Clip(problems), result.Problem)
 	}
-	return findings{entryproblem.Trim(problems), result.Report}
+	return findings{entryproblem.Trim(problems), result.Report, recorded.subnet}
 }
 
 func isMeasured(p entryproblem.Problem) bool { return finding.RowOf(p.Reason).Has(finding.Measured) }
@@ -127,6 +135,8 @@ func (m *attachmentMonitor) check(ctx context.Context, a state.Attachment) (next
 	_, isSuspect := m.suspects.LoadAndDelete(a.Key())
 	if a.State != state.Live || m.attachments.IsReplaced(a) {
 		m.forgetRemovedEntries()
+		m.cancelTurn(a)
+		m.syncer.ForgetRenewal(a.Key())
 		return reconcile.Done, nil
 	}
 	inspecting, cancel := context.WithTimeout(ctx, inspectTimeout)
@@ -145,19 +155,23 @@ func (m *attachmentMonitor) check(ctx context.Context, a state.Attachment) (next
 	if len(problems) == 0 || isSuspect {
 		m.latest.setProblems(a, found.problems)
 	}
+	m.pods.CountNodesOnce(ctx)
 	isCurrent := slices.Equal(found.problems, recorded.problems) && (found.site == recorded.site || !isSeen)
-	if isCurrent || len(problems) > 0 && !isSuspect {
+	if isCurrent && !m.syncer.HasPostponedRenewal(a.Key()) || len(problems) > 0 && !isSuspect {
+		m.cancelTurn(a)
 		return next, nil
 	}
-	if !found.hasSameMeasurement(recorded) || !slices.Equal(found.leaseProblems(), recorded.leaseProblems()) {
-		if delay := m.verdicts.delayFor(time.Now(), a.Key()); delay > 0 {
-			return delay, nil
-		}
+	if delay := m.delayFor(ctx, a, found, recorded); delay > 0 {
+		return min(delay, next), nil // The metrics need the inspections meanwhile.
 	}
-	if err := m.pods.UpdateProblems(ctx, a, found.problems, found.site); !errors.Is(err, state.ErrSuperseded) {
-		return next, err
+	err = m.syncer.WriteProblems(ctx, a, found.problems, found.site)
+	if err != nil {
+		m.cancelTurn(a)
 	}
-	return reconcile.Done, nil
+	if errors.Is(err, state.ErrSuperseded) {
+		return reconcile.Done, nil
+	}
+	return next, err
 }
 
 // healthyInterval returns the time between two inspections of a healthy attachment on a node with this many attachments.

@@ -4,44 +4,78 @@
 package cniserver
 
 import (
-	"maps"
+	"context"
+	"net/netip"
 	"slices"
-	"sync"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/leaserules"
 )
 
-// verdictGap is the least time between two writes of measured results. A fault of a segment or of its DHCP server changes the entries
-// of all its pods, on all nodes at once. The Event on the Node reports it without delay.
-const verdictGap = 100 * time.Millisecond
+// A fault of a segment or of its DHCP server changes the entries of all its pods, on all nodes at once. So these writes take turns.
+// One entry of each subnet goes first, because the commands compare the nodes by their entries. The metrics wait for no write.
 
-// verdictQueue gives attachments their turns to write a measured result. The zero value is empty.
-type verdictQueue struct {
-	mu    sync.Mutex
-	turns map[string]time.Time // by the attachment's key
-	last  time.Time
+// subnetName tells a node's subnets apart, as siterules.Views does.
+type subnetName struct {
+	segment state.Segment
+	gateway netip.Addr
 }
 
-// delayFor returns how long an attachment has to wait. If that is 0, it has used its turn.
-func (q *verdictQueue) delayFor(now time.Time, key string) time.Duration {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	if q.turns == nil {
-		q.turns = map[string]time.Time{}
+// summary is what the entries that one fault affects have in common.
+type summary struct {
+	subnet  subnetName
+	verdict sitereport.Verdict
+	reasons string
+}
+
+func (f findings) summary() summary {
+	s := summary{subnet: f.subnet, verdict: f.site.Verdict}
+	for _, p := range f.problems {
+		s.reasons += p.Reason + " "
 	}
-	// A turn stays unused if the result has changed back, or the pod is gone.
-	maps.DeleteFunc(q.turns, func(_ string, turn time.Time) bool { return now.Sub(turn) > monitorInterval })
-	if _, isQueued := q.turns[key]; !isQueued {
-		q.last = now.Add(max(q.last.Sub(now), 0) + verdictGap)
-		q.turns[key] = q.last
+	return s
+}
+
+// delayFor returns how long the write of an attachment's findings has to wait. If that is 0, it has used its turn.
+func (m *attachmentMonitor) delayFor(ctx context.Context, a state.Attachment, found, recorded findings) time.Duration {
+	isAboutSite := !found.hasSameMeasurement(recorded) || !slices.Equal(found.leaseProblems(), recorded.leaseProblems())
+	if !isAboutSite && !m.pods.IsClusterLarge(ctx) {
+		return 0
 	}
-	delay := max(q.turns[key].Sub(now), 0)
-	if delay == 0 {
-		delete(q.turns, key)
+	return m.pods.ProblemTurns.DelayFor(ctx, a.Key(), m.claimFirstTurn(a, found.summary()))
+}
+
+// claimFirstTurn reports whether no entry says the same yet, or is about to.
+func (m *attachmentMonitor) claimFirstTurn(a state.Attachment, news summary) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	delete(m.first, a.Key())
+	for _, other := range m.first {
+		if other == news {
+			return false
+		}
 	}
-	return delay
+	for _, other := range m.recorded {
+		if other.summary() == news {
+			return false
+		}
+	}
+	if m.first == nil {
+		m.first = map[string]summary{}
+	}
+	m.first[a.Key()] = news
+	return true
+}
+
+// cancelTurn leaves an attachment's turn to the others.
+func (m *attachmentMonitor) cancelTurn(a state.Attachment) {
+	m.pods.ProblemTurns.Cancel(a.Key())
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	delete(m.first, a.Key())
 }
 
 // hasSameMeasurement reports whether two findings agree in what the probes have found.

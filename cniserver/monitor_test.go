@@ -30,7 +30,7 @@ func TestMonitorRecordsPresentProblems(t *testing.T) {
 		{"fault outlasts a restart", [][]entryproblem.Problem{down}, down},
 		{"repair during a restart", [][]entryproblem.Problem{nil}, nil},
 	} {
-		m := &attachmentMonitor{attachments: r.Ports.Records, pods: r.Pods, recorded: map[podEntry]findings{}, leases: noLeaseProblems, measured: notMeasured}
+		m := &attachmentMonitor{attachments: r.Ports.Records, pods: r.Pods, syncer: r, recorded: map[podEntry]findings{}, leases: noLeaseProblems, measured: notMeasured}
 		for _, found := range test.rounds {
 			m.inspect = func(context.Context, state.Attachment) []entryproblem.Problem { return found }
 			m.onPodUpdate(pod)

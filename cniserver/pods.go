@@ -72,7 +72,14 @@ type ReadPodAnnotator interface {
 	AnnotateReadPod(ctx context.Context, pod *corev1.Pod, annotation string, change func(old string) (string, error)) error
 }
 
-// FullPods is Pods with all of its optional interfaces. A wrapper that embeds FullPods instead of Pods keeps them.
+// NodeCounter is an optional interface of Pods, which [FullPods] doesn't include. With it, the servers of a large cluster
+// report a fault that they share at a bounded rate in all. Without it, each writes up to ten entries a second.
+type NodeCounter interface {
+	// CountNodes returns the number of the cluster's nodes.
+	CountNodes(ctx context.Context) (int, error)
+}
+
+// FullPods is Pods with its other optional interfaces. A wrapper that embeds FullPods instead of Pods keeps them.
 // Later releases may add interfaces to it.
 type FullPods interface {
 	Pods
@@ -83,5 +90,5 @@ type FullPods interface {
 	ReadPodAnnotator
 }
 
-// This assertion ensures that FullPods includes every method that package podapi looks for.
+// This assertion ensures that FullPods includes every method for which package podapi has a fallback.
 var _ podapi.FullAPI = FullPods(nil)

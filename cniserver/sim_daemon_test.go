@@ -67,6 +67,7 @@ func (s *simulation) newDaemon() *Server {
 	d.keeper, err = dhcp.NewKeeper(keeping)
 	s.must(err)
 	d.pods = podapi.NewWriter(pods, records, d.keeper.WallClock, newServerMetrics().events, s.log)
+	d.pods.PaceEvents(d.reconciler)
 	syncPort := func(ctx context.Context, key string, news portsync.News) (podnet.Entry, error) {
 		return d.syncer.Sync(ctx, key, news)
 	}
@@ -92,7 +93,7 @@ func (s *simulation) newDaemon() *Server {
 	})
 	d.leaseWatch = d.newLeaseWatch()
 	d.monitor = &attachmentMonitor{
-		attachments: records, pods: d.pods, leases: d.leaseProblems, measured: d.site.ResultOf, recorded: map[podEntry]findings{},
+		attachments: records, pods: d.pods, syncer: d.syncer, leases: d.leaseProblems, measured: d.site.ResultOf, recorded: map[podEntry]findings{},
 		inspect: func(context.Context, state.Attachment) []entryproblem.Problem { return nil },
 	}
 	d.retries = &backgroundRetrier{

@@ -12,6 +12,7 @@ import (
 	"github.com/insomniacslk/dhcp/dhcpv4"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/simnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
@@ -170,7 +171,7 @@ func TestServerOutageIsWrittenAtABoundedRate(t *testing.T) {
 					reported++
 				}
 			}
-			if reported-before > int((time.Second+3*usualNoise.APIDelay)/verdictGap) {
+			if reported-before > int((time.Second+3*usualNoise.APIDelay)/podapi.ShortestGap) {
 				s.t.Errorf("%d entries were written in one second", reported-before)
 			}
 			time.Sleep(time.Second + usualNoise.FrameDelay)

@@ -79,6 +79,7 @@ func (s *Server) createComponents() (err error) {
 		return err
 	}
 	s.reconciler = reconcile.New(s.attachments, cfg.Log)
+	s.pods.PaceEvents(s.reconciler)
 	devices := podif.NewDevices(s.handoffs, s.attachments, pods, cfg.Representors, cfg.Log)
 	s.interfaces = podif.NewInterfaces(devices, s.vswitch)
 	leaseOf := func(a state.Attachment) (dhcp.Lease, bool) { return s.leases.Get(a) } // the lease manager needs the syncer
@@ -146,7 +147,7 @@ func (s *Server) createComponents() (err error) {
 	}
 	s.offerer = s.newOfferer(prober)
 	s.leaseWatch = s.newLeaseWatch()
-	s.monitor = &attachmentMonitor{attachments: s.attachments, pods: s.pods, inspect: s.inspect, leases: s.leaseProblems, measured: s.site.ResultOf, recorded: map[podEntry]findings{}}
+	s.monitor = &attachmentMonitor{attachments: s.attachments, pods: s.pods, syncer: s.syncer, inspect: s.inspect, leases: s.leaseProblems, measured: s.site.ResultOf, recorded: map[podEntry]findings{}}
 	s.starts = starts.NewTracker(pods.GetPod)
 	s.retries = &backgroundRetrier{
 		attachments: s.attachments, postponed: s.postponed, leases: s.leases, interfaces: s.interfaces, reconciler: s.reconciler, log: cfg.Log,

@@ -58,7 +58,7 @@ func (w *Writer) WarnOmittedOptions(ctx context.Context, a state.Attachment, old
 		"OVN can't pass %d DHCP option values to the guest on network %s: %s", len(omitted), a.Network, joinLimited(omitted, "; ")))
 }
 
-// Event creates an Event on the pod. It only logs a failure: the caller must not repeat what the Event is about.
+// Event creates an Event on the pod, in a large cluster perhaps later. It only logs a failure: the caller must not repeat what the Event is about.
 func (w *Writer) Event(ctx context.Context, a state.Attachment, eventType, reason, message string) {
 	w.EventAboutMAC(ctx, a, "", eventType, reason, message)
 }
@@ -69,7 +69,15 @@ func (w *Writer) EventAboutMAC(ctx context.Context, a state.Attachment, mac, eve
 	w.events.WithLabelValues(eventType, reason).Inc()
 	annotations := podevent.Annotations([]podevent.Fact{{Attachment: a.NADKey, MAC: mac}})
 	annotations[podevent.NetworkAnnotation] = a.Network
-	err := w.api.AnnotatedEvent(ctx, a.Namespace, a.Pod, a.UID, eventType, reason, message, annotations)
+	create := func(ctx context.Context) error {
+		return w.api.AnnotatedEvent(ctx, a.Namespace, a.Pod, a.UID, eventType, reason, message, annotations)
+	}
+	var err error
+	if w.queue != nil && a.IsLive() && w.IsClusterLarge(ctx) {
+		w.queue.add(a.Key(), create)
+	} else {
+		err = create(ctx)
+	}
 	w.log.Log(ctx, LogLevel(eventType), "event on a pod", "pod", a.Namespace+"/"+a.Pod, "ifname", a.IfName, "reason", reason, "message", message, "err", err)
 }
 

@@ -31,11 +31,17 @@ type Writer struct {
 	events    *prometheus.CounterVec // Events, by type and reason
 	log       *slog.Logger
 	trunks    batcher
+	size      *clusterSize
+	queue     *eventQueue
+	// ProblemTurns are the turns for UpdateProblems.
+	ProblemTurns *Turns
 }
 
 // NewWriter returns a Writer. wallClock is dhcp.Keeper.WallClock. events counts Events by type and reason.
 func NewWriter(pods *Reader, attachments *state.Store, wallClock func(time.Time) time.Time, events *prometheus.CounterVec, log *slog.Logger) *Writer {
-	return &Writer{Reader: pods, attachments: attachments, wallClock: wallClock, events: events, log: log}
+	size := &clusterSize{log: log}
+	size.counter, _ = pods.api.API.(nodeCounter)
+	return &Writer{Reader: pods, attachments: attachments, wallClock: wallClock, events: events, log: log, size: size, ProblemTurns: newTurns(size)}
 }
 
 // errRemoved ends a write for an attachment that is being removed, and whose entry must not come back.
@@ -151,9 +157,13 @@ func (w *Writer) entrySetter(a state.Attachment, e podnet.Entry, report siterepo
 }
 
 // UpdateProblems sets the problems and the reachability that the node daemon has found for an attachment in its entry, if there is one.
-func (w *Writer) UpdateProblems(ctx context.Context, a state.Attachment, problems []entryproblem.Problem, report sitereport.Report) error {
+// The same write first applies before, unless that is nil.
+func (w *Writer) UpdateProblems(ctx context.Context, a state.Attachment, problems []entryproblem.Problem, report sitereport.Report, before func(old string) (string, error)) error {
 	return ignoreNotFound(w.Annotate(ctx, a, func(old string) (string, error) {
 		annotation, err := report.Write(old, a.NADKey)
+		if err == nil && before != nil {
+			annotation, err = before(annotation)
+		}
 		if err != nil {
 			return old, err
 		}

@@ -20,26 +20,14 @@ import (
 // after each conflict with another writer.
 func (s *Syncer) syncEntry(ctx context.Context, a state.Attachment, news News) (podnet.Entry, error) {
 	var written podnet.Entry
-	err := s.Pods.Annotate(ctx, a, func(old string) (string, error) {
-		written = podnet.Entry{}
-		p, ok := s.Ports.Live(a.Key())
-		if !ok {
-			return old, nil
+	err := s.Pods.Annotate(ctx, a, func(old string) (annotation string, err error) {
+		applied := news
+		if news == NewLease && s.isRenewalAfterOutage(ctx, a, old) {
+			s.postponed.Store(a.Key(), true)
+			applied = SameLease
 		}
-		e, exists, err := podnet.EntryIn(old, a.NADKey)
-		exists = exists && err == nil
-		if !exists && p.IsLeaseUnknown() {
-			return old, nil // the Sync that follows the lease's resumption restores the entry
-		}
-		if !exists || replacesLease(p, e, news) {
-			e = s.withNodesLease(p, e)
-		}
-		e = withRecordedFields(p, e)
-		if !controllerCopiesAddresses(p) {
-			e.Stations = s.Pods.StationsOf(p.Attachment)
-		}
-		written = e
-		return s.Pods.Annotation().WithEntry(old, a.NADKey, e)
+		annotation, written, err = s.withSyncedEntry(a, old, applied)
+		return annotation, err
 	})
 	if errors.Is(err, state.ErrSuperseded) || apierrors.IsNotFound(err) {
 		return podnet.Entry{}, nil
@@ -48,6 +36,28 @@ func (s *Syncer) syncEntry(ctx context.Context, a state.Attachment, news News) (
 		return podnet.Entry{}, err
 	}
 	return written, nil
+}
+
+// withSyncedEntry returns an annotation whose entry matches the attachment's present state, and that entry.
+func (s *Syncer) withSyncedEntry(a state.Attachment, old string, news News) (string, podnet.Entry, error) {
+	p, ok := s.Ports.Live(a.Key())
+	if !ok {
+		return old, podnet.Entry{}, nil
+	}
+	e, exists, err := podnet.EntryIn(old, a.NADKey)
+	exists = exists && err == nil
+	if !exists && p.IsLeaseUnknown() {
+		return old, podnet.Entry{}, nil // the Sync that follows the lease's resumption restores the entry
+	}
+	if !exists || replacesLease(p, e, news) {
+		e = s.withNodesLease(p, e)
+	}
+	e = withRecordedFields(p, e)
+	if !controllerCopiesAddresses(p) {
+		e.Stations = s.Pods.StationsOf(p.Attachment)
+	}
+	annotation, err := s.Pods.Annotation().WithEntry(old, a.NADKey, e)
+	return annotation, e, err
 }
 
 // withNodesLease returns the entry that replaces old.

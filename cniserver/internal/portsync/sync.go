@@ -12,6 +12,7 @@ package portsync
 import (
 	"context"
 	"log/slog"
+	"sync"
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
@@ -34,6 +35,9 @@ type Syncer struct {
 	// Reconciler must have the Syncer's Checks.
 	Reconciler *reconcile.Reconciler
 	Log        *slog.Logger
+
+	// postponed has the keys of the attachments whose renewal waits for WriteProblems.
+	postponed sync.Map
 }
 
 // Filters is the part of filter.Filters that a Syncer uses.

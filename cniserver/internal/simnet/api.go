@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -22,6 +23,9 @@ var errWriteLost = errors.New("the connection to the API server was lost")
 
 // API implements cniserver.Pods for pods with unique names. A stored pod is never changed, only replaced.
 type API struct {
+	// Nodes is the result of CountNodes.
+	Nodes atomic.Int64
+
 	seed  uint64
 	noise Noise
 
@@ -207,6 +211,9 @@ func (a *API) awaitVersion(ctx context.Context, index int) (v podVersion, ok boo
 	}
 	return v, false
 }
+
+// CountNodes implements cniserver.NodeCounter.
+func (a *API) CountNodes(context.Context) (int, error) { return int(a.Nodes.Load()), nil }
 
 // PodProblems returns none, since there is no controller.
 func (*API) PodProblems(context.Context, string, string, time.Time) ([]string, error) {
