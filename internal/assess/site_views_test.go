@@ -6,6 +6,7 @@ package assess
 import (
 	"errors"
 	"net/netip"
+	"strings"
 	"testing"
 	"time"
 
@@ -52,14 +53,18 @@ func TestOtherEntriesNarrowASilentGateway(t *testing.T) {
 		age    time.Duration
 		want   string
 	}{
-		"another node works":         {[]*corev1.Pod{podWith(t, "b", answered)}, time.Hour, "switch-port mac-filter"},
-		"it may not have noticed":    {[]*corev1.Pod{podWith(t, "b", answered)}, time.Minute, all},
-		"it has another gateway":     {[]*corev1.Pod{podWith(t, "b", otherSubnet)}, time.Hour, all},
-		"the same node":              {[]*corev1.Pod{podWith(t, "a", answered)}, time.Hour, all},
-		"one of its entries is late": {[]*corev1.Pod{podWith(t, "b", silent), podWith(t, "b", answered)}, time.Hour, "gateway-down switch-port mac-filter"},
+		"another node works":          {[]*corev1.Pod{podWith(t, "b", answered)}, time.Hour, "switch-port mac-filter"},
+		"it may not have noticed":     {[]*corev1.Pod{podWith(t, "b", answered)}, time.Minute, all},
+		"it has another gateway":      {[]*corev1.Pod{podWith(t, "b", otherSubnet)}, time.Hour, all},
+		"the same node":               {[]*corev1.Pod{podWith(t, "a", answered)}, time.Hour, all},
+		"the repair is being written": {[]*corev1.Pod{podWith(t, "a", answered), podWith(t, "b", answered)}, time.Hour, all},
+		"one namespace, early":        {[]*corev1.Pod{podWith(t, "b", answered)}, 3 * time.Minute, all},
+		"one namespace, late":         {[]*corev1.Pod{podWith(t, "b", answered)}, 2 * time.Hour, "switch-port mac-filter"},
+		"one of its entries is late":  {[]*corev1.Pod{podWith(t, "b", silent), podWith(t, "b", answered)}, time.Hour, "gateway-down switch-port mac-filter"},
 	} {
 		pod := podWith(t, "a", silent, unanswered)
 		views := siterules.NewViews(now.Add(c.age), func(string) *podnet.NetConf { return nil })
+		views.IsPartial = strings.HasPrefix(name, "one namespace")
 		for _, other := range c.others {
 			views.Add(other)
 		}

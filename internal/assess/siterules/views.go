@@ -24,18 +24,28 @@ import (
 // A node notices a silent gateway within verdictTime. The subnets of a VLAN take turns, and each further one adds subnetTurn.
 const verdictTime, subnetTurn = time.Minute, 32 * time.Second
 
+// In a large cluster, only one entry of each node and subnet says so by then. The others follow within entryLag, even on a full node
+// among 500.
+const entryLag = time.Hour
+
 // Views has what the entries of many pods say about their gateways. One node can't tell a dead gateway from a switch port
 // without the VLAN, but two can.
 type Views struct {
+	// IsPartial says that some pods could not be read, which may have a node's only current entry.
+	IsPartial bool
+
 	readAt time.Time
 	confOf func(nad string) *podnet.NetConf
-	// answers says whether a gateway answers, by segment, gateway and node.
-	answers map[string]map[netip.Addr]map[string]bool
+	// answers is by segment, gateway and node.
+	answers map[string]map[netip.Addr]map[string]nodeView
 }
+
+// nodeView is what a node's entries say about a gateway. It updates them one after the other, so they can say both.
+type nodeView struct{ answers, isSilent bool }
 
 // NewViews returns views for pods that are read from now on. confOf returns nil for a NAD that is unknown.
 func NewViews(now time.Time, confOf func(nad string) *podnet.NetConf) Views {
-	return Views{now, confOf, map[string]map[netip.Addr]map[string]bool{}}
+	return Views{readAt: now, confOf: confOf, answers: map[string]map[netip.Addr]map[string]nodeView{}}
 }
 
 // Add notes the entries of a pod. Its node's daemon must be working, or they may be outdated.
@@ -60,12 +70,12 @@ func (views Views) Add(pod *corev1.Pod) {
 
 func (views Views) note(nadKey string, gateway netip.Addr, node string, answers bool) {
 	byNode, _ := views.of(nadKey, gateway)
-	others, isKnown := byNode[node]
-	byNode[node] = answers && (others || !isKnown) // A node updates its entries one after the other.
+	others := byNode[node]
+	byNode[node] = nodeView{answers: others.answers || answers, isSilent: others.isSilent || !answers}
 }
 
 // of returns on which nodes a gateway answers, and the number of subnets on its segment.
-func (views Views) of(nadKey string, gateway netip.Addr) (byNode map[string]bool, subnets int) {
+func (views Views) of(nadKey string, gateway netip.Addr) (byNode map[string]nodeView, subnets int) {
 	on := podnet.NADName(nadKey)
 	if conf := views.confOf(on); conf != nil {
 		on = evidence.SegmentName(conf.PhysicalNetworkName, conf.VLANID)
@@ -75,10 +85,10 @@ func (views Views) of(nadKey string, gateway netip.Addr) (byNode map[string]bool
 		}
 	}
 	if views.answers[on] == nil {
-		views.answers[on] = map[netip.Addr]map[string]bool{}
+		views.answers[on] = map[netip.Addr]map[string]nodeView{}
 	}
 	if views.answers[on][gateway] == nil {
-		views.answers[on][gateway] = map[string]bool{}
+		views.answers[on][gateway] = map[string]nodeView{}
 	}
 	return views.answers[on][gateway], len(views.answers[on])
 }
@@ -106,7 +116,12 @@ func Narrowed(pod *corev1.Pod, nadKey string, findings []finding.Finding, read f
 	}
 	views := read()
 	byNode, subnets := views.of(nadKey, p.SilentPeer)
-	isSettled := views.readAt.Sub(p.SilentSince) > verdictTime+subnetTurn*time.Duration(subnets-1)
+	wait := verdictTime + subnetTurn*time.Duration(subnets-1)
+	if views.IsPartial {
+		wait += entryLag
+	}
+	mayBeOver := byNode[pod.Spec.NodeName].answers // Then the other nodes may only have been quicker to write the repair.
+	isSettled := views.readAt.Sub(p.SilentSince) > wait && !mayBeOver
 	j = j.givenOtherNodes(byNode, pod.Spec.NodeName, isSettled)
 
 	narrowed := slices.Clone(findings)
@@ -125,13 +140,13 @@ func Narrowed(pod *corev1.Pod, nadKey string, findings []finding.Finding, read f
 
 // givenOtherNodes returns the judgement on a silent peer, once it is known on which nodes it answers. Until isSettled, these may
 // just not have noticed its failure.
-func (j Judgement) givenOtherNodes(answers map[string]bool, own string, isSettled bool) Judgement {
+func (j Judgement) givenOtherNodes(byNode map[string]nodeView, own string, isSettled bool) Judgement {
 	working := ""
 	silent := 0
-	for node, isAnswered := range answers {
+	for node, view := range byNode {
 		switch {
 		case node == own:
-		case !isAnswered:
+		case view.isSilent:
 			silent++
 		case working == "" || node < working:
 			working = node
