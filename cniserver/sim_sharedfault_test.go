@@ -218,7 +218,11 @@ func TestWaitingRenewalOutlastsHandover(t *testing.T) {
 				time.Sleep(4 * time.Minute)
 				s.workloads = []*simWorkload{w}
 				s.checkEntriesHaveLeases()
-				u.checkNeverCutOff()
+				for _, pod := range s.api.Versions(w.record.Pod)[1:] {
+					if !u.isListedIn(s.entryIn(pod)) {
+						s.t.Error("the address was taken from the entry")
+					}
+				}
 			})
 		})
 	}

@@ -53,6 +53,20 @@ func TestOptionalPodMethods(t *testing.T) {
 		}
 	}
 
+	before, err := cluster.Client.CoreV1().Nodes().List(t.Context(), metav1.ListOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, name := range []string{"a", "b", "c"} {
+		if _, err := cluster.Client.CoreV1().Nodes().Create(t.Context(), &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}}, metav1.CreateOptions{}); err != nil {
+			t.Fatal(err)
+		}
+		want := len(before.Items) + i + 1
+		if got, err := client.CountNodes(t.Context()); got != want || err != nil {
+			t.Errorf("CountNodes = %d, %v; want %d", got, err, want)
+		}
+	}
+
 	appendOne := func(old string) (string, error) { return old + "1", nil }
 	reset := func(string) (string, error) { return "0", nil }
 	for _, test := range []struct {
