@@ -74,6 +74,7 @@ func (s *simulation) newDaemon() *Server {
 	d.leases = leases.NewManager(leases.Config{Sync: syncPort, Keeper: d.keeper, Attachments: records, Pods: d.pods, Prober: prober, Log: s.log})
 	ports := state.Ports{Records: records, LeaseOf: d.leases.Get, HasKeeper: d.keeper.Holds}
 	d.syncer = &portsync.Syncer{Ports: ports, Filters: s.datapath, Switch: s.datapath, Interfaces: s.datapath, Pods: d.pods, Reconciler: d.reconciler, Log: s.log}
+	d.syncer.HasLeaseNews = d.keeper.HasUnreportedChange
 	d.updater = leases.NewUpdater(d.keeper, records, d.pods, d.syncer, simNodeName)
 	d.guests = guest.NewTracker(guest.Config{
 		ResumeLease: func(key string) { d.reconciler.Start(checkMigratedLease, key) },

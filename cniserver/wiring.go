@@ -88,6 +88,7 @@ func (s *Server) createComponents() (err error) {
 	s.filters = filter.New(ports, devices, cfg.Log)
 	s.syncer = &portsync.Syncer{
 		Ports: ports, Filters: s.filters, Switch: s.vswitch, Interfaces: s.interfaces, Pods: s.pods, Reconciler: s.reconciler, Log: cfg.Log,
+		HasLeaseNews: s.keeper.HasUnreportedChange,
 	}
 	s.updater = leases.NewUpdater(s.keeper, s.attachments, s.pods, s.syncer, cfg.NodeName)
 	s.leases = leases.NewManager(leases.Config{

@@ -8,6 +8,13 @@ import (
 	"time"
 )
 
+// HasUnreportedChange reports whether the result of Lease has changed, and OnChange or OnLost has yet to succeed for that.
+func (k *Keeper) HasUnreportedChange(key string) bool {
+	r, ok := k.records.Get(key)
+	hasExpired := r.State == bound && r.Lease.expired(k.Now()) && !k.outlastsExpiry(r)
+	return ok && (hasExpired || !r.wasLeaseChangeReported())
+}
+
 // notifyLeaseChange reports a changed or lost lease to the caller, and records whether the callback has succeeded.
 func (k *Keeper) notifyLeaseChange(lock *keyLock, r leaseRecord) error {
 	ctx, cancel := context.WithTimeout(lock.ctx, callbackTimeout)

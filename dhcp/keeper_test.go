@@ -1265,3 +1265,25 @@ func TestKeeperConfig(t *testing.T) {
 		t.Error("no error without a directory")
 	}
 }
+
+func TestKeeperKnowsUnreportedChange(t *testing.T) {
+	onStage(t, func(s *stage) {
+		check := func(when string, want bool) {
+			if got := s.k.HasUnreportedChange("a"); got != want {
+				t.Errorf("%s: got %v, want %v", when, got, want)
+			}
+		}
+		check("without a record", false)
+		lease := s.acquire("a")
+		check("with a lease", false)
+		s.serve(silent)
+		s.set(func() { s.refuse = errors.New("API is down") })
+		time.Sleep(time.Until(lease.Expires))
+		check("at the expiry", true)
+		s.until(lease.Expires.Add(time.Minute))
+		check("while OnLost fails", true)
+		s.set(func() { s.refuse = nil })
+		s.until(lease.Expires.Add(time.Hour))
+		check("after OnLost", false)
+	})
+}

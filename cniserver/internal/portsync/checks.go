@@ -146,8 +146,17 @@ func (s *Syncer) RepairEntry(ctx context.Context, a state.Attachment) error {
 	if err != nil || pod == nil || !s.needsEntryRepair(pod, a) {
 		return err
 	}
-	wasWrong := s.IsEntryWrong(a, s.Pods.Annotation().Value(pod))
-	if _, err := s.syncEntry(ctx, a, SameLease); err != nil || !wasWrong {
+	// A lease ends or changes without the attachment's lock. So the entry may only be behind, or may have followed since it was read.
+	wasWrong := false
+	err = s.Pods.Annotate(ctx, a, func(old string) (string, error) {
+		wasWrong = s.IsEntryWrong(a, old) && (s.HasLeaseNews == nil || !s.HasLeaseNews(a.Key()))
+		annotation, _, err := s.withSyncedEntry(a, old, SameLease)
+		return annotation, err
+	})
+	if isGone(err) {
+		return nil
+	}
+	if err != nil || !wasWrong {
 		return err
 	}
 	s.Pods.Event(ctx, a, corev1.EventTypeWarning, podevent.PodNetworksRestored, fmt.Sprintf(

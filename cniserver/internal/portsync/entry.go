@@ -29,7 +29,7 @@ func (s *Syncer) syncEntry(ctx context.Context, a state.Attachment, news News) (
 		annotation, written, err = s.withSyncedEntry(a, old, applied)
 		return annotation, err
 	})
-	if errors.Is(err, state.ErrSuperseded) || apierrors.IsNotFound(err) {
+	if isGone(err) {
 		return podnet.Entry{}, nil
 	}
 	if err != nil {
@@ -37,6 +37,9 @@ func (s *Syncer) syncEntry(ctx context.Context, a state.Attachment, news News) (
 	}
 	return written, nil
 }
+
+// isGone reports whether a write has failed because the attachment has no entry any more.
+func isGone(err error) bool { return errors.Is(err, state.ErrSuperseded) || apierrors.IsNotFound(err) }
 
 // withSyncedEntry returns an annotation whose entry matches the attachment's present state, and that entry.
 func (s *Syncer) withSyncedEntry(a state.Attachment, old string, news News) (string, podnet.Entry, error) {

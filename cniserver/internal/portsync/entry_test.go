@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
+	"strings"
 	"testing"
 	"time"
 
@@ -18,6 +19,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entry"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entry/entrytest"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -29,6 +31,7 @@ type testNode struct {
 	lease       dhcp.Lease
 	hasKeeper   bool
 	annotations map[string]string
+	log         strings.Builder
 }
 
 // newTestNode returns a node that keeps the lease of 192.0.2.7 for a guest, and has written the entry.
@@ -51,7 +54,7 @@ func newTestNode(t *testing.T) *testNode {
 			LeaseOf:   func(state.Attachment) (dhcp.Lease, bool) { return n.lease, n.lease.Addr.IsValid() },
 			HasKeeper: func(string) bool { return n.hasKeeper },
 		},
-		Pods: podapi.NewWriter(podapi.NewReader(cnitest.Pods{pod}, "", ""), records, time.Time.UTC, events, slog.New(slog.DiscardHandler)),
+		Pods: podapi.NewWriter(podapi.NewReader(cnitest.Pods{pod}, "", ""), records, time.Time.UTC, events, slog.New(slog.NewTextHandler(&n.log, nil))),
 	}
 	n.sync(NewLease)
 	return n
@@ -156,5 +159,20 @@ func TestSyncLeavesTheControllersFields(t *testing.T) {
 	now := n.annotations[podnet.Annotation]
 	if paths := entrytest.ForeignChanges(entry.Node, answered, now, noOccasion); len(paths) > 0 || now == answered {
 		t.Errorf("the node daemon has changed %v: %s", paths, now)
+	}
+}
+
+func TestExpiryIsNotBlamedOnAnotherClient(t *testing.T) {
+	for _, isNews := range []bool{true, false} {
+		n := newTestNode(t)
+		n.loseLease()
+		n.HasLeaseNews = func(string) bool { return isNews }
+		n.must(n.RepairEntry(t.Context(), n.a))
+		if n.IsEntryWrong(n.a, n.annotations[podnet.Annotation]) {
+			t.Error("the entry still has the address")
+		}
+		if hasEvent := strings.Contains(n.log.String(), podevent.PodNetworksRestored); hasEvent == isNews {
+			t.Errorf("the loss is news: %v, but the Events are %q", isNews, n.log.String())
+		}
 	}
 }

@@ -32,6 +32,8 @@ type Syncer struct {
 	Switch     Switch
 	Interfaces Interfaces
 	Pods       *podapi.Writer
+	// HasLeaseNews is dhcp.Keeper.HasUnreportedChange. It may be nil.
+	HasLeaseNews func(key string) bool
 	// Reconciler must have the Syncer's Checks.
 	Reconciler *reconcile.Reconciler
 	Log        *slog.Logger
