@@ -42,6 +42,9 @@ func (l Layer2) RouterToUplink() string { return l.name("router_to_uplink") }
 func (l Layer2) UplinkToRouter() string { return l.name("uplink_to_router") }
 
 // LocalnetPort returns the name of the port that joins Uplink to the physical network.
+//
+// It lacks the suffix _ovn_localnet_port, by which OVN-Kubernetes lets a node reach addresses of its own subnet behind a patch port.
+// Only the router's uplink address can be one, and a new name would interrupt all traffic while OVN replaces the patch port.
 func (l Layer2) LocalnetPort() string { return l.name("uplink_to_site") }
 
 // NodePort returns the name of the Logical_Switch_Port by which a node's daemon speaks on the network without a pod.
