@@ -26,6 +26,8 @@ type end struct {
 	unread error
 
 	isShared, isOnlyAudited bool
+	// beside is a port in audit mode that has used the address of this outside host. Both are taken to be equally near.
+	beside *port
 }
 
 func (e end) endpoint() connrules.Endpoint {
@@ -97,13 +99,17 @@ func (r *reader) chooseHolders(addr netip.Addr, holders, peers []end) []end {
 	if err := r.visiblePods().err; err != nil {
 		return append(owners, end{addr: addr, unread: fmt.Errorf("%s may belong to a workload: %w", addr, err)})
 	}
-	isWithinTenant := func(p path) bool {
-		return p.distance() == sameSegment && p.from.port.pod.Namespace == p.to.port.pod.Namespace
+	outside := end{addr: addr}
+	for _, p := range pathsBetween(peers, holders) {
+		if !p.from.port.sharesSegment(p.to.port) {
+			continue
+		}
+		if p.from.port.pod.Namespace == p.to.port.pod.Namespace {
+			return holders
+		}
+		outside.beside = p.to.port
 	}
-	if slices.ContainsFunc(pathsBetween(peers, holders), isWithinTenant) {
-		return holders
-	}
-	return append(holders, end{addr: addr})
+	return append(holders, outside)
 }
 
 // paths returns the most direct pairs of addresses between two targets. The hosts' routes are not known, so there can be several.
@@ -183,7 +189,7 @@ const (
 
 func (p path) distance() distance {
 	switch {
-	case p.from.port.sharesSegment(p.to.port):
+	case cmp.Or(p.from.port, p.from.beside).sharesSegment(cmp.Or(p.to.port, p.to.beside)):
 		return sameSegment
 	case p.from.port.hasInSubnet(p.to.addr), p.to.port.hasInSubnet(p.from.addr):
 		return sameSubnet
