@@ -15,6 +15,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/droprules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/siterules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podend"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -126,11 +127,9 @@ func hasAudited(r assess.Record, a Address) bool {
 	if report == nil {
 		return false
 	}
-	for _, f := range report.Findings {
-		for _, s := range f.Samples {
-			if a.isEither(s.Source, s.SourceMAC) || a.isEither(s.Source, s.ARPSenderMAC) {
-				return true
-			}
+	for _, s := range droprules.SentSamples(report) {
+		if a.isEither(s.Source, s.SourceMAC) || a.isEither(s.Source, s.ARPSenderMAC) {
+			return true
 		}
 	}
 	return slices.ContainsFunc(report.MACs, func(mac string) bool { return a.isEither(report.Addrs[mac], mac) })

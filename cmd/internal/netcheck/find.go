@@ -37,14 +37,7 @@ type Definition struct {
 // DefinitionOf returns the definition in a NAD.
 func DefinitionOf(nad *unstructured.Unstructured) Definition {
 	config, _, _ := unstructured.NestedString(nad.Object, "spec", "config") // a NAD without one is not ours
-	return Definition{namespace: nad.GetNamespace(), Name: nad.GetName(), Config: config, owner: clusterNetworkName(metav1.GetControllerOf(nad))}
-}
-
-func clusterNetworkName(owner *metav1.OwnerReference) string {
-	if owner == nil || owner.Kind != cudn.Kind {
-		return ""
-	}
-	return owner.Name
+	return Definition{namespace: nad.GetNamespace(), Name: nad.GetName(), Config: config, owner: cudn.OwnerName(metav1.GetControllerOf(nad), nad.GetName(), config)}
 }
 
 // Key returns the NAD's namespace and name.
@@ -102,7 +95,7 @@ type Search struct {
 func (s Search) Find(ctx context.Context) (Definition, error) {
 	config, missing := s.From.NADConfig(ctx, s.Current, s.Name)
 	if missing == nil {
-		return Definition{namespace: s.Current, Name: s.Name, Config: config, owner: clusterNetworkName(s.From.NADOwner(ctx, s.Current, s.Name))}, nil
+		return Definition{namespace: s.Current, Name: s.Name, Config: config, owner: cudn.OwnerName(s.From.NADOwner(ctx, s.Current, s.Name), s.Name, config)}, nil
 	}
 	if !apierrors.IsNotFound(missing) {
 		return Definition{}, fmt.Errorf("NetworkAttachmentDefinition %s/%s: %w", s.Current, s.Name, missing)

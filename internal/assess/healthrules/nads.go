@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 
@@ -104,14 +105,14 @@ func (c Cluster) differingSettings(nads []string, working sets.Set[string]) (fau
 	definitionOf := func(key string) definition {
 		return definition{c.NADs[key].Conf.Name, netsettings.Of(c.NADs[key].Conf)}
 	}
-	counts := map[definition]int{}
+	namespaces := map[definition][]string{} // one for each NAD
 	for _, key := range nads {
-		counts[definitionOf(key)]++
+		namespaces[definitionOf(key)] = append(namespaces[definitionOf(key)], path.Dir(key))
 	}
 	usual := map[string]string{} // a NAD by the name of its network
 	for _, key := range nads {
 		d := definitionOf(key)
-		if other := usual[d.network]; other == "" || !working.Has(other) && counts[d] > counts[definitionOf(other)] {
+		if other := usual[d.network]; other == "" || !working.Has(other) && outvotes(namespaces[d], namespaces[definitionOf(other)]) {
 			usual[d.network] = key
 		}
 	}
@@ -124,6 +125,13 @@ func (c Cluster) differingSettings(nads []string, working sets.Set[string]) (fau
 		}
 	}
 	return faults
+}
+
+// outvotes compares two groups of NADs, given the namespace of each. Against others, a namespace has only one vote.
+func outvotes(these, those []string) bool {
+	a := sets.New(these...)
+	b := sets.New(those...)
+	return len(a) > len(b) || a.Equal(b) && len(these) > len(those)
 }
 
 // collidingNames reports the NADs whose rows would have the names of another's.
