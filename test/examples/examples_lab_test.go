@@ -39,7 +39,7 @@ func testMistakes(t *testing.T, c *checker) {
 		{"docs/reference/configuration.md", `"vlanID"`, `"colour"`, "colour"},
 		{"docs/reference/configuration.md", `"mac"`, `"macAddress"`, "macAddress"},
 		{"docs/reference/configuration.md", `"42"}`, `"42",}`, "invalid character"},
-		{"docs/getting-started/first-day.md", "id: 4001", "id: 5001", "5001"},
+		{"docs/guides/networks.md", "id: 310", "id: 5001", "5001"},
 		{"docs/guides/networks.md", "role: Secondary", "role: Secondary\n      role: Secondary", "already set"},
 		{"docs/guides/ipv6.md", "ipv6: auto", "ipv6: always", "always"},
 		{"docs/guides/ipv6.md", "ipam/ipv6", "ipam/ip6", "ip6"},
