@@ -7,26 +7,23 @@ import (
 	"context"
 	"net/netip"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/droprules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/panics"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-const (
-	// holdersTimeout is how long the node asks who has the addresses that a remedy might grant. It asks for at most maxHolders,
-	// so that the other tests of a trace get their share of the node's frames.
-	holdersTimeout = 5 * time.Second
-	maxHolders     = 16
-)
+// holdersTimeout is how long a trace asks who has the addresses that a remedy might grant.
+const holdersTimeout = 5 * time.Second
 
 // checkDroppedAddresses asks who has the addresses in an attachment's dropped frames, and completes the node's answer.
 func (c *Collector) checkDroppedAddresses(ctx context.Context, a state.Attachment, n *evidence.Node) {
+	ctx, cancel := context.WithTimeout(ctx, holdersTimeout)
+	defer cancel()
 	present := slices.DeleteFunc(slices.Clone(n.Drops), droprules.IsDropOver)
 	n.Holders = c.findHolders(ctx, a, droprules.AddressesToCheck(slices.Concat(present, n.WouldDrop)))
 	for _, drops := range [][]evidence.Drop{n.Drops, n.WouldDrop} {
@@ -38,6 +35,8 @@ func (c *Collector) checkDroppedAddresses(ctx context.Context, a state.Attachmen
 
 // checkRequestedAddresses asks who has the addresses that a pod without an attachment requests.
 func (c *Collector) checkRequestedAddresses(ctx context.Context, q evidence.Question, on state.Segment) map[netip.Addr]string {
+	ctx, cancel := context.WithTimeout(ctx, holdersTimeout)
+	defer cancel()
 	sender := podnet.DeriveMAC(c.surveyor.clusterID, c.node, on.String(), "holders")
 	return askEach(ctx, on, q.Request.All(), func(ctx context.Context, addr netip.Addr) probe.Presence {
 		return c.prober.AskSegment(ctx, on, sender, addr)
@@ -46,6 +45,9 @@ func (c *Collector) checkRequestedAddresses(ctx context.Context, q evidence.Ques
 
 // findHolders doesn't count the workload's other NICs, which may answer for any of its addresses.
 func (c *Collector) findHolders(ctx context.Context, a state.Attachment, addrs []netip.Addr) map[netip.Addr]string {
+	if a.IsAudited() { // Only then may there be hundreds of addresses.
+		ctx = framebudget.Paced(ctx)
+	}
 	others := c.attachments.OtherInterfaces(a)
 	return askEach(ctx, a.Segment(), addrs, func(ctx context.Context, addr netip.Addr) probe.Presence {
 		found := c.prober.AskForRival(ctx, a, a.HardwareAddr(), addr)
@@ -57,7 +59,7 @@ func (c *Collector) findHolders(ctx context.Context, a state.Attachment, addrs [
 }
 
 // askEach returns the value of evidence.Node.Holders. A segment without outside hosts needs no question, since the controller
-// knows all that is there.
+// knows all that is there. It asks for one address at a time, so that the end of ctx costs only the last ones.
 func askEach(ctx context.Context, on state.Segment, addrs []netip.Addr, ask func(context.Context, netip.Addr) probe.Presence) map[netip.Addr]string {
 	holders := map[netip.Addr]string{}
 	if !on.HasOutsideHosts() {
@@ -66,23 +68,13 @@ func askEach(ctx context.Context, on state.Segment, addrs []netip.Addr, ask func
 		}
 		return holders
 	}
-	ctx, cancel := context.WithTimeout(ctx, holdersTimeout)
-	defer cancel()
-	var mu sync.Mutex
-	var all panics.Group
-	for i, addr := range addrs[:min(len(addrs), maxHolders)] {
-		if slices.Contains(addrs[:i], addr) {
+	for i, addr := range addrs {
+		if ctx.Err() != nil || slices.Contains(addrs[:i], addr) {
 			continue
 		}
-		all.Go(func() {
-			found := ask(ctx, addr)
-			mu.Lock()
-			defer mu.Unlock()
-			if found.Answer == probe.Yes || found.Answer == probe.No && ctx.Err() == nil {
-				holders[addr] = found.Host.String()
-			}
-		})
+		if found := ask(ctx, addr); found.Answer == probe.Yes || found.Answer == probe.No && ctx.Err() == nil {
+			holders[addr] = found.Host.String()
+		}
 	}
-	all.Wait()
 	return holders
 }

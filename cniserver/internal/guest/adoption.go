@@ -27,7 +27,7 @@ func (g *guestPorts) advanceAdoption(p *guestPort, now time.Time) (next time.Tim
 	if !p.awaited && !p.enabling { // a probe through a port that OVN hasn't enabled would find no host
 		ad.HasAddress = p.hasAddress()
 		for check, due := ad.Advance(now); due; check, due = ad.Advance(now) {
-			g.start(p, func(ctx context.Context, a state.Attachment) {
+			g.startWithTimeout(p, timeoutOf(check), func(ctx context.Context, a state.Attachment) {
 				result := g.runner.checkAddress(ctx, a, check)
 				g.finish(p, func(now time.Time) { ad.Finish(now, check, result) })
 			})

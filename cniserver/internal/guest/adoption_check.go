@@ -8,12 +8,21 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/adoption"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/neigh"
 )
+
+// timeoutOf allows for a new grant, after which all guests of the node wait for the frames of their checks for conflicts.
+func timeoutOf(check adoption.Check) time.Duration {
+	if check.Probe && !check.HasPartner {
+		return 15 * time.Minute
+	}
+	return jobTimeout
+}
 
 // checkAddress sends the frames of a check.
 func (g *Tracker) checkAddress(ctx context.Context, a state.Attachment, check adoption.Check) (result adoption.Result) {
@@ -31,7 +40,7 @@ func (g *Tracker) checkAddress(ctx context.Context, a state.Attachment, check ad
 	case check.HasPartner:
 		other = g.askHolder(ctx, a, check.Addr)
 	case check.Probe && !a.Segment().IsRouted(): // on a routed segment the controller knows all hosts
-		other = g.prober.AskNetwork(ctx, probe.NetworkQuestion{NIC: a, Addr: check.Addr, MayBeFailover: check.MayBeFailover})
+		other = g.findConflict(ctx, probe.NetworkQuestion{NIC: a, Addr: check.Addr, MayBeFailover: check.MayBeFailover})
 	}
 	if other.Host != nil && (check.IdentifyAgain || !slices.Equal(other.Host, check.LastHost)) {
 		return adoption.Result{Host: other.Host, HostKind: g.identifyHost(ctx, a, check.Addr, other.Host)}
@@ -52,6 +61,17 @@ func (g *Tracker) checkAddress(ctx context.Context, a state.Attachment, check ad
 	return result
 }
 
+// findConflict takes its time as long as audit mode lets the guest's traffic pass anyway.
+func (g *Tracker) findConflict(ctx context.Context, q probe.NetworkQuestion) probe.Presence {
+	if !q.NIC.IsAudited() {
+		return g.prober.AskNetwork(ctx, q)
+	}
+	return g.prober.AskAtLeisure(ctx, q, func() bool {
+		now, _ := g.attachments.Get(q.NIC.Key())
+		return !now.IsAudited()
+	})
+}
+
 // askLastHost asks the host that has answered in the previous check. The answer is No if there is none.
 func (g *Tracker) askLastHost(ctx context.Context, a state.Attachment, check adoption.Check) probe.Presence {
 	if check.LastHost == nil {
@@ -69,6 +89,8 @@ func (g *Tracker) askLastHost(ctx context.Context, a state.Attachment, check ado
 
 // identifyHost asks the API whose MAC address has answered for an address.
 func (g *Tracker) identifyHost(ctx context.Context, a state.Attachment, addr netip.Addr, host net.HardwareAddr) adoption.HostKind {
+	ctx, cancel := context.WithTimeout(ctx, jobTimeout)
+	defer cancel()
 	isPartner, err := g.pods.IsPartner(ctx, a, addr, host)
 	switch {
 	case isPartner:

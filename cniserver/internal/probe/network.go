@@ -59,6 +59,20 @@ func (p *Prober) AskNetwork(ctx context.Context, q NetworkQuestion) Presence {
 	return presenceOf(host, err)
 }
 
+// AskAtLeisure is AskNetwork for a question that no traffic waits for. Such questions take turns, at the pace of measurements.
+// One that has become urgent meanwhile holds up no other.
+func (p *Prober) AskAtLeisure(ctx context.Context, q NetworkQuestion, isUrgent func() bool) Presence {
+	if err := p.unhurried.Acquire(ctx, 1); err != nil {
+		return presenceOf(nil, err)
+	}
+	if isUrgent() {
+		p.unhurried.Release(1)
+		return p.AskNetwork(ctx, q)
+	}
+	defer p.unhurried.Release(1)
+	return p.AskNetwork(framebudget.Paced(ctx), q)
+}
+
 // presenceOf returns the result of a search for a host. A reply counts even if an error has followed.
 func presenceOf(host net.HardwareAddr, err error) Presence {
 	switch {

@@ -17,6 +17,7 @@
 package probe
 
 import (
+	"golang.org/x/sync/semaphore"
 	"golang.org/x/time/rate"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/links"
@@ -38,11 +39,13 @@ const (
 type Prober struct {
 	links links.Opener
 	// standby paces StillAnswers.
-	standby    *rate.Limiter
+	standby *rate.Limiter
+	// unhurried has the turn of AskAtLeisure.
+	unhurried  *semaphore.Weighted
 	broadcasts broadcastLog
 }
 
 // New returns a Prober.
 func New(opener links.Opener) *Prober {
-	return &Prober{links: opener, standby: rate.NewLimiter(standbyRate, 1)}
+	return &Prober{links: opener, standby: rate.NewLimiter(standbyRate, 1), unhurried: semaphore.NewWeighted(1)}
 }

@@ -20,6 +20,7 @@ type Account struct {
 	insistent  bool
 	busy       bool
 	background bool
+	paced      bool
 	// repeats is true until the first frame of a repeated operation has asked for its turn.
 	repeats *atomic.Bool
 }
@@ -135,9 +136,17 @@ func (a Account) Request(previous time.Time, grant func()) (withdraw func()) {
 
 // Wait waits for the turn of a first transmission. If ctx ends meanwhile, the error is its cause.
 func Wait(ctx context.Context) error {
+	if a := From(ctx); a.paced {
+		a.repeats = nil
+		return WaitToProbe(context.WithValue(ctx, accountKey{}, a), 1)
+	}
+	return From(ctx).wait(ctx)
+}
+
+func (a Account) wait(ctx context.Context) error {
 	granted, grant := context.WithCancel(context.Background())
 	defer grant()
-	withdraw := From(ctx).Request(time.Time{}, grant)
+	withdraw := a.Request(time.Time{}, grant)
 	defer withdraw()
 	select {
 	case <-granted.Done():

@@ -43,6 +43,16 @@ func Background(ctx context.Context) context.Context {
 	return context.WithValue(ctx, accountKey{}, a)
 }
 
+// Paced makes an operation a measurement. Each of its frames waits as in WaitToProbe, and no retransmission is skipped.
+func Paced(ctx context.Context) context.Context {
+	a := From(ctx)
+	a.paced = true
+	return context.WithValue(ctx, accountKey{}, a)
+}
+
+// IsPaced reports whether the Account is from Paced.
+func (a Account) IsPaced() bool { return a.paced }
+
 // WaitToProbe waits until a measurement may cause a few frames. It takes no turn for which a retransmission waits.
 func WaitToProbe(ctx context.Context, frames int) error {
 	a := From(ctx)
@@ -92,7 +102,7 @@ func (p *probePacer) takeTurn(ctx context.Context) error {
 	if err := backoff.Sleep(ctx, time.Until(p.nextAdded)); err != nil {
 		return err
 	}
-	err := Wait(ctx)
+	err := From(ctx).wait(ctx)
 	p.nextAdded = time.Now().Add(2 * probeGap)
 	return err
 }

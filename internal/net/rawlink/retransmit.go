@@ -50,13 +50,13 @@ func (r *Retransmitter) Transmit(ctx context.Context, c Conn, send func() error,
 
 // awaitFrameBudget returns errMaySend if the frame may be sent now, and otherwise the result of Await.
 func (r *Retransmitter) awaitFrameBudget(ctx context.Context, c Conn, wait time.Duration, accept func(frame []byte) bool) error {
-	if r.lastSent.IsZero() {
+	account := framebudget.From(ctx)
+	if r.lastSent.IsZero() || account.IsPaced() {
 		if err := framebudget.Wait(ctx); err != nil {
 			return err
 		}
 		return errMaySend
 	}
-	account := framebudget.From(ctx)
 	if account.IsBusy() {
 		if err := Await(ctx, c, framebudget.LongestQueueing-time.Since(r.lastSent), accept); !errors.Is(err, ErrNoAnswer) {
 			return err
