@@ -80,7 +80,7 @@ func (s *subnet) backgroundOf(w workload) background {
 	}
 	b.known.AnsweredProbes = s.answersStrangers == outcome.Passed
 	b.known.IsPeerUnused = len(s.members) > 0 && !slices.ContainsFunc(slices.Collect(maps.Values(s.members)), (*member).hasOwnPeer)
-	if s.caller.isRecent(now) {
+	if s.caller.isRecent(now) || s.awaitsCaller() {
 		b.caller = s.caller.from
 	}
 	if s.last != nil {

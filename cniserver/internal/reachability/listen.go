@@ -153,8 +153,12 @@ func (s *subnet) hearPeerOf(now time.Time, m *member, packet probe.ARP) {
 		s.hasAnswered = s.hasAnswered || packet.IsReply
 		return
 	}
-	others := slices.DeleteFunc(s.witnesses, func(addr netip.Addr) bool { return addr == packet.Sender })
-	s.witnesses = append([]netip.Addr{packet.Sender}, others[:min(len(others), maxWitnesses-1)]...)
+	s.addWitness(packet.Sender)
+}
+
+func (s *subnet) addWitness(host netip.Addr) {
+	others := slices.DeleteFunc(s.witnesses, func(addr netip.Addr) bool { return addr == host })
+	s.witnesses = append([]netip.Addr{host}, others[:min(len(others), maxWitnesses-1)]...)
 }
 
 // noteCaller remembers a neighbor that asks for a member in vain. Where the peer is silent anyway, nothing else shows an outage.
@@ -167,4 +171,21 @@ func (s *subnet) noteCaller(now time.Time, m *member) {
 	}
 	s.caller = m.asked
 	m.askedInVain = m.asked
+}
+
+// awaitsCaller reports whether a caller's silence is the only sign of an outage. The caller may give up, so only an answer ends that.
+func (s *subnet) awaitsCaller() bool {
+	e := s.accepted
+	return e != nil && e.Caller == outcome.Failed && !e.missesGateway() && s.isCutOff()
+}
+
+// recallCaller continues such an outage of a member, after a restart or a change of its gateway. caller may be the zero Addr.
+func (s *subnet) recallCaller(now time.Time, m *member, caller netip.Addr) {
+	if !m.prefix.Contains(caller) {
+		return
+	}
+	s.caller = requestRun{from: caller, last: now}
+	s.hasAnswered = s.hasAnswered || caller == s.scope.nextHop // Its requests have shown that it is no placeholder.
+	s.addWitness(caller)
+	m.askedInVain = s.caller
 }

@@ -85,6 +85,9 @@ func (s *subnet) takeOver(now time.Time, old *subnet, w workload) {
 		s.hasAnswered = s.hasAnswered || old.hasAnswered
 	}
 	s.members[w.Key()] = &member{workload: m.workload, isInherited: m.isInherited, double: m.double, defenses: m.defenses, sightings: m.sightings}
+	if old.on == s.on && m.prefix == w.prefix {
+		s.recallCaller(now, s.members[w.Key()], m.published.Problem.Caller)
+	}
 	s.offerSender(now, w)
 }
 
@@ -174,6 +177,7 @@ func (s *subnet) inherit(now time.Time, m *member, report sitereport.Report, pro
 		switch p.Reason {
 		case podevent.SiteUnreachable:
 			s.wasCutOff = true
+			s.recallCaller(now, m, p.Caller)
 			if p.Causes == finding.Reflection.Name {
 				s.reflection.due = now
 			}

@@ -4,6 +4,7 @@
 package reachability
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -42,10 +43,14 @@ func (m *Monitor) ResultOf(a state.Attachment) (r Result, ok bool) {
 }
 
 func (s *subnet) resultOf(m *member) (r Result) {
+	isAskedInVain := m.askedInVain.isRecent(time.Now()) || m.published.Problem.Caller.IsValid()
 	r.Verdict, r.Problem = siterules.JudgeWorkload(siterules.WorkloadProbes{
-		Subnet: s.accepted.Observation, MTU: m.mtu, HasOwnPeer: m.hasOwnPeer(), CanSend: m.source.IsValid(), LacksRoute: m.lacksRoute, IsAskedInVain: m.askedInVain.isRecent(time.Now()),
+		Subnet: s.accepted.Observation, MTU: m.mtu, HasOwnPeer: m.hasOwnPeer(), CanSend: m.source.IsValid(), LacksRoute: m.lacksRoute, IsAskedInVain: isAskedInVain,
 		Isolation: m.isolation.problem, Conflict: m.conflictProblem(time.Now()),
 	})
+	if isAskedInVain && r.Problem.Reason == podevent.SiteUnreachable && s.awaitsCaller() {
+		r.Problem.Caller = cmp.Or(m.published.Problem.Caller, s.caller.from)
+	}
 	r.IgnoresProbes = r.Verdict != sitereport.Unknown && m.IsVM() && (s.answersStrangers == outcome.Failed || s.accepted.Reply != outcome.Passed)
 	r.NeverAnswered = r.Verdict != sitereport.Unknown && m.peer().IsValid() && !s.hasAnsweredItself && !s.accepted.HasAnswered && !s.answersSource
 	if r.Verdict == sitereport.Unreachable && r.Problem.Reason == podevent.LargePacketsLost {

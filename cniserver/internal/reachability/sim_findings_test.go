@@ -150,7 +150,7 @@ func TestOnlyALivingNeighborShowsAnOutage(t *testing.T) {
 		for range 60 {
 			client.Ping(w.Addr())
 		}
-		s.checkHarm(podevent.SiteUnreachable, "keeps asking", w)
+		s.checkHarm(podevent.SiteUnreachable, "has kept asking", w)
 	})
 }
 

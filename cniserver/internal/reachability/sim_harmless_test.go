@@ -6,6 +6,7 @@ package reachability
 import (
 	"fmt"
 	"math/rand/v2"
+	"net/netip"
 	"slices"
 	"sync"
 	"testing"
@@ -26,6 +27,8 @@ func TestProbesChangeNothing(t *testing.T) {
 		for _, hasProbes := range []bool{false, true} {
 			synctest.Test(t, func(t *testing.T) {
 				s := &story{simSite: newSimSite(t, chosen), random: rand.New(rand.NewPCG(chosen, 0)), hasProbes: hasProbes}
+				s.frameCap = []int{0, 12}[chosen%2]
+				s.server = []netip.Addr{{}, s.DHCP.Addr(), netip.MustParseAddr("198.51.100.67")}[chosen%3]
 				s.play()
 				answered[hasProbes] = s.answered
 			})

@@ -38,6 +38,8 @@ type simSite struct {
 	node    *simnet.Node
 	records *state.Store
 	count   uint64
+	// frameCap is the value of --max-frame-rate.
+	frameCap int
 	// otherDevices are MAC addresses behind the ports that the node doesn't know, and so never sends from.
 	otherDevices []string
 	monitor      *Monitor
@@ -111,7 +113,7 @@ func (s *simSite) restart() {
 		AskRelay:  func(context.Context, state.Segment) outcome.Result { return outcome.Of(!s.isDHCPLost.Load()) },
 		IsSound:   func(context.Context, state.Attachment) outcome.Result { return outcome.Passed },
 	})
-	budget, err := framebudget.New(0, nil)
+	budget, err := framebudget.New(s.frameCap, nil)
 	s.must(err)
 	ctx, cancel := context.WithCancel(framebudget.NewContext(s.t.Context(), budget))
 	var running sync.WaitGroup

@@ -194,8 +194,7 @@ func (s *subnet) retriesPing() bool {
 // record notes an examination, and plans the next one. Anything but a good result has to come twice before it is accepted.
 func (s *subnet) record(now time.Time, e examination) {
 	wasCutOff := s.accepted != nil && s.isCutOff()
-	missesGateway := e.Reply == outcome.Failed && e.HasAnswered && e.PeerRole == siterules.RoleGateway && !e.IsPeerUnused
-	if wasCutOff && missesGateway && e.OtherSubnet != outcome.Passed {
+	if wasCutOff && e.missesGateway() && e.OtherSubnet != outcome.Passed {
 		e.Caller = cmp.Or(e.Caller, s.accepted.Caller) // A neighbor that has given up has still shown where this outage is.
 	}
 	j := siterules.Judge(e.Observation)
@@ -224,6 +223,11 @@ func (s *subnet) record(now time.Time, e examination) {
 		return
 	}
 	s.queueUp(now)
+}
+
+// missesGateway reports whether a gateway that the workloads need has stopped answering.
+func (e examination) missesGateway() bool {
+	return e.Reply == outcome.Failed && e.HasAnswered && e.PeerRole == siterules.RoleGateway && !e.IsPeerUnused
 }
 
 // hasPod reports whether a member is a pod. Unlike a guest, it keeps asking for a lease, and so shows when an outage is over.

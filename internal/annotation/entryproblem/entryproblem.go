@@ -50,6 +50,8 @@ type Problem struct {
 	// node's probes to the site set these.
 	Causes      string `json:"causes,omitempty"`
 	Observation string `json:"observation,omitempty"`
+	// Caller is a neighbor that has asked for the workload in vain, and that the node keeps asking until the outage ends.
+	Caller netip.Addr `json:"caller,omitzero"`
 	// SilentPeer is a gateway or next hop that used to answer the probes, and SilentSince is when it stopped, in whole seconds.
 	SilentPeer  netip.Addr `json:"silent_peer,omitzero"`
 	SilentSince time.Time  `json:"silent_since,omitzero"`

@@ -66,7 +66,7 @@ func hostSilent(evidence string, causes ...finding.Candidate) Judgement {
 }
 
 func judgeWithoutPeer(o Observation) Judgement {
-	const askedInVain = "a neighbor keeps asking for a workload's address, but doesn't answer its ARP requests"
+	const askedInVain = "a neighbor has kept asking for a workload's address, but doesn't answer its ARP requests"
 	switch {
 	case o.Caller == outcome.Failed && o.Sent == outcome.Failed:
 		return siteUnreachable(askedInVain+", which don't leave the node on their VLAN", finding.BridgeFlow, finding.BridgeVLAN, finding.Stalled)
@@ -139,7 +139,7 @@ func locateLoss(o Observation) (j Judgement, isLocated bool) {
 	case o.OwnMAC == outcome.Passed:
 		return lost(", although it answers the uplink's own MAC address", finding.MACFilter)
 	case o.Caller == outcome.Failed:
-		return lost(", nor does a neighbor that keeps asking for a workload's address", finding.SwitchPort, finding.Inspection, finding.MACFilter)
+		return lost(", nor does a neighbor that has kept asking for a workload's address", finding.SwitchPort, finding.Inspection, finding.MACFilter)
 	}
 	return j, false
 }
