@@ -421,6 +421,27 @@ func TestRecordOutsideOpenRangesReservesNothing(t *testing.T) {
 	}, edited(fixture.NAD, `"net"`, `"cluster_udn_c"`), network("[{range: 192.0.2.10, subnet: 192.0.2.0/24, namespaces: [ns], adopt: true}]"))
 }
 
+func TestAdoptedAddressFollowsGateway(t *testing.T) {
+	network := func(ranges string) string {
+		return fmt.Sprintf("kind: ClusterUserDefinedNetwork\nmetadata: {name: c, annotations: {ovn-dhcp-ipam/static-ranges: '[%s]'}}", ranges)
+	}
+	const without = "{range: 192.0.2.10, subnet: 192.0.2.0/24, namespaces: [ns], adopt: true}"
+	with := edited(without, "adopt:", "gateway: 192.0.2.1, adopt:")
+	withRanges(t, "", func(b *bench) {
+		g := b.startAdopter("ns", 1)
+		g.adopt(10)
+		for _, step := range []struct {
+			ranges string
+			want   netip.Addr
+		}{{with, hostAddr(1)}, {without, netip.Addr{}}, {without + "," + with, hostAddr(1)}, {"", hostAddr(1)}} {
+			b.change(network(step.ranges))
+			if got := g.entry().Adoption.Gateway(); got != step.want {
+				b.t.Errorf("with the ranges [%s], the gateway is %s, want %s", step.ranges, got, step.want)
+			}
+		}
+	}, edited(fixture.NAD, `"net"`, `"cluster_udn_c"`), network(without))
+}
+
 func TestRecordHasOnlyPossibleVMName(t *testing.T) {
 	withRanges(t, openRange(""), func(b *bench) {
 		text := `"\e[2J` + strings.Repeat("x", 1000) + `"`

@@ -18,6 +18,7 @@ func (st *State) ReviewRequests(requests []evidence.GrantRequest) []evidence.Gra
 		k := rowgroup.Port(r.NADKey, r.Namespace, r.Pod)
 		if refusal := st.ReviewRequest(k, &r.Static); refusal != nil {
 			reviews[i] = evidence.GrantReview{Refusal: refusal, LacksGrant: st.ProposeGrant(k, &r.Static) != nil, Subnets: st.GrantedSubnets(k)}
+			reviews[i].Gateways = st.ranges.Gateways(st.NetworkOf(k))
 			reviews[i].IsGranted = st.IsGranted(k, &r.Static)
 		}
 	}

@@ -22,6 +22,8 @@ type GrantReview struct {
 	IsGranted bool `json:"isGranted,omitempty"`
 	// Subnets are those that the network's grants name.
 	Subnets []netip.Prefix `json:"subnets,omitempty"`
+	// Gateways are those that the grants name. Older controllers leave them out.
+	Gateways []netip.Addr `json:"gateways,omitempty"`
 }
 
 // Controller is what the controller knows. Its errors are texts, "" for none.

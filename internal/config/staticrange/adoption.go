@@ -124,6 +124,26 @@ func (all Ranges) Adoptable(namespace string, a netip.Addr) (Range, error) {
 	return Range{}, fmt.Errorf("%s is in no range from which namespace %s may adopt addresses: give the guest another address, or ask a cluster administrator to open a range", a, namespace)
 }
 
+// Gateways returns the distinct gateways that the valid ranges name.
+func (all Ranges) Gateways() (gateways []netip.Addr) {
+	for _, r := range all {
+		if !r.void && r.Gateway.IsValid() && !slices.Contains(gateways, r.Gateway) {
+			gateways = append(gateways, r.Gateway)
+		}
+	}
+	return gateways
+}
+
+// GatewayFor returns the gateway of a namespace's adopted address, or the zero Addr. Of ranges that overlap, only one has to name it.
+func (all Ranges) GatewayFor(namespace string, a netip.Addr) netip.Addr {
+	for _, r := range all {
+		if r.isOpenTo(namespace) && r.Contains(a) && r.Gateway.IsValid() && r.Gateway != a {
+			return r.Gateway
+		}
+	}
+	return netip.Addr{}
+}
+
 // NamespaceLimit returns how many addresses of an open range one namespace may have adopted, for running and stopped VMs
 // together. The default is an equal share for each namespace that may use any address of the range, so that no
 // namespace can exhaust a shared range.

@@ -137,6 +137,11 @@ func (s *Ranges) Propose(network, namespace string, request *podnet.Static) *gra
 // Subnets returns the subnets that the grants of a network name.
 func (s *Ranges) Subnets(network string) []netip.Prefix { return s.lists.whole.Get(network).Subnets() }
 
+// Gateways returns the gateways that the grants of a network name.
+func (s *Ranges) Gateways(network string) []netip.Addr {
+	return s.lists.whole.Get(network).Ranges.Gateways()
+}
+
 // Allow reports whether the grants of a namespace cover a request.
 func (s *Ranges) Allow(network, namespace string, request *podnet.Static) bool {
 	_, err := grantFrom(s.lists.forNamespace(network, namespace), network, namespace, request)

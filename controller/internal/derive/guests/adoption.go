@@ -4,6 +4,7 @@
 package guests
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -158,10 +159,18 @@ func (ad *Adoptions) deriveGuest(nic *adoptingNIC) {
 	if ad.runsGuest(nic.pod, nic.entry) {
 		ad.followGuest(nic)
 	}
-	for _, granted := range nic.want.Addrs() {
-		if _, err := nic.ranges.Adoptable(nic.holder.Namespace, granted.Addr()); err != nil {
+	nic.followRanges()
+}
+
+// followRanges gives the grants the gateways that their ranges have now, and reports those that have lost their range.
+func (nic *adoptingNIC) followRanges() {
+	for i, granted := range nic.want.Addrs() {
+		from, err := nic.ranges.Adoptable(nic.holder.Namespace, granted.Addr())
+		if err != nil {
 			nic.report(podevent.StaticRangeMismatch, "the guest keeps its adopted address only until the VM stops: %v", err)
+			continue
 		}
+		nic.want.Granted[i].Gateway = cmp.Or(from.Gateway, nic.ranges.GatewayFor(nic.holder.Namespace, granted.Addr()))
 	}
 }
 
