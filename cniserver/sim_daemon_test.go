@@ -53,7 +53,7 @@ func (s *simulation) newDaemon() *Server {
 	records, err := state.Open(filepath.Join(s.stateDir, "attachments"), s.log)
 	s.must(err)
 	d := &Server{attacher: &attacher{attachments: records, ovn: &ovnWaiter{}, log: s.log}, reconciler: reconcile.New(records, s.log)}
-	d.frames, err = framebudget.New(0, nil)
+	d.frames, err = framebudget.New(s.frameCap, nil)
 	s.must(err)
 	opener := s.node.Links()
 	pods := podapi.NewReader(s.api, podnet.Annotation, "cluster")

@@ -40,6 +40,7 @@ type podWithWarnings struct {
 
 func (s *simulation) buildSite(site oracle.Site) *simBed {
 	b := &simBed{s, nil, site, map[oracle.Subnet]*simnet.Host{}, map[oracle.Subnet]*simnet.Host{}, map[podWithWarnings]status.Attachment{}}
+	s.applySettings(site.Settings)
 	if site.Suppresses {
 		names := slices.Sorted(maps.Keys(simnet.Leaves()))
 		name := names[s.random.IntN(len(names))]
@@ -68,6 +69,22 @@ func (s *simulation) buildSite(site oracle.Site) *simBed {
 		s.waitUpTo(3 * time.Second)
 	}
 	return b
+}
+
+var serverBehindRelay = netip.MustParseAddr("198.51.100.67")
+
+func (s *simulation) applySettings(settings oracle.Settings) {
+	if settings.HasRelay {
+		s.DHCP.PretendRelay(serverBehindRelay)
+	}
+	if settings.OnlyReserved {
+		s.DHCP.RemovePool()
+	}
+	if settings.FrameCap != s.frameCap {
+		s.stopDaemon()
+		s.frameCap = settings.FrameCap
+		s.startDaemon()
+	}
 }
 
 func (b *simBed) addGateway(subnet oracle.Subnet) {
@@ -174,8 +191,12 @@ func (b *simBed) startGuest(w oracle.Workload) {
 func (b *simBed) leaseOfADD(w oracle.Workload) *dhcp.Lease {
 	now := time.Now().UTC()
 	period := []time.Duration{40 * time.Second, time.Hour}[b.random.IntN(2)]
+	server := w.Subnet.Host(oracle.ServerHost).Addr
+	if b.site.Settings.HasRelay {
+		server = serverBehindRelay
+	}
 	return &dhcp.Lease{
-		HardwareAddr: w.NIC.MAC, Addr: w.Subnet.OnLink(w.NIC.Addr), Gateway: w.Subnet.Router(), Server: w.Subnet.Host(oracle.ServerHost).Addr,
+		HardwareAddr: w.NIC.MAC, Addr: w.Subnet.OnLink(w.NIC.Addr), Gateway: w.Subnet.Router(), Server: server,
 		Acquired: now, Renew: now.Add(period / 2), Rebind: now.Add(period / 8 * 7), Expires: now.Add(period),
 	}
 }

@@ -61,7 +61,9 @@ func TestRareSites(t *testing.T) {
 		"only a neighbor's requests show an outage":       68,
 	} {
 		t.Run(name, func(t *testing.T) {
-			simulateSeed(t, seed, failoverNoise, func(s *simulation) { s.testSite(oracle.Generate(s.seed, simTraits), tally) })
+			site := oracle.Generate(seed, simTraits)
+			site.Settings = oracle.Settings{}
+			simulateSeed(t, seed, failoverNoise, func(s *simulation) { s.testSite(site, tally) })
 		})
 	}
 	tally.Require(t, map[oracle.Fault]oracle.Score{oracle.BindingsLost: {Seen: 4}})
@@ -75,6 +77,7 @@ func (s *simulation) testSite(site oracle.Site, tally *oracle.Tally) {
 	s.log.Info(string(b.site.Fault))
 	undo := simFaults[b.site.Fault](b)
 	trial.CheckFault()
+	trial.CheckLasting()
 	s.log.Info("the fault ends")
 	undo()
 	trial.CheckRepaired()

@@ -51,6 +51,7 @@ type simulation struct {
 	stateDir   string
 	datapath   *simDatapath
 	daemon     *Server
+	frameCap   int // The next daemon has this --max-frame-rate.
 	stopDaemon func()
 	workloads  []*simWorkload
 }

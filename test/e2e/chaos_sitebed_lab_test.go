@@ -31,7 +31,8 @@ type labBed struct {
 type podNetwork struct{ pod, network string }
 
 func buildSite(t *testing.T, s oracle.Site) *labBed {
-	o := site.Options{NodeArgs: metricsArgs, Lab: lab.Options{Nodes: s.Workloads[len(s.Workloads)-1].Node + 1}}
+	o := site.Options{Lab: lab.Options{Nodes: s.Workloads[len(s.Workloads)-1].Node + 1}}
+	o.NodeArgs = append([]string{fmt.Sprint("--max-frame-rate=", s.Settings.FrameCap)}, metricsArgs...)
 	if s.Family != oracle.IPv6 {
 		o.Lab.DNSMasqArgs = scopeArgs(s, 0)
 		o.ControllerArgs = []string{"--static-ranges", siteGrants(s)}
@@ -43,6 +44,9 @@ func buildSite(t *testing.T, s oracle.Site) *labBed {
 	b.prioritizeOVS()
 	for _, subnet := range s.Subnets {
 		b.addSubnet(subnet)
+	}
+	if s.Settings.HasRelay {
+		b.moveServerBehindRelay()
 	}
 	switch s.Family {
 	case oracle.DualStack:
@@ -56,8 +60,20 @@ func buildSite(t *testing.T, s oracle.Site) *labBed {
 	return b
 }
 
+// moveServerBehindRelay makes the server's host the relay. The gateway passes renewals on to it.
+func (b *labBed) moveServerBehindRelay() {
+	relay, err := b.Lab.StartRelay(b.t.Context())
+	b.must(err)
+	_, err = relay.StartDnsmasq(b.t.Context(), scopeArgs(b.site, 0)...)
+	b.must(err)
+	b.runScript(gatewayNetns(b.site.Subnets[0]), "sysctl -qw net.ipv4.ip_forward=1; ip route add %s via %s", relay.Subnet, b.Lab.Phys.Gateway)
+}
+
 // scopeArgs returns dnsmasq's arguments for the subnets of a VLAN. The leases that nobody uses end during the test.
 func scopeArgs(s oracle.Site, vlan int) (args []string) {
+	if s.Settings.OnlyReserved {
+		args = []string{"--dhcp-ignore=tag:!known"}
+	}
 	for i, subnet := range s.Subnets {
 		if subnet.VLAN != vlan {
 			continue

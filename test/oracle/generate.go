@@ -46,9 +46,16 @@ func Generate(seed uint64, traits Traits) Site {
 		s.Fault = traits.Faults[seed%uint64(len(traits.Faults))]
 		s.Victim = pick(random, s.Workloads)
 		if s.canHaveFault() {
+			s.Settings = s.generateSettings(random)
 			return s
 		}
 	}
+}
+
+func (s Site) generateSettings(random *rand.Rand) Settings {
+	hasDHCP := s.Family != IPv6
+	canRelay := hasDHCP && len(s.Subnets) == 1 && s.Subnets[0].IsRouted() // The lab's relay serves one subnet.
+	return Settings{FrameCap: pick(random, []int{0, 12}), HasRelay: canRelay && random.IntN(2) == 0, OnlyReserved: hasDHCP && random.IntN(2) == 0}
 }
 
 func pick[T any](random *rand.Rand, from []T) T { return from[random.IntN(len(from))] }

@@ -28,12 +28,21 @@ type Site struct {
 	AnswersUnicast bool
 	// IsQuiet says that no client talks to the workloads before the fault.
 	IsQuiet   bool
+	Settings  Settings
 	Subnets   []Subnet
 	Workloads []Workload
 
 	Fault Fault
 	// Victim is the workload whose MAC address or gateway a fault singles out. It has traffic, and is on node 0.
 	Victim Workload
+}
+
+// Settings are those that the manual recommends to some sites.
+type Settings struct {
+	// FrameCap is the value of --max-frame-rate.
+	FrameCap int
+	// HasRelay says that the DHCP server is beyond the gateway, and OnlyReserved that it ignores clients without a reservation.
+	HasRelay, OnlyReserved bool
 }
 
 // Family names the IP families of a network.
@@ -173,7 +182,7 @@ func (w Workload) Station() (Host, bool) {
 
 func (s Site) String() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s, suppression: %t, quiet: %t", s.Family, s.Suppresses, s.IsQuiet)
+	fmt.Fprintf(&b, "%s, suppression: %t, quiet: %t, %+v", s.Family, s.Suppresses, s.IsQuiet, s.Settings)
 	for _, subnet := range s.Subnets {
 		fmt.Fprintf(&b, "; %s with %s:", subnet.Prefix, subnet.Gateway)
 		for _, w := range s.Workloads {

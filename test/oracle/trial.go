@@ -125,6 +125,22 @@ func (t *Trial) CheckFault() {
 	t.Count("status", found)
 }
 
+// CheckLasting checks that no outage vanishes while the fault lasts, although the clients have given up.
+func (t *Trial) CheckLasting() {
+	t.T.Helper()
+	before := t.Bed.Status()
+	for began := time.Now(); time.Since(began) < settleTime; {
+		time.Sleep(pause)
+		now := t.Bed.Status()
+		t.rejectUntruths("after the clients have given up", now)
+		for _, name := range t.harmed {
+			if slices.ContainsFunc(before[name], isOutage) && !slices.ContainsFunc(now[name], isOutage) {
+				t.T.Fatalf("the outage of %s has vanished during the fault: %s\nsite: %s", name, before[name][0].Message(), t.Site)
+			}
+		}
+	}
+}
+
 // CheckRepaired waits until all traffic passes, and no alarm is left.
 func (t *Trial) CheckRepaired() {
 	t.T.Helper()

@@ -29,6 +29,7 @@ type DHCPServer struct {
 	acks      map[string][]time.Time
 	expires   map[string]time.Time
 	ignored   string
+	lacksPool bool
 	scopes    []scope
 	// remoteAddr is the server identifier of a server that pretends to be behind a relay, or the zero Addr.
 	remoteAddr netip.Addr
@@ -70,6 +71,9 @@ func (s *DHCPServer) Reserve(client net.HardwareAddr, addr netip.Addr) {
 	s.segment.locked(func() { s.reserved[client.String()] = addr })
 }
 
+// RemovePool makes the server ignore the clients without a reservation.
+func (s *DHCPServer) RemovePool() { s.segment.locked(func() { s.lacksPool = true }) }
+
 // Ignore sets the one client that gets no answers, or nil for none.
 func (s *DHCPServer) Ignore(client net.HardwareAddr) {
 	s.segment.locked(func() { s.ignored = client.String() })
@@ -84,7 +88,7 @@ func (s *DHCPServer) identifierFor(client net.HardwareAddr) netip.Addr {
 
 func (s *DHCPServer) answer(request *dhcpv4.DHCPv4) {
 	client := request.ClientHWAddr.String()
-	if client == s.ignored {
+	if client == s.ignored || s.lacksPool && !s.reserved[client].IsValid() {
 		return
 	}
 	if !s.reserved[client].IsValid() {
