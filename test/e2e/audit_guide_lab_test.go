@@ -29,7 +29,7 @@ func TestImportGuide(t *testing.T) {
 	w := newKubeWorld(t, site.Options{Form: string(installation.InPlace)})
 	manifests := w.yamlBlocksOf(page)
 	var nad struct{ Spec struct{ Config string } }
-	w.must(yaml.Unmarshal([]byte(strings.Replace(manifests[0], `"ovn-dhcp"`, `"ovn-k8s-cni-overlay"`, 1)), &nad))
+	w.must(yaml.Unmarshal([]byte(manifests[0]), &nad))
 	w.lan = site.Network{Namespace: "default", Name: "servers"}
 	w.must(json.Unmarshal([]byte(nad.Spec.Config), &w.lan.Config))
 	w.must(w.PutNetwork(w.lan))
@@ -42,11 +42,14 @@ func TestImportGuide(t *testing.T) {
 	}
 	pings, _ := w.startPingRounds(addrs)
 	w.waitForAuditInManual(manual.Output{Page: page, Command: "kubectl ovn-dhcp audit", Await: []string{"10.1.192.20", "10.1.192.21", "NetworkGrants: 1"}})
-	w.waitForAuditInManual(manual.Output{Page: page, Command: "kubectl ovn-dhcp audit -o yaml", Await: []string{"10.1.192.20-10.1.192.21"}})
+	w.waitForAuditInManual(manual.Output{Page: page, Command: "kubectl ovn-dhcp audit --gateway 10.1.192.1 -o yaml", Await: []string{"gateway: 10.1.192.1", "10.1.192.20-10.1.192.21"}})
 	w.waitForAdminReport([]string{"status"}, "audit:not-ready -")
 	w.waitForAdminReport([]string{"status", "--problems"}, "No attachments")
 	w.waitForAdminReport(append([]string{"trace", "vm/db"}, w.socketArgs(0)...), "with Enforce: port security drops the frames from 10.1.192.20", "allow adoption")
 
+	if out, err := w.auditCommand("-o", "yaml").CombinedOutput(); !strings.Contains(string(out), "Warning: no gateway is known in 10.1.192.0/24") {
+		t.Errorf("without --gateway, audit ends with %v, and prints:\n%s", err, out)
+	}
 	proposed := w.runAudit("-o", "yaml")
 	w.applyGrant(proposed)
 	for _, pod := range pods {
@@ -63,6 +66,7 @@ func TestImportGuide(t *testing.T) {
 	pings.assertNoLoss("with Enforce")
 	w.applyGrant(strings.Replace(proposed, "    subnet:", "    gateway: 10.1.192.1\n    subnet:", 1))
 	w.waitForAdminReport(append([]string{"trace", "vm/db"}, w.socketArgs(0)...), "gateway answers the node")
+	w.waitForAdminReport([]string{"status", "-o", "json"}, `"10.1.192.1"`)
 	w.applyGrant(manifests[2])
 	pings.assertNoLoss("with the whole range")
 }

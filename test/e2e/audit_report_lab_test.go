@@ -6,17 +6,22 @@
 package e2e
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/http/httputil"
 	"net/netip"
 	"net/url"
+	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -29,6 +34,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/audit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/auditrules"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/manual"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
@@ -80,7 +86,7 @@ func testAuditReport(t *testing.T, guests int) {
 	manual.Shows(t, manual.Output{Page: auditGuide, Command: "kubectl ovn-dhcp audit", Await: []string{"Enforce: 1 of 5"}}, func() string {
 		return longGaps.ReplaceAllString(w.runAudit(), "")
 	})
-	f.assertNodesAreAskedOnce()
+	f.assertPortsAreCheckedOnce()
 
 	var all []netip.Addr
 	for _, addrs := range f.addrs {
@@ -264,29 +270,46 @@ func (f *auditedFleet) waitForExpected() (report auditrules.AuditReport) {
 	return report
 }
 
-// assertNodesAreAskedOnce puts a proxy that counts in front of each node daemon.
-func (f *auditedFleet) assertNodesAreAskedOnce() {
-	questions := make([]atomic.Int32, len(f.Lab.Nodes))
+// assertPortsAreCheckedOnce puts a proxy that counts in front of each node daemon.
+func (f *auditedFleet) assertPortsAreCheckedOnce() {
+	var questions atomic.Int32
+	var checked sync.Map
+	notePorts := func(r *http.Response) error {
+		var body bytes.Buffer
+		var answer evidence.Node
+		defer r.Body.Close()
+		_, err := body.ReadFrom(r.Body)
+		err = errors.Join(err, json.Unmarshal(body.Bytes(), &answer))
+		r.Body = io.NopCloser(&body)
+		for _, port := range answer.Audit {
+			if _, isRepeated := checked.LoadOrStore(port.Pod, true); isRepeated {
+				f.t.Errorf("pod %s was checked twice", port.Pod)
+			}
+		}
+		return err
+	}
 	sockets := f.auditSockets(func(node int) string {
 		listener, err := net.Listen("unix", f.t.TempDir()+"/s")
 		f.must(err)
 		proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: "daemon"})
 		proxy.Transport = &http.Transport{DisableKeepAlives: true, DialContext: func(context.Context, string, string) (net.Conn, error) {
-			questions[node].Add(1)
+			questions.Add(1)
 			return net.Dial("unix", f.CNISocket(node))
 		}}
+		proxy.ModifyResponse = notePorts
 		go http.Serve(listener, proxy)
 		f.t.Cleanup(func() { _ = listener.Close() })
 		return listener.Addr().String()
 	})
-	f.runAudit(append(sockets, "vm/web")...) // It has no findings, so that no node is asked.
+	f.runAudit(append(sockets, "vm/web")...)
+	if questions.Load() > 0 {
+		f.t.Error("a node was asked about a VM without findings")
+	}
 	began := time.Now()
 	f.runAudit(append(sockets, "-A")...)
 	f.t.Logf("audit -A took %.1f s", time.Since(began).Seconds())
-	for node := range questions {
-		if got := questions[node].Load(); got != 1 {
-			f.t.Errorf("node %d was asked %d times", node, got)
-		}
+	if questions.Load() == 0 {
+		f.t.Error("no node was asked")
 	}
 }
 
@@ -299,16 +322,21 @@ func (w *world) auditSockets(socketOf func(node int) string) []string {
 	return []string{"--node-socket", strings.Join(sockets, ","), "--controller-socket", w.ControllerSocketFor(0, 0)}
 }
 
-// runAudit returns the standard output of the audit command. It repeats the command while a daemon is starting or busy.
-func (w kubeWorld) runAudit(args ...string) string {
+func (w kubeWorld) auditCommand(args ...string) *exec.Cmd {
 	w.t.Helper()
 	admin, err := w.api.Kubeconfig("admin", "system:masters")
 	w.must(err)
 	args = slices.Concat([]string{"audit", "--kubeconfig", admin}, w.auditSockets(w.CNISocket), args)
+	return w.Lab.Nodes[0].Command(w.t.Context(), w.plainProduct(), args...)
+}
+
+// runAudit returns the standard output of the audit command. It repeats the command while a daemon is starting or busy.
+func (w kubeWorld) runAudit(args ...string) string {
+	w.t.Helper()
 	var out []byte
-	poll.Eventually(w.t, func() error {
+	poll.Eventually(w.t, func() (err error) {
 		var stderr strings.Builder
-		cmd := w.Lab.Nodes[0].Command(w.t.Context(), w.plainProduct(), args...)
+		cmd := w.auditCommand(args...)
 		cmd.Stderr = &stderr
 		if out, err = cmd.Output(); err != nil {
 			return fmt.Errorf("%v: %w: %s", args, err, &stderr)

@@ -196,7 +196,7 @@ func (t Text) gapLines(w auditrules.AuditedWorkload) (lines []string) {
 		cause := cmp.Or(causes[gap.Cause], string(gap.Cause))
 		switch {
 		case gap.To.IsZero():
-			lines = append(lines, fmt.Sprintf("for up to %s, until Now: %s", duration.HumanDuration(max(0, t.Now.Sub(gap.From))), cause))
+			lines = append(lines, fmt.Sprintf("for up to %s, until now: %s", duration.HumanDuration(max(0, t.Now.Sub(gap.From))), cause))
 		case gap.Length() >= time.Minute:
 			lines = append(lines, fmt.Sprintf("for up to %s, until %s: %s", duration.HumanDuration(gap.Length()), t.ago(gap.To), cause))
 		}
@@ -234,20 +234,53 @@ func (t Text) summary() string {
 
 // BesideGrants returns what a user must know who sees only the grants.
 func (t Text) BesideGrants() (text string) {
+	text = "Check that each address is the workload's own, and outside of the DHCP pool.\n"
 	if len(t.Grants) == 0 {
 		text = "There is no grant to propose.\n"
 	}
-	left := 0
-	for _, w := range t.Workloads {
-		if w.Needs != "" && w.Needs != auditrules.NeedsGrant && w.Needs != auditrules.NeedsUnknown {
-			left++
-		}
-	}
+	left := t.count(func(w auditrules.AuditedWorkload) bool {
+		return w.Needs != "" && w.Needs != auditrules.NeedsGrant && w.Needs != auditrules.NeedsUnknown
+	})
 	if left > 0 {
-		text += fmt.Sprintf("A grant is not enough for %d of %d interfaces. To see why, leave out -o yaml.\n", left, len(t.Workloads))
+		text += fmt.Sprintf("A grant is not enough for %d of %d interfaces. To see why, leave out -o.\n", left, len(t.Workloads))
+	}
+	if unseen := t.count(func(w auditrules.AuditedWorkload) bool { return w.Needs == "" && w.State != assess.AuditReady }); unseen > 0 {
+		text += fmt.Sprintf("It is not known yet what %d of %d interfaces use. To see which, leave out -o.\n", unseen, len(t.Workloads))
 	}
 	if t.OmitsPrivileges {
 		text += omittedPrivileges
 	}
 	return text
+}
+
+func (t Text) count(matches func(auditrules.AuditedWorkload) bool) int {
+	return len(t.Workloads) - len(slices.DeleteFunc(slices.Clone(t.Workloads), matches))
+}
+
+// Warnings names the risks of the grants, and the subnets for which they have no gateway.
+func (t Text) Warnings() (warnings []string) {
+	for _, grant := range t.Grants {
+		if grant.Risk != "" {
+			warnings = append(warnings, "if you apply the proposed grants, "+grant.Risk)
+		}
+		for _, subnet := range grant.WithoutGateway {
+			warnings = append(warnings, "no gateway is known in "+subnet+", so the nodes can miss an outage there; if it has one, add --gateway ADDRESS")
+		}
+	}
+	slices.Sort(warnings)
+	return slices.Compact(warnings)
+}
+
+// Err returns an error if something was not checked.
+func (t Text) Err() error {
+	unknown := t.count(func(w auditrules.AuditedWorkload) bool { return w.Needs == auditrules.NeedsUnknown })
+	for _, w := range t.Workloads {
+		for _, f := range w.WouldDrop {
+			if f.Needs == auditrules.NeedsUnknown {
+				return fmt.Errorf("grants may be missing for %d of %d interfaces, such as that of %s in namespace %s: %s",
+					unknown, len(t.Workloads), plaintext.Line(w.Name), w.Namespace, plaintext.Line(f.Why))
+			}
+		}
+	}
+	return nil
 }

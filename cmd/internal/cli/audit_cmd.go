@@ -6,9 +6,11 @@ package cli
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -16,6 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/internal/auditview"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/internal/lookup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/auditrules"
 )
 
@@ -25,6 +28,7 @@ type auditCommand struct {
 	source        *sourceFlags
 	allNamespaces bool
 	selector      string
+	gateways      []string
 	output        outputFormat
 	// workload is the pod or VM that the arguments name, or "".
 	workload string
@@ -33,13 +37,14 @@ type auditCommand struct {
 func newAudit(program string, source *sourceFlags) *cobra.Command {
 	c := &auditCommand{source: source}
 	cmd := &cobra.Command{
-		Use:   "audit [pod/NAME | vm/NAME]",
+		Use:   "audit [pod/NAME | vm/NAME | ADDRESS]",
 		Short: "Show what workloads in audit mode need before you enforce port security",
 		Long: `List the workloads in audit mode, for how long they were watched, and what Enforce would have dropped.
 With -o yaml, print the NetworkGrants that allow it. They have no role, and no address that another
 host is known to have. Review them all the same, because a guest chooses what it sends.
 
-Checking the addresses needs the same permissions as trace. The exit status is 1 if a daemon could not be asked.`,
+Checking the addresses needs the same permissions as trace, and takes each node about a second per address.
+The exit status is 1 if an address could not be checked.`,
 		Example: examples(program, `
 # Show the findings of all namespaces
 $ audit -A
@@ -59,6 +64,7 @@ $ audit -n shop -o yaml > grants.yaml`),
 	flags.StringVarP(&c.selector, "selector", "l", "", "List only pods that match this label `selector`, such as app=web")
 	flags.StringVar(&c.network, "network", "", "List only attachments to the NetworkAttachmentDefinition `[NAMESPACE/]NAME`")
 	flags.BoolVar(&c.facts.WithPrivileges, "privileges", false, "Also propose routed prefixes, virtual MAC addresses and stations, whose owner no probe can show")
+	flags.StringSliceVar(&c.gateways, "gateway", nil, "Name this IPv4 `address` as the gateway in the grants for its subnet; separate several with commas (default: that of other grants or of a lease)")
 	source.addDaemonNamespace(cmd, "the daemons' pods")
 	flags.Var((*socketList)(&c.daemons.nodeSocket), "node-socket", "Query the node daemon on this Unix `socket` instead of through the API server; separate several with commas")
 	flags.StringVar(&c.daemons.controllerSocket, "controller-socket", "", "Query the controller on this Unix `socket` instead of through the API server")
@@ -71,24 +77,40 @@ func (c *auditCommand) run(ctx context.Context, args []string) error {
 	if err := c.output.check(); err != nil {
 		return err
 	}
+	if err := c.parseGateways(); err != nil {
+		return err
+	}
 	if err := c.chooseWorkloads(ctx, args); err != nil {
 		return err
 	}
-	if err := c.collect(ctx); err != nil {
+	err := c.collect(ctx)
+	if ctx.Err() != nil {
+		return errors.New("interrupted before the check was complete") // Main would take context.Canceled for success.
+	}
+	if err != nil {
 		return err
 	}
-	if err := c.print(auditrules.Audit(c.facts)); err != nil {
+	text := auditview.Text{AuditReport: auditrules.Audit(c.facts), Now: c.facts.Now, Width: outputWidth(), ShowsNamespaces: c.namespace == ""}
+	if err := c.print(text); err != nil {
 		return err
 	}
 	if len(c.facts.Records) == 0 {
 		printWarnings(statusOptions{namespace: c.namespace, network: c.network}.missingObjects(ctx, c.from))
 	}
-	printWarnings(c.warnings)
-	if len(c.failures) == 0 {
-		return nil
+	printWarnings(slices.Concat(text.Warnings(), c.warnings))
+	return text.Err()
+}
+
+func (c *auditCommand) parseGateways() error {
+	for _, text := range c.gateways {
+		typed, err := lookup.ParseAddress(text)
+		gateway := typed.IP
+		if err != nil || !gateway.Is4() || !gateway.IsGlobalUnicast() {
+			return fmt.Errorf("flag --gateway: %q: must be the IPv4 address of a host", text)
+		}
+		c.facts.Gateways = append(c.facts.Gateways, gateway)
 	}
-	printWarnings(c.failures[1:])
-	return fmt.Errorf("grants may be missing: %s", c.failures[0])
+	return nil
 }
 
 // chooseWorkloads opens the source of the objects, and applies the arguments and flags that select pods.
@@ -106,8 +128,6 @@ func (c *auditCommand) chooseWorkloads(ctx context.Context, args []string) error
 	}
 	if c.daemons.api == nil {
 		c.daemons.controllerSocket = cmp.Or(c.daemons.controllerSocket, controllerSocket)
-	} else {
-		c.daemons.api.PodSelector = selector.String()
 	}
 	if !c.allNamespaces {
 		c.namespace = c.source.namespace(c.daemons.api)
@@ -116,28 +136,34 @@ func (c *auditCommand) chooseWorkloads(ctx context.Context, args []string) error
 		c.selects = func(pod *corev1.Pod) bool { return selector.Matches(labels.Set(pod.Labels)) }
 		return nil
 	}
-	only, err := parseResource(args)
+	only, err := parseResourceOrAddress(args)
+	if err != nil {
+		return err
+	}
+	only, c.network, err = c.source.resolve(ctx, c.from, only, c.network)
 	if err != nil {
 		return err
 	}
 	c.workload = only.kind + "/" + only.name
-	c.namespace = cmp.Or(only.namespace, c.namespace, "default")
+	c.namespace = only.namespace
 	c.selects = func(pod *corev1.Pod) bool { return resourceName(only.kind, pod) == only.name }
 	_, err = find(ctx, c.from, only.kind, c.namespace, only.name)
 	return err
 }
 
-func (c *auditCommand) print(report auditrules.AuditReport) error {
-	text := auditview.Text{AuditReport: report, Now: c.facts.Now, Width: outputWidth(), ShowsNamespaces: c.namespace == ""}
+func (c *auditCommand) print(text auditview.Text) error {
+	if len(text.Workloads) == 0 {
+		printLine(os.Stderr, "No workload in audit mode was found in %s%s.", namespaceScope(c.namespace), c.filterClause())
+	} else if c.output.isDocument() {
+		fmt.Fprint(os.Stderr, text.BesideGrants())
+	}
 	switch {
 	case c.output == formatJSON:
-		return c.output.print(report)
-	case len(report.Workloads) == 0:
-		printLine(os.Stderr, "No workload in audit mode was found in %s%s.", namespaceScope(c.namespace), c.filterClause())
-		return nil
+		return c.output.print(text.AuditReport)
 	case c.output == formatYAML:
-		fmt.Fprint(os.Stderr, text.BesideGrants())
-		return printProposedGrants(os.Stdout, report.Grants)
+		return printProposedGrants(os.Stdout, text.Grants)
+	case len(text.Workloads) == 0:
+		return nil
 	}
 	_, err := fmt.Fprint(os.Stdout, text.Whole())
 	return err
@@ -166,10 +192,7 @@ func printProposedGrants(w io.Writer, grants []auditrules.AuditGrant) error {
 		if err != nil {
 			return err
 		}
-		b.WriteString("---\n# Check that each address is the workload's own, and outside of the DHCP pool.\n")
-		if grant.LacksGateway {
-			printLine(&b, `# If the subnet has a gateway, add it to each IPv4 range as "gateway", so that the nodes probe it.`)
-		}
+		b.WriteString("---\n")
 		for _, user := range grant.For {
 			printLine(&b, "# %s", user)
 		}

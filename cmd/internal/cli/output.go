@@ -45,6 +45,7 @@ func (f outputFormat) print(result any) error {
 		return err
 	}
 	_, err = os.Stdout.Write(document)
+	printWarnings(gapsIn(result))
 	return err
 }
 

@@ -40,15 +40,20 @@ func checkPreflightOptions(o preflight.Options) error {
 
 // printPreflight returns an error if the report has no command.
 func printPreflight(report preflight.Report, output string) error {
+	if output != "" {
+		for _, f := range report.Unknown {
+			printLine(os.Stderr, "Could not find out: %s: %s", f.Subject, f.Text)
+		}
+		for _, todo := range report.ToDo {
+			fmt.Fprintln(os.Stderr, todo)
+		}
+	}
 	switch output {
 	case "json":
 		if err := printJSON(report); err != nil {
 			return err
 		}
 	case "command":
-		for _, todo := range report.ToDo {
-			fmt.Fprintln(os.Stderr, todo)
-		}
 		fmt.Println(report.Command)
 	default:
 		fmt.Print(report.Text())

@@ -47,7 +47,7 @@ func addressIn(reason string, s audit.Sample) netip.Addr {
 func AuditedAddresses(p evidence.AuditedPort, findings map[string]audit.Finding) []netip.Addr {
 	var drops []evidence.Drop
 	for reason, f := range findings {
-		if f.Incomplete {
+		if f.Incomplete || !droprules.DropReason(reason).IsKnown() {
 			continue
 		}
 		for _, s := range f.Samples {
@@ -61,6 +61,10 @@ func AuditedAddresses(p evidence.AuditedPort, findings map[string]audit.Finding)
 type AuditFacts struct {
 	Now     time.Time
 	Records []assess.Record
+	// Others are the attachments in audit mode that the user has not chosen. They may have used the same addresses.
+	Others []assess.Record
+	// Gateways are those that the user has named.
+	Gateways []netip.Addr
 	// Daemons is nil if nothing is known about their pods.
 	Daemons *assess.Daemons
 	Nodes   []*corev1.Node
@@ -140,6 +144,9 @@ func (f AuditFacts) nics() (nics []auditedNIC) {
 			s.drop = new(droprules.NewCase(dropOf(*nic.port, s.reason, s.Sample), evidence.Evidence{Subject: r.Pod, Node: &evidence.Node{Holders: nic.port.Holders}}))
 			s.drop.Owners.IsCutOff = slices.ContainsFunc(assess.Recorded(r), assess.CutsOff)
 			s.drop.Owners.OfNodes = ofNodes
+			for _, gateway := range f.Gateways {
+				s.drop.Owners.Reserve("the gateway", propose.HostPrefix(gateway))
+			}
 			s.request = s.drop.Request()
 			if s.request != nil && len(reviews) > 0 {
 				s.drop.Review = reviews[0]
@@ -153,12 +160,16 @@ func (f AuditFacts) nics() (nics []auditedNIC) {
 
 func (f AuditFacts) portOf(r assess.Record) *evidence.AuditedPort {
 	ports := f.Ports[r.Pod.Spec.NodeName]
-	for i := range ports {
-		if p := &ports[i]; p.Pod == r.Pod.Name && p.Namespace == r.Pod.Namespace && p.NADKey == r.NADKey {
-			return p
-		}
+	if i := indexOfPort(ports, r.Pod.Namespace, r.Pod.Name, r.NADKey); i >= 0 {
+		return &ports[i]
 	}
 	return nil
+}
+
+func indexOfPort(ports []evidence.AuditedPort, namespace, pod, nadKey string) int {
+	return slices.IndexFunc(ports, func(p evidence.AuditedPort) bool {
+		return p.Pod == pod && p.Namespace == namespace && p.NADKey == nadKey
+	})
 }
 
 func sendersIn(report *audit.Report) (senders []auditedSender) {

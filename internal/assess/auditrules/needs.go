@@ -29,7 +29,7 @@ const (
 	NeedsAuditMode AuditNeed = "audit-mode"
 	// NeedsReview means that nothing is proposed, because the address may be another's, or a setting is wrong or unknown.
 	NeedsReview AuditNeed = "review"
-	// NeedsUnknown means that the command has no answer from a daemon.
+	// NeedsUnknown means that a check could not be made, so that a grant may be missing.
 	NeedsUnknown AuditNeed = "unknown"
 )
 
@@ -49,26 +49,30 @@ func toReview(format string, args ...any) auditVerdict {
 	return auditVerdict{need: NeedsReview, why: fmt.Sprintf(format, args...)}
 }
 
+func unchecked(format string, args ...any) auditVerdict {
+	return auditVerdict{need: NeedsUnknown, why: "not checked, because " + fmt.Sprintf(format, args...)}
+}
+
 // asTraced returns a verdict in the words of trace, with its first remedy, which is the least disruptive.
 func asTraced(need AuditNeed, c *droprules.Case) auditVerdict {
 	e := c.Explain()
 	return auditVerdict{need: need, why: fmt.Sprintf("with Enforce, %s; to avoid that, %s", e.Cause, e.Remedies[0].Text)}
 }
 
-// judge returns what one sender needs. rival names a workload of another namespace that claims the same address, or is "".
-func (nic auditedNIC) judge(s auditedSender, rival string) auditVerdict {
+// judge returns what one sender needs.
+func (nic auditedNIC) judge(s auditedSender, claims addressClaims) auditVerdict {
 	c := s.drop
 	switch {
 	case s.isIncomplete:
 		return auditVerdict{need: NeedsAuditMode, why: "it has used more addresses than the node records; " + droprules.GrantUnknownPrefix}
 	case s.First.IsZero():
-		return toReview("an older daemon has reported this without details; use trace")
+		return unchecked("an older daemon has reported this without details; use trace")
 	case !nic.isNodeAsked:
-		return auditVerdict{need: NeedsUnknown, why: "not checked, because no node was asked"}
+		return unchecked("no node was asked")
 	case !nic.hasNodeAnswered:
-		return auditVerdict{need: NeedsUnknown, why: "not checked, because this command could not ask node " + nic.Pod.Spec.NodeName}
+		return unchecked("this command could not ask node %s", nic.Pod.Spec.NodeName)
 	case c == nil:
-		return toReview("not checked, because node %s has not described the port", nic.Pod.Spec.NodeName)
+		return unchecked("node %s has not described the port", nic.Pod.Spec.NodeName)
 	}
 	_, isOwn := c.ExplainOtherInterface()
 	switch {
@@ -77,7 +81,7 @@ func (nic auditedNIC) judge(s auditedSender, rival string) auditVerdict {
 	case c.AdoptionRejection != "":
 		return toReview("%s", c.AdoptionRejection)
 	case len(c.WantedAddrs()) > 0:
-		return nic.judgeAddress(c, rival)
+		return nic.judgeAddress(c, claims)
 	case c.Reason == droprules.DropForeignMAC, c.Reason == droprules.DropUnknownStation:
 		return nic.judgeStation(c)
 	case c.Reason == droprules.DropVirtualMAC:
@@ -88,35 +92,36 @@ func (nic auditedNIC) judge(s auditedSender, rival string) auditVerdict {
 	return asTraced(NeedsAuditMode, c)
 }
 
-// objectionTo says why the address of a sender may be another's. It returns "" if the address is known to be free.
-func objectionTo(c droprules.Case, rival string) string {
+// objectionTo says why the address of a sender may be another's. The verdict has no need if the address is known to be free.
+func (nic auditedNIC) objectionTo(c droprules.Case, claims addressClaims) auditVerdict {
+	rivalry := claims.objectionTo(c)
 	switch owner := c.Owners.OwnerOf(c.Addr); {
 	case c.IsRefused() && c.Owners.ReservedFor(propose.HostPrefix(c.Addr)) == "":
-		return *c.Review.Refusal
+		return toReview("%s", *c.Review.Refusal)
 	case owner != "":
-		return owner
-	case rival != "":
-		return fmt.Sprintf("%s has used %s too", rival, c.Addr)
+		return toReview("%s", owner)
+	case rivalry.need != "":
+		return rivalry
+	case c.Owners.IsCutOff:
+		return unchecked("the workload is cut off from the network; use trace")
 	case len(c.Owners.Free([]netip.Addr{c.Addr})) == 0:
-		return droprules.UncheckedOnSegment
+		return unchecked("node %s could not find out whether another host has the address", nic.Pod.Spec.NodeName)
 	case c.Review.Refusal == nil:
-		return droprules.UncheckedWithController
+		return unchecked("the controller has not reviewed the address")
 	}
-	return ""
+	return auditVerdict{}
 }
 
-func (nic auditedNIC) judgeAddress(c *droprules.Case, rival string) auditVerdict {
+func (nic auditedNIC) judgeAddress(c *droprules.Case, claims addressClaims) auditVerdict {
 	open, isOpen := c.Adoption.RangeOf(c.Addr)
 	subnets := slices.Concat(c.Review.Subnets, c.Subnets)
 	onLink := slices.IndexFunc(subnets, func(subnet netip.Prefix) bool { return subnet.Contains(c.Addr) })
-	objection := objectionTo(*c, rival)
+	objection := nic.objectionTo(*c, claims)
 	switch {
 	case c.Adoption.Grants(c.Addr):
 		return auditVerdict{need: NeedsTraffic} // The node is about to close the finding.
-	case objection == droprules.UncheckedWithController:
-		return auditVerdict{need: NeedsUnknown, why: objection}
-	case objection != "":
-		return toReview("%s", objection)
+	case objection.need != "":
+		return objection
 	case c.OffLink && !c.Claimed && onLink < 0:
 		routed, text := c.RoutedRequest("")
 		return auditVerdict{NeedsAnnotation, text, granttext.Proposal{Privileges: routed, Subnets: subnets}}
@@ -131,7 +136,7 @@ func (nic auditedNIC) judgeAddress(c *droprules.Case, rival string) auditVerdict
 	case onLink < 0:
 		return toReview("%s is in no known subnet of the network; if it belongs there, add its subnet to spec.subnets of the grant for audit mode", c.Addr)
 	}
-	wants := granttext.Proposal{Addrs: []netip.Addr{c.Addr}, Subnets: subnets[onLink : onLink+1]}
+	wants := granttext.Proposal{Addrs: []netip.Addr{c.Addr}, Subnets: subnets[onLink : onLink+1], Routers: gatewaysOf(c)}
 	total := nic.addressesToAdopt(c.Addr.Is6())
 	if !c.IsWatched || total > podnet.MaxAdoptedPerFamily {
 		return auditVerdict{need: NeedsAnnotation, wants: wants}
@@ -139,6 +144,11 @@ func (nic auditedNIC) judgeAddress(c *droprules.Case, rival string) auditVerdict
 	wants.Adoption = true
 	wants.AddressesPerNIC = total
 	return auditVerdict{need: NeedsGrant, wants: wants}
+}
+
+// gatewaysOf returns the gateways that grants name, and then that of the port's lease. No guest's frames count.
+func gatewaysOf(c *droprules.Case) []netip.Addr {
+	return append(slices.Clone(c.Review.Gateways), c.Adoption.Gateway(), c.Gateway)
 }
 
 func (nic auditedNIC) adoptedAddrs(isIPv6 bool) (addrs []netip.Addr) {
@@ -155,15 +165,11 @@ func (nic auditedNIC) addressesToAdopt(isIPv6 bool) int {
 	addrs := nic.adoptedAddrs(isIPv6)
 	for _, s := range nic.senders {
 		c := s.drop
-		if s.claimsAddress() && !c.OffLink && !c.IsRefused() && c.Owners.ReservedFor(propose.HostPrefix(c.Addr)) == "" && !slices.Contains(addrs, c.Addr) {
+		if c != nil && s.isClaim() && !c.OffLink && !c.IsRefused() && c.Owners.ReservedFor(propose.HostPrefix(c.Addr)) == "" && !slices.Contains(addrs, c.Addr) {
 			addrs = append(addrs, c.Addr) // Another host may answer for it, as in a failover pair.
 		}
 	}
 	return len(slices.DeleteFunc(addrs, func(addr netip.Addr) bool { return addr.Is6() != isIPv6 }))
-}
-
-func (s auditedSender) claimsAddress() bool {
-	return s.drop != nil && s.drop.Reason == droprules.DropForeignAddress && s.Claimed && s.Source.IsGlobalUnicast()
 }
 
 // judgeStation is for a further MAC address. Only a DHCP client can be a station.
@@ -185,6 +191,10 @@ func (nic auditedNIC) judgeStation(c *droprules.Case) auditVerdict {
 const protocolDHCP = "DHCP"
 
 func judgeVirtualMAC(c *droprules.Case) auditVerdict {
+	_, knowsGateway := c.Owners.Holders[c.Gateway]
+	if c.Request() != nil && (c.Review.Refusal == nil || c.Gateway.IsValid() && !knowsGateway) {
+		return unchecked("the daemons could not find out whether another host has %s", c.VirtualMAC())
+	}
 	if remedy := c.RemedyForVirtualMAC(); len(remedy.Changes) == 0 {
 		return toReview("%s is a virtual MAC address of VRRP: %s", c.VirtualMAC(), remedy.Text)
 	}

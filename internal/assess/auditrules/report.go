@@ -81,8 +81,10 @@ type AuditedFrames struct {
 type AuditGrant struct {
 	For    []string       `json:"for"`
 	Object map[string]any `json:"object"`
-	// LacksGateway says that the grant has IPv4 ranges, whose gateway a person has to add.
-	LacksGateway bool `json:"-"`
+	// Risk says what power over others the grant gives, or is "".
+	Risk string `json:"risk,omitempty"`
+	// WithoutGateway has the subnets of the IPv4 ranges whose gateway isn't known.
+	WithoutGateway []string `json:"-"`
 }
 
 // wish is a proposal for one sender. user names the workload and what it has used.
@@ -95,7 +97,7 @@ type wish struct {
 func Audit(f AuditFacts) AuditReport {
 	report := AuditReport{Workloads: []AuditedWorkload{}}
 	nics := f.nics()
-	claims := claimsOf(nics)
+	claims := f.claims()
 	annotations := map[*corev1.Pod]map[string]string{}
 	isOmitted := func(w wish) bool { return !f.WithPrivileges && !w.IsEmpty() }
 	var wishes []wish
@@ -114,7 +116,7 @@ func Audit(f AuditFacts) AuditReport {
 	slices.SortStableFunc(report.Workloads, func(a, b AuditedWorkload) int {
 		return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name))
 	})
-	report.Grants = grantsFor(slices.DeleteFunc(wishes, isOmitted))
+	report.Grants = grantsFor(slices.DeleteFunc(wishes, isOmitted), f.Gateways)
 	return report
 }
 
@@ -169,7 +171,7 @@ func (nic auditedNIC) addFindingsTo(w *AuditedWorkload, claims addressClaims) (w
 	var verdicts []auditVerdict
 	needsAll := false
 	for _, s := range nic.senders {
-		v := nic.judge(s, claims.rivalOf(s))
+		v := nic.judge(s, claims)
 		if v.need == NeedsAnnotation {
 			requested.Addrs = append(requested.Addrs, v.wants.Addrs...)
 			requested.Privileges = granttext.SumOf(requested.Privileges, v.wants.Privileges)
@@ -238,36 +240,7 @@ func (s auditedSender) what() string {
 	return s.Protocol
 }
 
-// addressClaims has the workloads that have claimed each address. No probe finds a rival that uses it only at times.
-type addressClaims map[netip.Addr][]*droprules.Case
-
-func claimsOf(nics []auditedNIC) addressClaims {
-	claims := addressClaims{}
-	for _, nic := range nics {
-		for _, s := range nic.senders {
-			if s.claimsAddress() {
-				claims[s.Source] = append(claims[s.Source], s.drop)
-			}
-		}
-	}
-	return claims
-}
-
-// rivalOf names a workload of another namespace that has claimed a sender's address, perhaps on the same segment.
-func (claims addressClaims) rivalOf(s auditedSender) string {
-	if s.drop == nil {
-		return ""
-	}
-	for _, other := range claims[s.drop.Addr] {
-		mayMeet := other.Network == s.drop.Network || !other.IsRouted && !s.drop.IsRouted && other.VLAN == s.drop.VLAN
-		if mayMeet && other.Namespace != s.drop.Namespace {
-			return auditedName(other.Evidence.Subject) + " in namespace " + other.Namespace
-		}
-	}
-	return ""
-}
-
-func grantsFor(wishes []wish) []AuditGrant {
+func grantsFor(wishes []wish, gateways []netip.Addr) []AuditGrant {
 	var proposals []granttext.Proposal
 	for _, w := range wishes {
 		proposals = append(proposals, w.Proposal)
@@ -275,14 +248,16 @@ func grantsFor(wishes []wish) []AuditGrant {
 	grants := []AuditGrant{}
 	for _, merged := range granttext.Merge(proposals) {
 		var users []string
+		merged.Routers = slices.Clone(gateways)
 		for _, w := range wishes {
 			if w.isMetBy(merged) {
 				users = append(users, w.user)
+				merged.Routers = append(merged.Routers, w.Routers...)
 			}
 		}
 		slices.Sort(users)
 		object, _ := merged.Object() // There is no wish with an unknown subnet.
-		grants = append(grants, AuditGrant{For: slices.Compact(users), Object: object, LacksGateway: slices.ContainsFunc(merged.Addrs, netip.Addr.Is4)})
+		grants = append(grants, AuditGrant{For: slices.Compact(users), Object: object, Risk: merged.Risk(), WithoutGateway: merged.SubnetsWithoutGateway()})
 	}
 	return grants
 }

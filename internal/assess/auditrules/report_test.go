@@ -78,9 +78,9 @@ func TestAuditGrantsOnlyWhatIsChecked(t *testing.T) {
 		"gateway":            {func(c *auditCase) { c.port.Gateway = c.sample.Source }, NeedsReview, 0},
 		"outside host":       {func(c *auditCase) { c.port.Holders[c.sample.Source] = "02:00:00:00:00:02" }, NeedsReview, 0},
 		"stopped VM":         {func(c *auditCase) { c.review.Refusal = new("it is adopted") }, NeedsReview, 0},
-		"no probe":           {func(c *auditCase) { c.port.Holders = nil }, NeedsReview, 0},
+		"no probe":           {func(c *auditCase) { c.port.Holders = nil }, NeedsUnknown, 0},
 		"no controller":      {func(c *auditCase) { c.review = evidence.GrantReview{} }, NeedsUnknown, 0},
-		"no node":            {func(c *auditCase) { c.port.Pod = "other" }, NeedsReview, 0},
+		"no node":            {func(c *auditCase) { c.port.Pod = "other" }, NeedsUnknown, 0},
 		"balancer":           {func(c *auditCase) { c.sample.Claimed = false }, NeedsReview, 0},
 		"unknown subnet":     {func(c *auditCase) { c.port.Subnets = nil }, NeedsReview, 0},
 		"too many senders":   {func(c *auditCase) { c.isIncomplete = true }, NeedsAuditMode, 0},
@@ -124,7 +124,7 @@ func TestAuditMergesPrivilegesOfTwoNICs(t *testing.T) {
 	got := Audit(f)
 	const annotation = `{"default/lan":{"routedPrefixes":["198.51.100.7/32"]},"default/lan/1":{"stations":1}}`
 	grants, _ := json.Marshal(got.Grants)
-	if got.Workloads[0].Annotations["ovn-dhcp-ipam/appliance"] != annotation || !strings.Contains(string(grants), `{"routedPrefixes":["198.51.100.7/32"],"stations":1}`) {
+	if got.Workloads[0].Annotations["ovn-dhcp-ipam/appliance"] != annotation || !strings.Contains(string(grants), `{"routedPrefixes":["198.51.100.7/32"],"stations":1}`) || got.Grants[0].Risk == "" {
 		t.Errorf("got %+v", got)
 	}
 }
@@ -214,8 +214,54 @@ func TestAuditBlamesNoUnaskedNode(t *testing.T) {
 }
 
 func TestAuditAsksForGateway(t *testing.T) {
-	if got := Audit(auditFactsOf(newAuditCase("shop"))).Grants[0]; !got.LacksGateway {
+	f := auditFactsOf(newAuditCase("shop"))
+	f.Gateways = []netip.Addr{netip.MustParseAddr("198.51.100.1")}
+	if got := Audit(f).Grants[0]; fmt.Sprint(got.WithoutGateway) != "[192.0.2.0/24]" {
 		t.Errorf("got %+v", got)
+	}
+}
+
+func TestAuditNamesGateway(t *testing.T) {
+	gateways := []netip.Addr{netip.MustParseAddr("198.51.100.1"), netip.MustParseAddr("192.0.2.1")}
+	for source, add := range map[string]func(*AuditFacts){
+		"the flag":      func(f *AuditFacts) { f.Gateways = gateways },
+		"another grant": func(f *AuditFacts) { f.Reviews[0].Gateways = gateways },
+		"a lease":       func(f *AuditFacts) { f.Ports["n1"][0].Gateway = gateways[1] },
+	} {
+		f := auditFactsOf(newAuditCase("shop"))
+		add(&f)
+		if got := Audit(f).Grants[0]; len(got.WithoutGateway) > 0 || !strings.Contains(fmt.Sprint(got.Object), "gateway:192.0.2.1 ") {
+			t.Errorf("from %s: got %+v", source, got)
+		}
+	}
+	c := newAuditCase("shop")
+	f := auditFactsOf(c)
+	f.Gateways = []netip.Addr{c.sample.Source}
+	if got := Audit(f).Grants; len(got) > 0 {
+		t.Errorf("the gateway's own address gets %+v", got)
+	}
+}
+
+func TestAuditSeesUnlistedRival(t *testing.T) {
+	for name, test := range map[string]struct {
+		change func(*evidence.AuditedPort)
+		need   AuditNeed
+	}{
+		"same VLAN":      {func(*evidence.AuditedPort) {}, NeedsReview},
+		"other VLAN":     {func(p *evidence.AuditedPort) { p.VLAN = 7 }, NeedsGrant},
+		"same namespace": {func(p *evidence.AuditedPort) { p.Namespace = "shop" }, NeedsGrant},
+		"unknown VLAN":   {func(p *evidence.AuditedPort) { p.Pod = "other" }, NeedsUnknown},
+	} {
+		rival := newAuditCase("bank")
+		rival.port.Network = "vault"
+		rival.port.NADKey = "bank/vault"
+		test.change(&rival.port)
+		f := auditFactsOf(newAuditCase("shop"), rival)
+		f.Records, f.Others = f.Records[:1], f.Records[1:]
+		_, open := f.Questions(1)
+		if got := Audit(f).Workloads; len(got) != 1 || got[0].Needs != test.need || (open > 0) != (test.need == NeedsUnknown) {
+			t.Errorf("%s: got %+v and %d open questions, want %s", name, got, open, test.need)
+		}
 	}
 }
 

@@ -32,6 +32,8 @@ type Proposal struct {
 	AuditedLabels map[string]string `json:"auditedLabels,omitempty"`
 	// Subnets are the known subnets of the network.
 	Subnets []netip.Prefix `json:"subnets,omitempty"`
+	// Routers are the known gateways of the network. Each range names the first one in its subnet.
+	Routers []netip.Addr `json:"-"`
 }
 
 // These stand for values that aren't known. The API server rejects them.
@@ -77,7 +79,7 @@ func (p Proposal) spec() v1alpha1.NetworkGrantSpec {
 func (p Proposal) ranges() (ranges []v1alpha1.AddressRange) {
 	for _, span := range addrspan.Of(p.Addrs) {
 		subnet := p.subnet(func(subnet netip.Prefix) bool { return subnet.Contains(span.First) && subnet.Contains(span.Last) })
-		ranges = append(ranges, v1alpha1.AddressRange{Addresses: span.String(), Subnet: subnet})
+		ranges = append(ranges, v1alpha1.AddressRange{Addresses: span.String(), Subnet: subnet, Gateway: p.routerIn(subnet)})
 	}
 	for _, gateway := range p.Gateways {
 		address := unknownGateway
@@ -88,6 +90,25 @@ func (p Proposal) ranges() (ranges []v1alpha1.AddressRange) {
 		ranges = append(ranges, v1alpha1.AddressRange{Addresses: address, Subnet: subnet, Gateway: address})
 	}
 	return ranges
+}
+
+// routerIn returns the gateway of an IPv4 subnet, or "".
+func (p Proposal) routerIn(subnet v1alpha1.Subnet) string {
+	prefix, _ := netip.ParsePrefix(string(subnet)) // A placeholder contains no address.
+	if i := slices.IndexFunc(p.Routers, prefix.Contains); i >= 0 && prefix.Addr().Is4() {
+		return p.Routers[i].String()
+	}
+	return ""
+}
+
+// SubnetsWithoutGateway returns the subnet of each IPv4 range that names no gateway.
+func (p Proposal) SubnetsWithoutGateway() (subnets []string) {
+	for _, r := range p.ranges() {
+		if r.Gateway == "" && !strings.Contains(r.Addresses, ":") {
+			subnets = append(subnets, string(r.Subnet))
+		}
+	}
+	return subnets
 }
 
 // WrittenPrivileges returns the privileges as a grant and a pod's annotation have them, or nil for none.
