@@ -52,7 +52,7 @@ func lookAtAddress(a *attachment) Result {
 		return a.withoutAddress("check that the guest runs a DHCP client; its port stays open until its address is confirmed (docs/guides/virtual-machines.md)", "%s is leased for the guest, but the guest was not yet seen to use it", a.entry.Leased().Addr())
 	case a.Node != nil && a.Node.Address.IsValid() && !slices.Contains(a.entry.AllAddrs(), a.Node.Address):
 		return warning(podevent.AddressChanging, "the pod has %s, but its annotation says %s", a.Node.Address, a.ipv4()).
-			advise("nothing: the node daemon corrects the annotation within seconds")
+			advise("run this command again; if they still differ, see the node daemon's log")
 	}
 	advisories := a.advisories()
 	if advisories[podevent.StaticRangeMismatch] != "" {

@@ -25,7 +25,7 @@ func Trace(now time.Time, e evidence.Evidence) Results {
 	for _, f := range a.recordedFindings() {
 		results = a.merge(results, f)
 	}
-	results = a.allowingForStart(a.withUnexplainedFailure(results))
+	results = a.allowingForStart(a.withUnexplainedFailure(a.givenDaemons(results)))
 	results.removeReferrals()
 	return a.withCancelRemedy(results)
 }
@@ -38,15 +38,15 @@ func Complete(now time.Time, e evidence.Evidence, results Results) Results {
 	return attachmentOf(now, e).complete(results)
 }
 
-// Findings returns the conclusion from a trace, the worst first. It leaves out consequences.
+// Findings returns the conclusion from a trace, in the order of SortFindings. It leaves out consequences.
 func (all Results) Findings() []finding.Finding {
 	findings := []finding.Finding{}
 	for i, r := range all {
-		if r.isFinding() && !r.followsFrom(all[:i]) {
+		if r.isFinding() && (r.Dependency != "" || !r.followsFrom(all[:i])) {
 			findings = append(findings, r.Finding)
 		}
 	}
-	finding.SortByImpact(findings)
+	SortFindings(findings)
 	return findings
 }
 

@@ -19,6 +19,8 @@ type place struct {
 	look func(*attachment) Result
 }
 
+const placePolicies = "policies"
+
 // places returns all places in order. Each needs those before it.
 func places(l layout) []place {
 	before := []place{
@@ -41,7 +43,7 @@ func places(l layout) []place {
 		{finding.PlaceLease, lookAtLease},
 		{finding.PlaceAddress, lookAtAddress},
 		{finding.PlaceSecurity, lookAtPortSecurity},
-		{"policies", lookAtPolicies},
+		{placePolicies, lookAtPolicies},
 		{finding.PlaceGateway, lookAtGateway},
 		{finding.PlaceMTU, lookAtMTU},
 		{finding.PlaceCheck, lookAtCheck},

@@ -48,8 +48,8 @@ func (n networkNode) trace() NodeTrace {
 		t.Checks = append(t.Checks, n.checkColumns()...)
 	}
 	if n.ZoneProblem != "" {
-		const remedy = "see the log and the Events of the controller's pod there, and the nodeSelector and tolerations of its DaemonSet"
-		t.Checks = append(t.Checks, n.pod.placed(finding.PlaceController, failed(podevent.ControllerNotReady, "%s", n.ZoneProblem).advise(remedy).showing("")))
+		zone := failed(podevent.ControllerNotReady, "%s", n.ZoneProblem).advise(finding.RowOf(podevent.ControllerNotReady).Step())
+		t.Checks = append(t.Checks, n.pod.placed(finding.PlaceController, zone.showing("")))
 	}
 	t.Verdict = slices.MinFunc(t.Checks, func(a, b NetworkCheck) int { return CompareVerdicts(a.Verdict, b.Verdict) }).Verdict
 	return t
@@ -90,6 +90,7 @@ func (n networkNode) isStandby() bool {
 
 func (n networkNode) checkDaemon() Result {
 	daemon := lookAtDaemon(n.pod)
+	failing := n.pod.nodeDaemon().dependencies.Failing()
 	missing := failed(podevent.NodeDaemonNotReady, "the node has no pod of the node daemon").
 		advise("check the nodeSelector and tolerations of its DaemonSet").withImpact(finding.Outage)
 	switch {
@@ -99,6 +100,8 @@ func (n networkNode) checkDaemon() Result {
 		return missing
 	case n.Daemon == "":
 		return skipped("the node has no pod of the node daemon, so no new pod there can attach to the network")
+	case len(failing) > 0:
+		return n.pod.nodeDaemon().failure(failing)
 	case daemon.Verdict != OK:
 		return daemon
 	case n.Answer.VSwitchError != "":

@@ -118,7 +118,7 @@ func TraceNetwork(now time.Time, network *NetworkFacts, nodes []CheckedNode) Net
 	return t
 }
 
-// Findings returns the conclusion, the worst first.
+// Findings returns the conclusion, in the order of SortFindings.
 func (t NetworkTrace) Findings() []finding.Finding {
 	checks := slices.Clone(t.Whole)
 	for _, node := range t.Nodes {
@@ -130,7 +130,7 @@ func (t NetworkTrace) Findings() []finding.Finding {
 			findings = append(findings, c.Finding)
 		}
 	}
-	finding.SortByImpact(findings)
+	SortFindings(findings)
 	return findings
 }
 
@@ -139,7 +139,7 @@ func compareNodes(now time.Time, network *NetworkFacts, nodes []CheckedNode) *co
 	c.silent = map[netip.Addr]int{}
 	c.whole.conf = network.Conf
 	for _, node := range nodes {
-		if node.Answer == nil {
+		if node.Answer == nil || disturbs(node.Answer.Dependencies.Failing(), finding.PlaceGateway) {
 			continue
 		}
 		c.add(node.Answer, !c.lacksNodePort(node.Name))
@@ -167,7 +167,11 @@ func compareNodes(now time.Time, network *NetworkFacts, nodes []CheckedNode) *co
 func (c *comparedNetwork) checkWhole(nodes []CheckedNode) []NetworkCheck {
 	a := c.whole
 	checks := []NetworkCheck{a.placed(finding.PlaceNetwork, lookAtNetwork(a).showing("")), a.placed(finding.PlaceController, c.checkController().showing(""))}
-	if !c.isLayer2() || c.Rejected() {
+	failed := a.controller().dependencies.Failing()
+	if c.Controller != nil && len(c.Controller.NADProblems) > 0 && disturbs(failed, finding.PlaceNetwork) {
+		checks[0].setUnknown("the controller can't judge it now")
+	}
+	if !c.isLayer2() || c.Rejected() || disturbs(failed, finding.PlaceGatewayNode) {
 		return checks
 	}
 	checks = append(checks, a.placed(finding.PlaceGatewayNode, checkGatewayNodes(c.Evidence).showing("")))
@@ -179,8 +183,11 @@ func (c *comparedNetwork) checkWhole(nodes []CheckedNode) []NetworkCheck {
 }
 
 func (c *comparedNetwork) checkController() Result {
+	daemon := c.whole.controller()
 	switch answer := c.Controller; {
-	case answer == nil && !c.Daemons.HasZones && c.Daemons.controllerProblem("") != "":
+	case len(daemon.dependencies.Failing()) > 0:
+		return daemon.failure(daemon.dependencies.Failing())
+	case answer == nil && !c.Daemons.HasZones && !c.Daemons.MayControl(""):
 		return lookAtController(c.whole)
 	case answer == nil:
 		return unknown("it does not answer, so whether it accepts the network is not known: %v", c.ControllerError)

@@ -14,6 +14,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/podnic"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/trunk"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podend"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -120,7 +121,7 @@ func lookAtDaemon(a *attachment) Result {
 	case a.Node.Unprivileged != "":
 		return failed(podevent.NodeDaemonNotReady, "%s", a.Node.Unprivileged).advise("give the daemon's container these capabilities")
 	}
-	return ok("answers")
+	return answering(a.Node.Dependencies)
 }
 
 const notAsked = "no information from the node's daemon"
@@ -165,7 +166,9 @@ func lookAtCall(a *attachment) Result {
 	case a.add == nil && a.Node != nil && a.Node.PluginError != "":
 		return failed(podevent.PluginNotInstalled, "%s", a.Node.PluginError).advise(installPlugin)
 	case a.add == nil && !a.hasEntry && missing >= 0:
-		return failed(podevent.PluginNotInstalled, "%s", sandboxError(a.Events[missing])).advise(installPlugin)
+		r := failed(podevent.PluginNotInstalled, "%s", sandboxError(a.Events[missing])).advise(installPlugin)
+		r.Subject.Kind = finding.Workload // The pod's owner can write such an Event.
+		return r
 	case a.awaitsHotplug():
 		return warning(podevent.AwaitsMigration, "interface %s was added to the running virtual machine, and waits for the migration that attaches it", a.Interface).
 			advise("wait for the migration that KubeVirt starts (kubectl get vmim), or start one with virtctl migrate")

@@ -33,7 +33,7 @@ func lookAtController(a *attachment) Result {
 	case a.Controller.ZoneError != "":
 		return failed(podevent.ControllerNotReady, "%s", a.Controller.ZoneError).advise("set the controller's --zone to the zone of its northbound database")
 	}
-	return ok("answers")
+	return answering(a.Controller.Dependencies)
 }
 
 const controllerNotAsked = "no information from the controller"
@@ -139,7 +139,7 @@ func lookAtPort(a *attachment) Result {
 		return ok("%s exists", name)
 	case a.Controller.PodUnseen && a.stuckAt(evidence.StepAwaitOVN): // a failed ADD has removed its entry
 		return failed(podevent.PortOutOfDate, "the controller has not created %s, because it has not seen the pod's attachment", name).
-			advise("see in the controller's log whether it can watch pods; if this persists after the next ADD, restart the controller")
+			advise("if this persists after the next ADD, see the controller's log")
 	case a.hasEntry:
 		return failed(podevent.PortOutOfDate, "the controller has not created %s", name).
 			advise("see the controller's log; check that it serves this zone (--zone), and has --plugin-type " + a.PluginType)

@@ -51,8 +51,13 @@ func Around(pod *corev1.Pod, nadKey string, s Surroundings, recorded []finding.F
 	if s.NADRefusal != nil && (slices.ContainsFunc(recorded, IsFault) || read().isStarting()) {
 		add(podevent.InvalidNetworkConfig, s.NADRefusal.Error())
 	}
-	if d, node := s.Daemons, pod.Spec.NodeName; d != nil && node != "" {
-		d.EachProblem(node, add)
+	for _, p := range s.Daemons.problems(pod.Spec.NodeName) {
+		p.Subject = read().subject(finding.Node)
+		p.Impact = read().impactOf(p.Reason)
+		if slices.ContainsFunc(recorded, p.showsOutage) {
+			p.Impact = finding.Outage
+		}
+		findings = append(findings, p.Finding)
 	}
 	if s.Placement != nil {
 		findings = append(findings, read().placementFindings(s.Placement)...)
@@ -68,7 +73,7 @@ func Around(pod *corev1.Pod, nadKey string, s Surroundings, recorded []finding.F
 // blockingPolicies returns a finding for each invalid policy that leaves a pod without traffic in some direction.
 func (s Surroundings) blockingPolicies(pod *corev1.Pod) (findings []finding.Finding) {
 	invalid := s.InvalidPolicies
-	if s.Daemons == nil || s.Daemons.controllerProblem(pod.Spec.NodeName) == "" { // Otherwise OVN may not have them yet.
+	if s.Daemons.MayControl(pod.Spec.NodeName) { // Otherwise OVN may not have them yet.
 		invalid = slices.Concat(invalid, s.UnreportedPolicies)
 	}
 	for _, p := range invalid {
@@ -84,14 +89,17 @@ func (s Surroundings) blockingPolicies(pod *corev1.Pod) (findings []finding.Find
 }
 
 // WithListed adds to the conclusion of a trace that could not ask the daemons those findings of status that it lacks.
+// It removes those that status no longer trusts.
 func WithListed(traced, listed []finding.Finding) []finding.Finding {
-	all := slices.Clone(traced)
+	all := slices.DeleteFunc(slices.Clone(traced), func(f finding.Finding) bool {
+		return LacksNodeDaemon(listed) && isNodeReport(f) && !hasReason(listed, f.Reason)
+	})
 	for _, f := range listed {
 		if !hasReason(traced, f.Reason) {
 			all = append(all, f)
 		}
 	}
-	finding.SortByImpact(all)
+	SortFindings(all)
 	return all
 }
 

@@ -17,6 +17,8 @@ type Finding struct {
 	// Reason is for programs. Events and metrics use the same reasons.
 	Reason string `json:"reason"`
 	Impact Impact `json:"impact"`
+	// Dependency names the dependency of a daemon that has failed, if that is the fault.
+	Dependency string `json:"dependency,omitempty"`
 	// Observations are what was seen, the decisive one first. They contain no guess.
 	Observations []Observation `json:"observations"`
 	// Causes are the faults that fit all observations, the likeliest first. There are none if the observation is itself the cause.

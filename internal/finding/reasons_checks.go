@@ -53,13 +53,13 @@ var checkFindings = []Row{{
 	Remedy:  "Run `trace`.",
 }, {
 	Reason: podevent.NodeDaemonNotReady, Subject: Node, Impact: AtRisk, Place: PlaceDaemon, Rechecked: ByNode, breaks: theADD,
-	Meaning: "The pod's node has no node daemon that is ready, so leases may not be renewed.",
-	Remedy:  "See the daemon's log, and the nodeSelector and tolerations of its DaemonSet.",
+	Meaning: "The pod's node has no node daemon that is ready. It is missing, or one of its [dependencies](../operations/monitoring.md#ovndhcpdependencyfailing) fails.",
+	Remedy:  "See the log and the Events of the daemon's pod. If the node has none, check the nodeSelector and tolerations of the DaemonSet.",
 }, {
 	Reason: podevent.ControllerNotReady, Subject: Node, Impact: AtRisk,
 	Place: PlaceController, Rechecked: ByController, Traits: BlocksStarts, breaks: theUpdates,
 	Meaning: "The controller that serves the pod's node is down or not ready, so OVN may not be updated.",
-	Remedy:  "See the controller's log, and check its connection to the northbound database.",
+	Remedy:  "See the log and the Events of the controller's pod.",
 }, {
 	Reason: podevent.PodNotRunning, Subject: Workload, Impact: Advice, Traits: NothingAttached,
 	Meaning: "The pod doesn't exist, has ended, or isn't scheduled.",

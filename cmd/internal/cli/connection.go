@@ -32,7 +32,7 @@ func (c *traceCommand) addConnectionFlag(cmd *cobra.Command, program string) {
 
 With --to, trace says whether MultiNetworkPolicies allow a new connection, and names the policy and
 rule at each end. The protocol is tcp (the default), udp or sctp; without a port, it checks a ping.
-It reads only Kubernetes objects and sends no packet. The exit status is 0 if the connection is
+It goes by Kubernetes objects and sends no packet. The exit status is 0 if the connection is
 allowed, 2 if it is wholly or partly denied, 3 if that is unknown, and 1 after an error.`
 	cmd.Example += "\n\n" + examples(program, `
 # Check whether policies let one virtual machine connect to another
@@ -55,7 +55,7 @@ func (c *traceCommand) runConnection(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return fmt.Errorf("flag --to: %q: %w", c.to, err)
 	}
-	paths, err := c.collectPaths(cmd.Context(), source, destination)
+	paths, err := c.collectPaths(cmd.Context(), chosenDaemonNamespace(cmd), source, destination)
 	switch {
 	case cmd.Context().Err() != nil:
 		return errors.New("interrupted") // The context's own error would give the exit status of an allowed connection.
@@ -67,7 +67,7 @@ func (c *traceCommand) runConnection(cmd *cobra.Command, args []string) error {
 	return reportConnection(connrules.JudgeConnection(destination.service, paths), c.output)
 }
 
-func (c *traceCommand) collectPaths(ctx context.Context, source hostArg, destination destinationArg) ([]connrules.PathFacts, error) {
+func (c *traceCommand) collectPaths(ctx context.Context, daemonNamespace string, source hostArg, destination destinationArg) ([]connrules.PathFacts, error) {
 	from, api, err := c.open()
 	if err != nil {
 		return nil, err
@@ -75,6 +75,11 @@ func (c *traceCommand) collectPaths(ctx context.Context, source hostArg, destina
 	if source.workload.kind == addressKind { // such as a MAC address
 		if source.workload, c.network, err = c.source.resolve(ctx, from, source.workload, c.network); err != nil {
 			return nil, err
+		}
+	}
+	if destination.workload.kind == addressKind {
+		if destination.workload, _, err = c.source.resolve(ctx, from, destination.workload, ""); err != nil {
+			return nil, fmt.Errorf("flag --to: %w", err)
 		}
 	}
 	progress := startProgress(os.Stderr)
@@ -92,7 +97,19 @@ func (c *traceCommand) collectPaths(ctx context.Context, source hostArg, destina
 	if q.To, err = destination.target(ctx, from, namespace); err != nil {
 		return nil, fmt.Errorf("flag --to: %w", err)
 	}
-	return conncheck.Collect(ctx, from, q)
+	paths, err := conncheck.Collect(ctx, from, q)
+	if err != nil || api == nil {
+		return paths, err
+	}
+	reader := healthReader{api: api, namespace: daemonNamespace}
+	err = reader.refresh(ctx)
+	for i := range paths {
+		if reader.last != nil {
+			paths[i].Daemons = &reader.last.Daemons
+		}
+		paths[i].AreDaemonsUnread = err != nil && !reader.foundNone
+	}
+	return paths, nil
 }
 
 // target reads the pod of a workload. It is no error if the user may not do that.
@@ -121,6 +138,9 @@ func reportConnection(result connrules.Connection, output outputFormat) error {
 	case connrules.AccessAllowed:
 		return nil
 	case connrules.AccessUnknown:
+		if output.isDocument() {
+			printWarnings(result.Doubts())
+		}
 		return exitUnknown
 	}
 	return exitDenied

@@ -42,6 +42,8 @@ type healthReader struct {
 	namespace string
 	last      *health // nil if it is not known
 	readAt    time.Time
+	// sample is how many daemons of each kind are asked although they seem to work.
+	sample int
 	// foundNone says that the last list that was read had no daemon.
 	foundNone bool
 }
@@ -68,15 +70,19 @@ func (r *healthReader) refresh(ctx context.Context) error {
 	if r.foundNone {
 		return fmt.Errorf("namespace %s has none", namespace) // they may run outside of pods
 	}
+	h.ask(ctx, r.api, namespace, r.sample)
 	r.last = h
 	return err
 }
 
 // health collects the state of the daemons' pods.
-type health struct{ assess.Daemons }
+type health struct {
+	assess.Daemons
+	running []runningDaemon
+}
 
 func newHealth() *health {
-	return &health{assess.Daemons{Nodes: map[string][]assess.DaemonPod{}, Controllers: map[string][]assess.DaemonPod{}}}
+	return &health{Daemons: assess.Daemons{Nodes: map[string][]assess.DaemonPod{}, Controllers: map[string][]assess.DaemonPod{}}}
 }
 
 func isPodReady(pod *corev1.Pod) bool {
@@ -91,6 +97,9 @@ func (h *health) add(pod *corev1.Pod) {
 	p.IsFailing = pod.DeletionTimestamp == nil && slices.ContainsFunc(pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool {
 		return c.State.Running != nil && !c.Ready
 	})
+	if isRunning(pod) {
+		h.running = append(h.running, runningDaemonOf(pod, p.IsFailing))
+	}
 	node := daemonNode(pod)
 	if pod.Labels[kube.AppLabel] == kube.NodeApp {
 		h.Nodes[node] = append(h.Nodes[node], p)

@@ -34,7 +34,8 @@ func newHealthCommand(program string, source *sourceFlags) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "health",
 		Short: "Sum up the daemons, networks, workloads, policies and grants on one screen",
-		Long: `Sum up the whole cluster from the Kubernetes API, without asking a daemon or sending a frame.
+		Long: `Sum up the whole cluster from the Kubernetes API, without sending a frame. If you may use
+pods/exec on the daemons, ask a few for their dependencies, beginning with those that are not ready.
 With -n, check the daemons and that namespace, and leave out the grants.
 
 The exit status is 0 only if everything was read, no rollout is under way, and there is no outage or risk.`,
@@ -116,6 +117,9 @@ func (c *healthCommand) report(h healthview.Result) (err error) {
 		err = errors.New(h.Conclusion())
 	}
 	if c.output.isDocument() {
+		for _, what := range h.Unread {
+			printLine(os.Stderr, "Warning: not read: %s", what)
+		}
 		return errors.Join(c.output.print(h), err)
 	}
 	fmt.Print(healthview.Screen{Health: h.Health, Version: sourceVersion, Now: time.Now(), Width: outputWidth(), Full: c.full}.Text())

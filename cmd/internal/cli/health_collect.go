@@ -19,6 +19,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1alpha1"
@@ -41,14 +42,14 @@ type healthOptions struct {
 	progress        *progress
 }
 
-// collectHealth sums up an installation from the API alone. What it can't read is part of the result.
+// collectHealth sums up an installation. What it can't read is part of the result.
 func collectHealth(ctx context.Context, from cluster, o healthOptions) healthview.Result {
 	c := &healthCollector{healthOptions: o, from: from}
 	c.facts.NADs = map[string]nadconfig.Config{}
 	c.facts.NADResources = map[string]corev1.ResourceName{}
 	c.facts.NADsCreated = map[string]time.Time{}
 	c.api, _ = from.(*kube.User)
-	l := newLister(ctx, from, statusOptions{daemonNamespace: o.daemonNamespace})
+	l := newLister(ctx, from, statusOptions{daemonNamespace: o.daemonNamespace, sample: healthSample})
 	l.ignoresDeletedNADs = true
 	o.progress.set("waiting for the API server")
 	var reading sync.WaitGroup
@@ -121,7 +122,7 @@ func (c *healthCollector) readAttachments(l *lister) {
 			for _, a := range l.attachments(pod, func(a status.Attachment) bool { return l.isOurs(pod, a) }) {
 				c.facts.Attachments = append(c.facts.Attachments, healthrules.ListedAttachment{
 					Workload: resourceOfPod(pod).String(), NAD: podnet.NADName(a.Network), Node: a.Node, Server: a.Server, Works: a.Works(), Findings: a.Findings,
-					IsUnmeasured: a.Reachability == status.ReachabilityUnknown,
+					Pod: types.NamespacedName{Namespace: pod.Namespace, Name: pod.Name}, IsUnmeasured: a.Reachability == status.ReachabilityUnknown,
 				})
 			}
 		}

@@ -6,6 +6,7 @@ package cli
 import (
 	"context"
 	"net/http"
+	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -121,4 +122,23 @@ func TestHealthSaysThatNothingIsInstalled(t *testing.T) {
 	wantSaid(t, "health"+serveObjects(t), "the state is unknown: "+healthview.NotInstalled)
 	forbidden := serveHandler(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusForbidden) })
 	wantSaid(t, "health"+forbidden, "the state is unknown: not everything could be read")
+}
+
+func TestFewDaemonsAreAsked(t *testing.T) {
+	var all []runningDaemon
+	for i := range 500 {
+		all = append(all, runningDaemon{pod: strconv.Itoa(i), role: "node"})
+	}
+	if got := chooseDaemons(all, nil, healthSample); len(got) != healthSample {
+		t.Errorf("%d healthy daemons are asked", len(got))
+	}
+	if got := chooseDaemons(all, map[string]bool{"300": true}, 0); len(got) != 1 || got[0].pod != "300" {
+		t.Errorf("got %v, want the pod whose probe has failed", got)
+	}
+	for i := 100; i < len(all); i++ {
+		all[i].isFailing = true
+	}
+	if got := chooseDaemons(all, nil, healthSample); len(got) != maxSuspects || !got[0].isFailing {
+		t.Errorf("got %v, want %d unready pods", got, maxSuspects)
+	}
 }

@@ -32,7 +32,8 @@ func (d daemons) askNode(ctx context.Context, node netcheck.Node, q evidence.Que
 	if d.usesSockets() {
 		return answered[evidence.Node](tracesocket.Ask(ctx, node.Daemon, q))
 	}
-	return answered[evidence.Node](d.execIn(ctx, node.Daemon, "node", q))
+	answer, err := answered[evidence.Node](d.execIn(ctx, node.Daemon, "node", q))
+	return answer, d.orMissingNode(ctx, node.Name, err)
 }
 
 // nodesFor returns the nodes on which to check a network, and adds the state of the daemons' pods to its facts.
@@ -70,6 +71,7 @@ func (d daemons) nodesFor(ctx context.Context, network *netcheck.Network, flags 
 	if len(h.Controllers) == 0 {
 		h.IsDeployed, _ = d.api.HasController(ctx, d.namespace) // After an error, the report calls the controller unknown.
 	}
+	h.ask(ctx, d.api, d.namespace, 0)
 	network.Daemons = h.Daemons
 	nodes, err := d.selectNodes(ctx, flags, slices.Sorted(maps.Keys(pods)))
 	for i, node := range nodes {
@@ -94,11 +96,13 @@ func (d daemons) selectNodes(ctx context.Context, flags nodeFlags, withDaemon []
 	})
 	if apierrors.IsForbidden(err) && flags.selector == "" {
 		printLine(os.Stderr, "you may not list nodes, so nodes without a pod of the node daemon are left out")
-		for _, name := range withDaemon {
-			known[name] = netcheck.Node{Name: name}
-		}
 	} else if err != nil {
 		return nil, fmt.Errorf("list the nodes: %w", err)
+	}
+	for _, name := range withDaemon { // A daemon can outlive its Node.
+		if _, isListed := known[name]; !isListed && flags.selector == "" {
+			known[name] = netcheck.Node{Name: name}
+		}
 	}
 	if len(known) == 0 && flags.selector != "" {
 		return nil, fmt.Errorf("flag --selector: %q matches no node", flags.selector)

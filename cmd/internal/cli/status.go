@@ -34,6 +34,7 @@ type statusOptions struct {
 	node, network   string
 	troubled, watch bool
 	daemonNamespace string
+	sample          int // as in healthReader
 	// selects reports whether a pod is listed. nil stands for all.
 	selects func(*corev1.Pod) bool
 	// address limits the list to the attachments that have or use it, unless it is nil. holders are those that do now.
@@ -97,7 +98,7 @@ type lister struct {
 func newLister(ctx context.Context, from cluster, o statusOptions) *lister {
 	l := &lister{ctx: ctx, from: from, watching: o.watch, selects: o.selects, address: o.address}
 	if api, ok := from.(*kube.User); ok {
-		l.health = &healthReader{api: api, namespace: o.daemonNamespace}
+		l.health = &healthReader{api: api, namespace: o.daemonNamespace, sample: o.sample}
 	}
 	return l
 }
@@ -182,8 +183,12 @@ func (l *lister) nad(nad string) listedNAD {
 
 // blocks reports whether the NAD doesn't exist, and a pod that selects it is waiting for a sandbox.
 func (n listedNAD) blocks(pod *corev1.Pod) bool {
+	return apierrors.IsNotFound(n.err) && awaitsSandbox(pod)
+}
+
+func awaitsSandbox(pod *corev1.Pod) bool {
 	awaitsFirstSandbox := pod.Status.Phase == corev1.PodPending && pod.Status.PodIP == ""
-	return apierrors.IsNotFound(n.err) && (awaitsFirstSandbox || podend.AwaitsNewSandbox(pod))
+	return awaitsFirstSandbox || podend.AwaitsNewSandbox(pod)
 }
 
 // attachmentsOf returns a pod's attachments to NADs that have ipam.type dhcp. A missing NAD that blocks the pod counts
@@ -195,9 +200,9 @@ func (l *lister) attachmentsOf(pod *corev1.Pod, problems status.Problems) []stat
 			return true
 		}
 		if nad.err != nil && !(l.ignoresDeletedNADs && apierrors.IsNotFound(nad.err)) {
-			l.miss("NetworkAttachmentDefinition %s, so pods without an address on it are missing: %v", name, nad.err)
+			l.miss("NetworkAttachmentDefinition %s, so it is unknown whether the pods on it need an address from DHCP: %v", name, nad.err)
 		}
-		return nad.Ours
+		return nad.Ours || apierrors.IsForbidden(nad.err) && awaitsSandbox(pod)
 	}
 	return status.Of(pod, served, problems)
 }
@@ -215,7 +220,7 @@ func (l *lister) attachments(pod *corev1.Pod, wanted func(status.Attachment) boo
 		if !l.isOurs(pod, a) {
 			continue // neither our rules for NADs nor our daemons matter to it
 		}
-		l.compareWithOtherNodes(pod, &found[i])
+		l.reconsider(pod, &found[i])
 		_, isDirectory := l.from.(directorySource)
 		around := assess.Surroundings{LacksNAD: config.blocks(pod), NADRefusal: config.Refusal(), Daemons: l.daemons(), HasNoKubelet: isDirectory}
 		around.Placement = l.placementOf(pod)

@@ -4,6 +4,7 @@
 package cli
 
 import (
+	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -11,21 +12,28 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/internal/netcheck"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/siterules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/status"
 )
 
-// compareWithOtherNodes narrows down the causes of an attachment's findings. A watch prints each change at once, which is too
-// early for that.
-func (l *lister) compareWithOtherNodes(pod *corev1.Pod, a *status.Attachment) {
-	if l.watching {
-		return
+// reconsider keeps the findings of an attachment that can be trusted, and narrows down their causes by those of other nodes. A watch
+// prints each change at once, which is too early for the latter.
+func (l *lister) reconsider(pod *corev1.Pod, a *status.Attachment) {
+	findings := l.daemons().Trusted(a.Node, a.Findings)
+	if len(findings) < len(a.Findings) && !slices.ContainsFunc(findings, assess.CutsOff) {
+		a.Reachability = status.ReachabilityUnknown
 	}
-	narrowed := siterules.Narrowed(pod, a.Network, a.Findings, l.siteViews)
+	if !l.daemons().MayControl(a.Node) {
+		a.Binding = ""
+	}
+	if !l.watching {
+		findings = siterules.Narrowed(pod, a.Network, findings, l.siteViews)
+	}
 	a.Findings = nil
 	a.Problems = nil
-	a.AddFindings(narrowed)
+	a.AddFindings(findings)
 }
 
 // readSiteViews reads the entries in all namespaces, or else in one. What it can't read only leaves more causes.

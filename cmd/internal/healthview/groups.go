@@ -19,20 +19,21 @@ import (
 
 // fault is what the findings of a group have in common besides their network.
 type fault struct {
+	kind           finding.Kind
 	impact         finding.Impact
 	reason, causes string
 }
 
 func faultOf(f finding.Finding) fault {
 	if f.Reason == podevent.FailedCreatePodSandBox {
-		return fault{f.Impact, f.Reason, wordingOf(f.Message())}
+		return fault{f.Subject.Kind, f.Impact, f.Reason, wordingOf(f.Message())}
 	}
-	var causes []string
+	causes := []string{f.Dependency}
 	for _, c := range f.Causes {
 		causes = append(causes, c.Name)
 	}
 	slices.Sort(causes)
-	return fault{f.Impact, f.Reason, strings.Join(causes, ",")}
+	return fault{f.Subject.Kind, f.Impact, f.Reason, strings.Join(causes, ",")}
 }
 
 // wordingOf returns the words of a message, without names and numbers. The kubelet passes on only the text of an ADD's
@@ -53,8 +54,8 @@ type group struct {
 	repeats int
 }
 
-// groupFindings returns the groups, outages first. Within an impact, every fault comes once before any comes again, so that one
-// on many networks hides no other.
+// groupFindings returns the groups, failed dependencies first, and then outages. Within an impact, every fault comes once before any
+// comes again, so that one on many networks hides no other.
 func groupFindings(h healthrules.Health) (groups []group) {
 	networks := map[string]*healthrules.NetworkHealth{} // by NAD
 	for i, n := range h.Networks {
@@ -74,9 +75,18 @@ func groupFindings(h healthrules.Health) (groups []group) {
 		}
 		groups[i].findings = append(groups[i].findings, f)
 	}
-	rank := map[finding.Impact]int{finding.Outage: 0, finding.AtRisk: 1}
-	slices.SortStableFunc(groups, func(a, b group) int { return cmp.Or(rank[a.impact]-rank[b.impact], a.repeats-b.repeats) })
+	slices.SortStableFunc(groups, func(a, b group) int { return cmp.Or(a.rank()-b.rank(), a.repeats-b.repeats) })
 	return groups
+}
+
+func (g group) rank() int {
+	switch {
+	case g.findings[0].Dependency != "":
+		return 0
+	case g.impact == finding.Outage:
+		return 1
+	}
+	return 2
 }
 
 func (g group) heading() string {

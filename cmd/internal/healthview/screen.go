@@ -14,6 +14,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/healthrules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
@@ -38,7 +39,7 @@ type Screen struct {
 // Text returns the findings, the summary and the table of networks.
 func (s Screen) Text() string {
 	head := append(s.summary(), s.resources()...)
-	lists := slices.Concat(s.listed("pending", s.Pending), s.listed("not read", s.Unread), s.unmeasured())
+	lists := slices.Concat(s.listed("pending", s.Pending), s.listed("not read", s.Unread), s.unmeasured(), s.dependencies())
 	const frame = 4 // These are two empty lines, the table's header, and the line with further reasons.
 	problems := s.cutEnds(s.problems(healthLines - frame - len(head) - len(s.Networks) - len(lists)))
 	if len(problems) > 0 {
@@ -67,11 +68,10 @@ func (s Screen) fit(text string, width int) string {
 // cutEnds makes lines printable, and cuts off what exceeds the width. That keeps columns, and leaves no hole in a message.
 func (s Screen) cutEnds(lines []string) (cut []string) {
 	for _, line := range lines {
-		runes := []rune(plaintext.Line(line))
-		if !s.Full && len(runes) > s.Width {
-			runes = append(runes[:s.Width-1], '…')
+		if !s.Full {
+			line = plaintext.CutEnd(line, s.Width)
 		}
-		cut = append(cut, string(runes))
+		cut = append(cut, plaintext.Line(line))
 	}
 	return cut
 }
@@ -120,6 +120,17 @@ func (s Screen) unmeasured() (lines []string) {
 	hasLeases := slices.ContainsFunc(s.Networks, func(n healthrules.NetworkHealth) bool { return len(n.Servers) > 0 })
 	if hasLeases && s.State == healthrules.Healthy {
 		lines = append(lines, "not known until a renewal: whether DHCP servers answer; trace network asks them")
+	}
+	return lines
+}
+
+// dependencies returns, with --full, a line for each daemon that was asked.
+func (s Screen) dependencies() (lines []string) {
+	if !s.Full {
+		return nil
+	}
+	for _, pod := range slices.Sorted(maps.Keys(s.Dependencies)) {
+		lines = append(lines, "dependencies of "+pod+": "+strings.Join(assess.DescribeDependencies(s.Dependencies[pod]), ", "))
 	}
 	return lines
 }

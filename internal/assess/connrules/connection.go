@@ -90,8 +90,20 @@ func (c Connection) Summary() string {
 	return "it is unknown whether policies allow this connection"
 }
 
+// Doubts says why the verdicts of some ends are unknown.
+func (c Connection) Doubts() (doubts []string) {
+	for _, path := range c.Paths {
+		for _, end := range []ConnectionEnd{path.Source, path.Destination} {
+			if end.Verdict == AccessUnknown {
+				doubts = append(doubts, end.Message)
+			}
+		}
+	}
+	return withoutRepeatedTexts(doubts)
+}
+
 func (f PathFacts) judge(service policyquery.Service) ConnectionPath {
-	path := ConnectionPath{Verdict: AccessAllowed, Source: f.Source.judge("egress"), Destination: f.Destination.judge("ingress")}
+	path := ConnectionPath{Verdict: AccessAllowed, Source: f.Source.judge("egress", f.Daemons), Destination: f.Destination.judge("ingress", f.Daemons)}
 	switch ends := []Access{path.Source.Verdict, path.Destination.Verdict}; {
 	case slices.Contains(ends, AccessDenied):
 		path.Verdict = AccessDenied
@@ -99,6 +111,9 @@ func (f PathFacts) judge(service policyquery.Service) ConnectionPath {
 		path.Verdict = AccessUnknown
 	}
 	notes := slices.Concat(f.Source.notes(), f.Destination.notes())
+	if f.AreDaemonsUnread {
+		notes = append(notes, "the daemons' pods could not be read, so this result assumes that the controller is working")
+	}
 	if f.IsRouted {
 		notes = append(notes, "the ends share no known subnet: this result assumes that the route uses these interfaces without NAT, and leaves out the policies of any router on the way")
 	}

@@ -14,7 +14,7 @@ import (
 )
 
 // judge says what the policies of an end do with a connection. direction is "ingress" or "egress".
-func (f EndFacts) judge(direction string) ConnectionEnd {
+func (f EndFacts) judge(direction string, daemons *assess.Daemons) ConnectionEnd {
 	end := ConnectionEnd{Endpoint: f.Endpoint}
 	conclude := func(verdict Access, format string, args ...any) ConnectionEnd {
 		end.Verdict = verdict
@@ -26,6 +26,9 @@ func (f EndFacts) judge(direction string) ConnectionEnd {
 	}
 	if f.Pod == "" {
 		return conclude(AccessAllowed, "%s is taken to be a host outside this cluster's DHCP networks, which has no policies", f.Address)
+	}
+	if doubt := daemons.PolicyDoubt(f.Node); doubt != "" {
+		return conclude(AccessUnknown, "the policies may not be in force as they are written: %s", doubt)
 	}
 	var isolated, allowed policyquery.Match
 	for _, p := range f.Policies {

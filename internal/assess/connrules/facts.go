@@ -6,6 +6,7 @@ package connrules
 import (
 	"net/netip"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/policyquery"
 )
 
@@ -29,6 +30,9 @@ type PathFacts struct {
 	IsRouted bool
 	// CrossesNetworks means that the ends are attachments to different networks.
 	CrossesNetworks bool
+	// Daemons is nil if they have no pods, or if AreDaemonsUnread.
+	Daemons          *assess.Daemons
+	AreDaemonsUnread bool
 }
 
 // EndFacts holds what the API says about one end of a path.

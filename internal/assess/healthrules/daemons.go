@@ -8,7 +8,10 @@ import (
 	"maps"
 	"slices"
 
+	"k8s.io/apimachinery/pkg/util/sets"
+
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/dependency"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
@@ -18,6 +21,7 @@ type Component struct {
 	// Name is the pods' label app.kubernetes.io/name.
 	Name string `json:"name"`
 	// Desired is what its DaemonSets and Deployments ask for, or the number of its pods if there are none.
+	// For the node daemon, it is at least the number of nodes that need one.
 	Desired int `json:"desired"`
 	Ready   int `json:"ready"`
 	// IsUpdating says that not all pods have the latest template yet.
@@ -46,11 +50,58 @@ func (h *Health) addDaemons(c Cluster) {
 	if d.HasEmbeddedController() {
 		h.Unread = append(h.Unread, "the controller, which has no pod: it is missing, or runs in another program")
 	}
-	for _, node := range slices.Sorted(maps.Keys(d.Nodes)) {
-		d.EachProblem(node, func(reason, observation string) {
-			f := assess.RiskOf(finding.Subject{Kind: finding.Node, Name: node, Node: node}, reason, observation)
-			f.Remedies = []finding.Remedy{{Text: finding.RowOf(reason).Step()}}
-			h.Findings = append(h.Findings, f)
-		})
+	h.Dependencies = map[string]dependency.States{}
+	for pod, answer := range d.Answers {
+		if answer.Dependencies != nil {
+			h.Dependencies[pod] = answer.Dependencies
+		}
 	}
+	nodes := c.nodesThatNeedDaemons()
+	for _, node := range nodes {
+		h.Findings = append(h.Findings, d.Risks(node)...)
+	}
+	if i := slices.IndexFunc(h.Daemons, func(c Component) bool { return c.Name == podevent.NodeComponent }); i >= 0 {
+		unserved := slices.DeleteFunc(slices.Clone(nodes), d.MayServe)
+		h.Daemons[i].Desired = max(h.Daemons[i].Desired, len(nodes))
+		h.Daemons[i].Ready = min(h.Daemons[i].Ready, len(nodes)-len(unserved))
+	}
+}
+
+// nodesThatNeedDaemons returns the nodes that have a node daemon's pod or a workload, or whose resources still attract workloads.
+func (c Cluster) nodesThatNeedDaemons() []string {
+	nodes := sets.KeySet(c.Daemons.Nodes)
+	for _, a := range c.Attachments {
+		nodes.Insert(a.Node)
+	}
+	resources := sets.New(slices.Collect(maps.Values(c.NADResources))...)
+	for _, node := range c.Nodes {
+		for name, quantity := range node.Status.Allocatable {
+			if resources.Has(name) && !quantity.IsZero() && !node.Spec.Unschedulable {
+				nodes.Insert(node.Name)
+			}
+		}
+	}
+	return sets.List(nodes.Delete(""))
+}
+
+// withoutInventedNodes returns the attachments. A pod's owner can name any node, so one that has neither a Node nor a daemon
+// is the fault of that pod alone.
+func (c Cluster) withoutInventedNodes() []ListedAttachment {
+	if len(c.Nodes) == 0 || c.Daemons == nil {
+		return c.Attachments
+	}
+	known := sets.KeySet(c.Daemons.Nodes).Insert("")
+	for _, node := range c.Nodes {
+		known.Insert(node.Name)
+	}
+	all := slices.Clone(c.Attachments)
+	for i, a := range all {
+		if known.Has(a.Node) {
+			continue
+		}
+		subject := finding.Subject{Kind: finding.Workload, Namespace: a.Pod.Namespace, Name: a.Pod.Name, Network: a.NAD}
+		all[i].Node = ""
+		all[i].Findings = []finding.Finding{assess.RiskOf(subject, podevent.NodeDaemonNotReady, fmt.Sprintf("the pod's Node %q does not exist", a.Node))}
+	}
+	return all
 }

@@ -9,10 +9,12 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/dependency"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -41,6 +43,7 @@ type Cluster struct {
 type ListedAttachment struct {
 	// Workload identifies the pod or VM. Both pods of a migration have the same.
 	Workload          string
+	Pod               types.NamespacedName
 	NAD, Node, Server string
 	Works             bool
 	// IsUnmeasured says that nothing shows whether the attachment reaches the site.
@@ -67,13 +70,15 @@ type Health struct {
 	State     HealthState    `json:"state"`
 	Daemons   []Component    `json:"daemons"`
 	Workloads WorkloadCounts `json:"workloads"`
+	// Dependencies has the lists of the daemons that were asked, by their pods.
+	Dependencies map[string]dependency.States `json:"dependencies,omitempty"`
 	// Networks are sorted with the worst first.
 	Networks []NetworkHealth `json:"networks"`
 	// Resources are those that NADs name for scheduling.
 	Resources []ResourceHealth `json:"resources,omitempty"`
 	// Objects counts the NADs, policies, NetworkQoS objects and grants by their kind.
 	Objects map[string]ObjectCounts `json:"objects"`
-	// Findings are the outages and then the risks.
+	// Findings are the failed dependencies, the other outages, and then the risks.
 	Findings []finding.Finding `json:"findings"`
 	// Pending has the reasons for the state NotReady, and Unread those for HealthUnknown.
 	Pending []string `json:"pending"`
@@ -82,6 +87,7 @@ type Health struct {
 
 // OfCluster sums up an installation.
 func OfCluster(c Cluster) Health {
+	c.Attachments = c.withoutInventedNodes()
 	h := Health{
 		Daemons:   append([]Component{}, c.Components...),
 		Workloads: countWorkloads(c.Attachments),
@@ -133,7 +139,7 @@ func distinctFaults(findings []finding.Finding) []finding.Finding {
 		subject finding.Subject
 		reason  string
 	}
-	finding.SortByImpact(findings)
+	assess.SortFindings(findings)
 	distinct := []finding.Finding{}
 	seen := sets.New[key]()
 	for _, f := range findings {

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
@@ -67,6 +68,44 @@ func TestCutOffNodeExplainsOnlyItsOwnWaitingPods(t *testing.T) {
 		got := OfCluster(Cluster{Attachments: []ListedAttachment{on(node, podevent.FailedCreatePodSandBox), on("cut", podevent.SiteUnreachable)}})
 		if len(got.Findings) != want {
 			t.Errorf("a pod waits on node %s: got %+v, want %d findings", node, got.Findings, want)
+		}
+	}
+}
+
+func TestNodesThatNeedADaemon(t *testing.T) {
+	offering := corev1.NodeStatus{Allocatable: corev1.ResourceList{"lan": resource.MustParse("1")}}
+	for name, test := range map[string]struct {
+		status corev1.NodeStatus
+		podOn  string
+		want   int
+	}{
+		"an unused node":     {podOn: "a", want: 1},
+		"an invented node":   {podOn: "none", want: 1},
+		"a node with a pod":  {podOn: "b", want: 2},
+		"a node that offers": {status: offering, want: 2},
+	} {
+		got := OfCluster(Cluster{
+			Daemons:      &assess.Daemons{Nodes: map[string][]assess.DaemonPod{"a": {{IsReady: true}}}},
+			Components:   []Component{{Name: podevent.NodeComponent, Desired: 1, Ready: 1}},
+			Nodes:        []*corev1.Node{{ObjectMeta: metav1.ObjectMeta{Name: "b"}, Status: test.status}},
+			NADResources: map[string]corev1.ResourceName{"a/lan": "lan"},
+			Attachments:  []ListedAttachment{{Node: test.podOn}},
+		})
+		blamesNode := len(got.Findings) > 0 && got.Findings[0].Subject.Kind == finding.Node
+		if d := got.Daemons[0]; d.Ready != 1 || d.Desired != test.want || blamesNode != (test.want > 1) {
+			t.Errorf("%s: got %+v, want 1 of %d daemons", name, got, test.want)
+		}
+	}
+}
+
+func TestStaleZoneConfirmsNoPolicy(t *testing.T) {
+	for _, status := range []metav1.ConditionStatus{"True", "False"} {
+		got := OfCluster(Cluster{
+			Daemons: &assess.Daemons{Nodes: map[string][]assess.DaemonPod{"a": {{IsReady: true}}}, HasZones: true},
+			Objects: []ReportedObject{{Kind: "MultiNetworkPolicy", Conditions: []metav1.Condition{{Type: "Ready-In-Zone-a", Status: status}}}},
+		})
+		if counts := got.Objects["MultiNetworkPolicy"]; counts.Unconfirmed != 1 {
+			t.Errorf("with the status %s: got %+v, want an unconfirmed policy", status, counts)
 		}
 	}
 }

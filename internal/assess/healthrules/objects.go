@@ -56,10 +56,11 @@ type ObjectCounts struct {
 const nadKind = "NetworkAttachmentDefinition"
 
 func (h *Health) addObjects(c Cluster) {
+	isEnforced := !slices.ContainsFunc(h.Findings, func(f finding.Finding) bool { return c.Daemons.PolicyDoubt(f.Subject.Node) != "" })
 	for _, o := range c.Objects {
 		switch {
 		case o.Kind != "ClusterUserDefinedNetwork":
-			h.addObjectWithConditions(c, o)
+			h.addObjectWithConditions(c, o, isEnforced)
 		case o.Invalid != nil:
 			h.Findings = append(h.Findings, o.findingOf(podevent.InvalidGrant, o.Invalid.Error()))
 		}
@@ -67,9 +68,10 @@ func (h *Health) addObjects(c Cluster) {
 }
 
 // addObjectWithConditions goes by the conditions for an object's latest spec. Some clusters' CRDs have no status, so without
-// any it goes by the object itself.
-func (h *Health) addObjectWithConditions(c Cluster, o ReportedObject) {
+// any it goes by the object itself. No condition confirms an object unless all daemons can enforce it.
+func (h *Health) addObjectWithConditions(c Cluster, o ReportedObject, isEnforced bool) {
 	ours := slices.DeleteFunc(slices.Clone(o.Conditions), func(condition metav1.Condition) bool { return !c.isOurs(o.Kind, condition) })
+	ours = slices.DeleteFunc(ours, c.isStale)
 	current := slices.DeleteFunc(slices.Clone(ours), func(condition metav1.Condition) bool { return condition.ObservedGeneration != o.Generation })
 	var faults []finding.Finding
 	switch {
@@ -81,7 +83,7 @@ func (h *Health) addObjectWithConditions(c Cluster, o ReportedObject) {
 		faults = c.mistakesIn(o)
 		h.addUnreadNADs(o)
 	}
-	h.count(o.Kind, len(faults) > 0, len(current) > 0)
+	h.count(o.Kind, len(faults) > 0, len(current) > 0 && isEnforced)
 	h.Findings = append(h.Findings, faults...)
 }
 
@@ -102,6 +104,13 @@ func (h *Health) count(kind string, isBroken, isConfirmed bool) {
 		counts.Unconfirmed++
 	}
 	h.Objects[kind] = counts
+}
+
+// isStale reports whether a condition is from a zone whose controller doesn't work.
+func (c Cluster) isStale(condition metav1.Condition) bool {
+	_, zone, isOfZone := strings.Cut(condition.Type, "Ready-In-Zone-")
+	isKnown := c.Daemons != nil && (!c.Daemons.HasZones || len(c.Daemons.Nodes[zone]) > 0)
+	return isOfZone && isKnown && !c.Daemons.MayControl(zone)
 }
 
 // isOurs reports whether a condition is from one of our controllers. The failure that a deleted node's zone has left is not.
@@ -129,6 +138,9 @@ func (c Cluster) conditionFaults(o ReportedObject, conditions []metav1.Condition
 	}
 	// The condition has the same reason for all problems. A mistake in the object has the one that trace and the alerts show.
 	reason := conditions[i].Reason
+	if finding.RowOf(reason).Subject == finding.Grant { // A tenant may be able to write a condition.
+		reason = podevent.InvalidPolicy
+	}
 	if mistakes := c.mistakesIn(o); len(mistakes) > 0 {
 		reason = mistakes[0].Reason
 	}

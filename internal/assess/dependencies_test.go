@@ -1,0 +1,81 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package assess
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/dependency"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+func failingSince(name dependency.Name, hasLasted bool) dependency.States {
+	return dependency.States{{Name: name, Failing: hasLasted, Since: now, LastError: "refused"}}
+}
+
+func TestTraceBlamesTheDependency(t *testing.T) {
+	type change = func(*evidence.Evidence)
+	lacks := func(name dependency.Name, hasLasted bool) change {
+		return func(e *evidence.Evidence) { e.Node.Dependencies = failingSince(name, hasLasted) }
+	}
+	silent := func(e *evidence.Evidence) {
+		e.Node.Reachability = &evidence.Reachability{Verdict: "unreachable", Reason: podevent.SiteUnreachable}
+		report := entryproblem.Report{Problems: []entryproblem.Problem{{Reason: podevent.SiteUnreachable, Message: "x"}}}
+		e.Subject.Annotations[podnet.Annotation], _ = entryproblem.Node.Write(bound, e.NADKey, report)
+	}
+	absent := func(err error) change { return func(e *evidence.Evidence) { e.Node, e.NodeError = nil, err } }
+	stalled := func(e *evidence.Evidence) { e.Node.VSwitchError = "no answer" }
+	starting := func(e *evidence.Evidence) { failing(e, evidence.StepAwaitOVN, "timeout") }
+	for name, test := range map[string]struct {
+		changes []change
+		want    string
+	}{
+		"only the site":         {[]change{silent}, "outage SiteUnreachable"},
+		"a brief error":         {[]change{lacks(dependency.APIRead, false)}, ""},
+		"a lasting error":       {[]change{lacks(dependency.APIRead, true)}, "at-risk NodeDaemonNotReady"},
+		"an unknown dependency": {[]change{lacks("newer", true)}, "at-risk NodeDaemonNotReady"},
+		"an unwritten address":  {[]change{silent, lacks(dependency.APIWrite, false)}, "outage NodeDaemonNotReady"},
+		"two faults":            {[]change{silent, lacks(dependency.StateDirectory, true)}, "at-risk NodeDaemonNotReady, outage SiteUnreachable"},
+		"a stalled switch":      {[]change{silent, stalled}, "outage OpenVSwitchUnavailable"},
+		"no ovn-controller":     {[]change{starting, lacks(dependency.OVNController, true)}, "outage PortNotBound"},
+		"an old verdict":        {[]change{silent, absent(errors.New("no pod"))}, "at-risk NodeDaemonNotReady"},
+		"no Node":               {[]change{absent(ErrNoNode), func(e *evidence.Evidence) { e.Controller = nil }}, "at-risk NodeDaemonNotReady"},
+	} {
+		e := healthy()
+		for _, change := range test.changes {
+			change(e)
+		}
+		if got := impactsOf(Trace(now, *e).Findings()); got != test.want {
+			t.Errorf("%s: got %q, want %q", name, got, test.want)
+		}
+	}
+}
+
+func TestWhatAFailingDaemonHasRecorded(t *testing.T) {
+	for _, test := range []struct {
+		answer         dependency.States
+		recorded, want string
+	}{
+		{nil, podevent.SiteUnreachable, "at-risk NodeDaemonNotReady"},
+		{nil, podevent.DHCPLeaseLost, "outage NodeDaemonNotReady"},
+		{nil, podevent.AddressInUse, "at-risk NodeDaemonNotReady, outage AddressInUse"},
+		{failingSince(dependency.APIWrite, true), podevent.AddressInUse, "at-risk NodeDaemonNotReady"},
+		{failingSince(dependency.VSwitchd, true), podevent.SiteUnreachable, "outage NodeDaemonNotReady"},
+		{failingSince(dependency.StateDirectory, true), podevent.SiteUnreachable, "at-risk NodeDaemonNotReady, outage SiteUnreachable"},
+	} {
+		e := healthy()
+		node := e.Subject.Spec.NodeName
+		d := &Daemons{Nodes: map[string][]DaemonPod{node: {{Name: "d", IsFailing: true}}}, Answers: map[string]DaemonAnswer{"d": {Dependencies: test.answer}}}
+		recorded := []finding.Finding{{Reason: test.recorded, Impact: finding.Outage}}
+		got := impactsOf(append(Around(e.Subject, e.NADKey, Surroundings{Daemons: d}, recorded), d.Trusted(node, recorded)...))
+		if got != test.want {
+			t.Errorf("%s with %v: got %q, want %q", test.recorded, test.answer, got, test.want)
+		}
+	}
+}
