@@ -12,7 +12,7 @@ tests:
   - eval_time: 18m
     alertname: OVNDHCPNoController
     exp_alerts:
-    - exp_labels: {severity: critical}
+    - exp_labels: {severity: critical, namespace: ovn-dhcp-ipam}
       exp_annotations:
         summary: 'No controller keeps OVN''s northbound database in step.'
         runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpnocontroller

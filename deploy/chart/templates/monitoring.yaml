@@ -56,5 +56,5 @@ metadata:
   labels: {{- toYaml . | nindent 4 }}
   {{- end }}
 spec:
-  {{- .Files.Get "files/alerts.yaml" | nindent 2 }}
+  {{- .Files.Get "files/alerts.yaml" | replace "namespace: ovn-dhcp-ipam}" (printf "namespace: %q}" .Release.Namespace) | nindent 2 }}
 {{- end }}
