@@ -95,10 +95,13 @@ func (w *monitoredWorld) startPrometheus() {
 	w.waitForSeries("sum(up) == 2")
 }
 
-// shortenWaits makes the rules on findings wait for seconds instead of minutes. TestEveryFindingHasAnAlert checks the real times.
+// shortenWaits makes the rules on findings and dependencies wait for seconds instead of minutes. TestEveryFindingHasAnAlert checks the real times.
 func shortenWaits(file string) string {
 	rules := strings.SplitAfter(file, "- alert:")
 	for i, rule := range rules {
+		if strings.HasPrefix(rule, " OVNDHCPDependencyFailing") {
+			rules[i] = strings.NewReplacer("4m", "8s", "1m", "2s").Replace(rule)
+		}
 		if strings.Contains(rule, "ovn_dhcp_ipam_findings") {
 			rules[i] = regexp.MustCompile(`(for: \d+)m`).ReplaceAllString(rule, "${1}s")
 		}
