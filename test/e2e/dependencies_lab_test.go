@@ -74,7 +74,7 @@ var dependencyFaults = []dependencyFault{
 	{name: dependency.OVNController, how: "refused", begin: killed("node1/ovn-controller"), stalesPolicies: true},
 	{name: dependency.OVNController, how: "hanging", begin: frozen("node1/ovn-controller"), stalesPolicies: true},
 	{name: dependency.OVNController, how: "misconfigured", begin: wrongExternalID("ovn-remote", "unix:missing.sock"), stalesPolicies: true, inCI: true},
-	{name: dependency.Chassis, how: "misconfigured", begin: wrongExternalID("system-id", "other"), stalesPolicies: true, stopsForwarding: true},
+	{name: dependency.Chassis, how: "misconfigured", begin: wrongExternalID("ovn-encap-ip", ""), stalesPolicies: true, stopsForwarding: true},
 	{name: dependency.StateDirectory, how: "refused", begin: dependencyWorld.makeDiskReadOnly, needsWork: true},
 }
 

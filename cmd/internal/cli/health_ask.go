@@ -111,7 +111,7 @@ func (r runningDaemon) ask(ctx context.Context, api *kube.User, namespace string
 
 // orMissingNode returns the error of an exec on a node, or its cause: the API server finds no kubelet without the Node.
 func (d daemons) orMissingNode(ctx context.Context, node string, err error) error {
-	if err == nil || node == "" || !d.api.IsMissing(ctx, "nodes", node) {
+	if err == nil || node == "" || d.usesSockets() || !d.api.IsMissing(ctx, "nodes", node) {
 		return err
 	}
 	return fmt.Errorf("%s: %w", node, assess.ErrNoNode)

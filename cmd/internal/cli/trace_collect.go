@@ -76,6 +76,7 @@ func collect(ctx context.Context, from cluster, d daemons, pod *corev1.Pod, key 
 	var all sync.WaitGroup
 	all.Go(func() {
 		e.Node, e.NodeError = answered[evidence.Node](d.node(ctx, pod.Spec.NodeName, e.Question))
+		e.NodeError = d.orMissingNode(ctx, pod.Spec.NodeName, e.NodeError)
 	})
 	all.Go(func() {
 		e.Controller, e.ControllerError = answered[evidence.Controller](d.controller(ctx, pod.Spec.NodeName, e.Question))
