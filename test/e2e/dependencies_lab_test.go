@@ -82,7 +82,7 @@ var dependencyFaults = []dependencyFault{
 func TestFailedDependencyIsNamed(t *testing.T) {
 	testenv.Declare(t, testenv.System, testenv.MoreCases)
 	t.Parallel()
-	keepSetup(t, "its tokens would end with their Node, unlike those of pods")
+	keepSetup(t, "the lab's tokens for that form would end with their Node, unlike those of pods")
 	for _, fault := range dependencyFaults {
 		if fault.inCI || testenv.AllCases(t) {
 			t.Run(fmt.Sprintf("%s,%s", fault.name, fault.how), func(t *testing.T) {
@@ -166,7 +166,8 @@ func (w dependencyWorld) checkHealthBlames(name dependency.Name) error {
 }
 
 func (w dependencyWorld) assertCommandsAgree(fault dependencyFault) {
-	w.assertAllName(trueCause{words: fault.name.Problem()}, "health", listProblems)
+	w.waitForAdminReport(strings.Fields(listProblems), fault.name.Problem()) // It follows with the next probe.
+	w.waitForFailure("health", fault.name.Problem())
 	for _, command := range []string{"trace pod running", "trace network lan"} {
 		w.waitForFailure(command+" -o yaml", "dependency: "+string(fault.name))
 		out, _ := w.runProduct(strings.Fields(command)...)
