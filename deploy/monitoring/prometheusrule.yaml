@@ -8,15 +8,43 @@ spec:
   groups:
   - name: ovn-dhcp-ipam
     rules:
-    - alert: OVNDHCPNoController
-      expr: 'absent(ovn_dhcp_ipam_controller_leading == 1)'
-      for: 5m
+    # One alert stands for all daemons. Each must have failed for minutes, so that restarts of one node after the other don't add up.
+    # The databases have their own alerts.
+    - alert: OVNDHCPDependencyFailing
+      expr: |
+        count by (namespace, dependency) (
+          ovn_dhcp_ipam_dependency_up{dependency!~"northbound|southbound|ovs-database"} == 0
+          and max_over_time(ovn_dhcp_ipam_dependency_up[4m]) == 0
+          and ovn_dhcp_ipam_dependency_up offset 4m
+          unless (ovn_dhcp_ipam_dependency_up{dependency=~"node|api-write"} and on (instance) ovn_dhcp_ipam_dependency_up{dependency="api-read"} == 0)
+          unless (ovn_dhcp_ipam_dependency_up{dependency=~"api-write|chassis"} and on (instance) ovn_dhcp_ipam_dependency_up{dependency="node"} == 0)
+          unless (ovn_dhcp_ipam_dependency_up{dependency="ovn-northd"} and on (instance) ovn_dhcp_ipam_dependency_up{dependency=~"northbound|southbound"} == 0)
+          unless (ovn_dhcp_ipam_dependency_up{dependency=~"ovs-vswitchd|ovn-controller|chassis"} and on (instance) ovn_dhcp_ipam_dependency_up{dependency="ovs-database"} == 0)
+          unless (ovn_dhcp_ipam_dependency_up{dependency=~"ovn-controller|chassis"} and on (instance) ovn_dhcp_ipam_dependency_up{dependency="ovs-vswitchd"} == 0)
+          unless (ovn_dhcp_ipam_dependency_up{dependency="chassis"} and on (instance) ovn_dhcp_ipam_dependency_up{dependency="ovn-controller"} == 0)
+        )
+      for: 1m
       labels: {severity: critical}
+      annotations:
+        summary: 'The dependency {{ $labels.dependency }} of {{ $value }} daemons fails, so workloads may not start{{ if ne $labels.dependency "state-directory" }}, and policies may not be in force{{ end }}.'
+        runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpdependencyfailing
+    # This alert may have no series to take the namespace from.
+    - alert: OVNDHCPNoController
+      expr: |
+        absent(ovn_dhcp_ipam_controller_leading == 1)
+        unless on () (ovn_dhcp_ipam_controller_leading and on (instance) ovn_dhcp_ipam_dependency_up{dependency=~"api-read|node|api-write"} == 0)
+      for: 5m
+      labels: {severity: critical, namespace: ovn-dhcp-ipam}
       annotations:
         summary: 'No controller keeps OVN''s northbound database in step.'
         runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpnocontroller
     - alert: OVNDHCPZoneWithoutController
-      expr: 'count by (ovn_zone) (ovn_dhcp_ipam_node_zone_info or ovn_dhcp_ipam_controller_zone_synced{ovn_zone!=""} or (last_over_time(ovn_dhcp_ipam_controller_zone_synced{ovn_zone!=""}[1d]) unless on (ovn_zone) last_over_time(ovn_dhcp_ipam_node_zone_info[25h]))) unless on (ovn_zone) ovn_dhcp_ipam_controller_zone_synced == 1 unless on () (ovn_dhcp_ipam_controller_leading == 1 unless on (instance) ovn_dhcp_ipam_controller_zone_synced) unless on () ALERTS{alertname="OVNDHCPNoController", alertstate="firing"}'
+      expr: |
+        count by (namespace, ovn_zone) (ovn_dhcp_ipam_node_zone_info or ovn_dhcp_ipam_controller_zone_synced{ovn_zone!=""} or (last_over_time(ovn_dhcp_ipam_controller_zone_synced{ovn_zone!=""}[1d]) unless on (ovn_zone) last_over_time(ovn_dhcp_ipam_node_zone_info[25h])))
+        unless on (ovn_zone) ovn_dhcp_ipam_controller_zone_synced == 1
+        unless on () (ovn_dhcp_ipam_controller_leading == 1 unless on (instance) ovn_dhcp_ipam_controller_zone_synced)
+        unless on () ALERTS{alertname="OVNDHCPNoController", alertstate="firing"}
+        unless on (ovn_zone) (ovn_dhcp_ipam_controller_zone_synced and on (instance) ovn_dhcp_ipam_dependency_up{dependency=~"api-read|node|api-write"} == 0)
       for: 5m
       labels: {severity: critical}
       annotations:
@@ -40,7 +68,7 @@ spec:
         summary: 'The controller {{ $labels.instance }} has no session with OVN''s southbound database.'
         runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpnosouthbound
     - alert: OVNDHCPAddsSlow
-      expr: 'histogram_quantile(0.9, sum by (instance, le) (rate(ovn_dhcp_ipam_node_cni_duration_seconds_bucket{command="ADD", code="0"}[10m]))) > 10'
+      expr: 'histogram_quantile(0.9, sum by (namespace, instance, le) (rate(ovn_dhcp_ipam_node_cni_duration_seconds_bucket{command="ADD", code="0"}[10m]))) > 10'
       for: 15m
       labels: {severity: warning}
       annotations:
@@ -50,7 +78,7 @@ spec:
           takes more than ten seconds.
         runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpaddsslow
     - alert: OVNDHCPRefusals
-      expr: 'sum by (instance) (increase(ovn_dhcp_ipam_dhcp_naks_total[15m])) > 5'
+      expr: 'sum by (namespace, instance) (increase(ovn_dhcp_ipam_dhcp_naks_total[15m])) > 5'
       labels: {severity: warning}
       annotations:
         summary: >-
@@ -58,7 +86,7 @@ spec:
           {{ with printf "ovn_dhcp_ipam_node_info{instance=%q}" $labels.instance | query }}node {{ . | first | label "ovn_node" }}{{ else }}{{ $labels.instance }}{{ end }}.
         runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcprefusals
     - alert: OVNDHCPAddressTaken
-      expr: 'sum by (instance) (increase(ovn_dhcp_ipam_dhcp_declines_total[15m])) > 0'
+      expr: 'sum by (namespace, instance) (increase(ovn_dhcp_ipam_dhcp_declines_total[15m])) > 0'
       labels: {severity: warning}
       annotations:
         summary: >-
@@ -84,7 +112,7 @@ spec:
         summary: 'The controller {{ $labels.instance }} can''t publish {{ $value }} stored leases for other zones.'
         runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpleasesnotpublished
     - alert: OVNDHCPInternalError
-      expr: 'sum by (instance) (increase(ovn_dhcp_ipam_panics_total[1h]) > 0 or (ovn_dhcp_ipam_panics_total unless ovn_dhcp_ipam_panics_total offset 1h)) > 0'
+      expr: 'sum by (namespace, instance) (increase(ovn_dhcp_ipam_panics_total[1h]) > 0 or (ovn_dhcp_ipam_panics_total unless ovn_dhcp_ipam_panics_total offset 1h)) > 0'
       labels: {severity: warning}
       annotations:
         summary: >-
@@ -103,32 +131,33 @@ spec:
           can't be removed.
         runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpcleanuppending
     - alert: OVNDHCPNorthboundSlow
-      expr: 'histogram_quantile(0.9, sum by (instance, le) (rate(ovn_dhcp_ipam_controller_event_duration_seconds_bucket[10m]))) > 4'
+      expr: 'histogram_quantile(0.9, sum by (namespace, instance, le) (rate(ovn_dhcp_ipam_controller_event_duration_seconds_bucket[10m]))) > 4'
       for: 15m
       labels: {severity: warning}
       annotations:
         summary: 'It takes the controller {{ $labels.instance }} more than four seconds to bring changes to the northbound database.'
         runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpnorthboundslow
     - alert: OVNDHCPTunnelKeysExhausted
-      expr: 'sum(increase(ovn_dhcp_ipam_controller_problems_total{reason="TunnelKeysExhausted"}[10m])) > 0 or sum(ovn_dhcp_ipam_controller_problems{reason="TunnelKeysExhausted"}) > 0'
+      expr: 'sum by (namespace) (increase(ovn_dhcp_ipam_controller_problems_total{reason="TunnelKeysExhausted"}[10m])) > 0 or sum by (namespace) (ovn_dhcp_ipam_controller_problems{reason="TunnelKeysExhausted"}) > 0'
       for: 1m
       labels: {severity: warning}
       annotations:
         summary: 'A network has more ports than OVN has tunnel keys, so new pods fail to start.'
         runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcptunnelkeysexhausted
     # A missing daemon can't report itself, so the controller says which nodes need one. A zone's controller may vanish with it.
-    # Daemons up to v0.6.0 don't name their node.
+    # Daemons up to v0.6.0 don't name their node. Without the API, a node daemon can't check Prometheus' token.
     - alert: OVNDHCPNodeWithoutDaemon
       expr: |
         (
-          max by (ovn_node) (ovn_dhcp_ipam_controller_node_attachments)
-          or last_over_time(max by (ovn_node) (
+          max by (namespace, ovn_node) (ovn_dhcp_ipam_controller_node_attachments)
+          or last_over_time(max by (namespace, ovn_node) (
             ovn_dhcp_ipam_controller_node_attachments and on (instance) ovn_dhcp_ipam_controller_zone_synced{ovn_zone!=""}
           )[1h:])
         ) > 0
         unless on (ovn_node) ovn_dhcp_ipam_node_info
+        unless on (ovn_node) (ovn_dhcp_ipam_controller_node_attachments and on (instance) ovn_dhcp_ipam_dependency_up{dependency=~"api-read|node"} == 0)
         unless on () (ovn_dhcp_ipam_node_waiting_adds unless on (instance) ovn_dhcp_ipam_node_info)
-        or max by (ovn_node) (ovn_dhcp_ipam_findings{impact!="advice", reason="NodeDaemonNotReady"})
+        or max by (namespace, ovn_node) (ovn_dhcp_ipam_findings{impact!="advice", reason="NodeDaemonNotReady"})
       for: 5m
       labels: {severity: critical}
       annotations:
@@ -136,11 +165,12 @@ spec:
         runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpnodewithoutdaemon
     - alert: OVNDHCPPortsNotBound
       expr: |
-        sum by (ovn_node, segment) (
+        sum by (namespace, ovn_node, segment) (
           ovn_dhcp_ipam_findings{impact!="advice", reason="PortNotBound"}
           unless on (instance) ovn_dhcp_ipam_ovsdb_connected{database="Open_vSwitch"} == 0
         )
         unless on (ovn_node, segment) ovn_dhcp_ipam_findings{impact!="advice", reason="NorthboundRefused"}
+        unless on (ovn_node) (ovn_dhcp_ipam_node_info and on (instance) ovn_dhcp_ipam_dependency_up{dependency=~"api-read|node|ovs-vswitchd|ovn-controller|chassis"} == 0)
       for: 5m
       labels: {severity: critical}
       annotations:
@@ -149,9 +179,10 @@ spec:
     # An attachment can have several of these reasons.
     - alert: OVNDHCPSiteUnreachable
       expr: |
-        max by (ovn_node, segment) (sum by (ovn_node, segment, reason) (
+        max by (namespace, ovn_node, segment) (sum by (namespace, ovn_node, segment, reason) (
           ovn_dhcp_ipam_findings{impact!="advice", reason=~"SiteUnreachable|LargePacketsLost|GatewaySilent|NoBridgeMapping|NoGatewayNode"}
         ))
+        unless on (ovn_node) (ovn_dhcp_ipam_node_info and on (instance) ovn_dhcp_ipam_dependency_up{dependency=~"node|api-write|ovs-vswitchd|ovn-controller|chassis"} == 0)
       for: 2m
       labels: {severity: critical}
       annotations:
@@ -159,8 +190,9 @@ spec:
         runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpsiteunreachable
     - alert: OVNDHCPServerSilent
       expr: |
-        sum by (ovn_node, segment) (ovn_dhcp_ipam_findings{impact!="advice", reason=~"DHCPRenewalUnanswered|DHCPLeaseOverdue"})
+        sum by (namespace, ovn_node, segment) (ovn_dhcp_ipam_findings{impact!="advice", reason=~"DHCPRenewalUnanswered|DHCPLeaseOverdue"})
         unless on (ovn_node, segment) ovn_dhcp_ipam_findings{impact!="advice", reason=~"SiteUnreachable|GatewaySilent|NoBridgeMapping|NoGatewayNode|PortNotBound|NorthboundRefused"}
+        unless on (ovn_node) (ovn_dhcp_ipam_node_info and on (instance) ovn_dhcp_ipam_dependency_up{dependency=~"node|ovs-vswitchd|ovn-controller|chassis"} == 0)
       for: 1m
       labels: {severity: critical}
       annotations:
@@ -168,17 +200,18 @@ spec:
         runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpserversilent
     - alert: OVNDHCPLeasesLost
       expr: |
-        sum by (ovn_node, segment) (ovn_dhcp_ipam_findings{impact!="advice", reason="DHCPLeaseLost"})
+        sum by (namespace, ovn_node, segment) (ovn_dhcp_ipam_findings{impact!="advice", reason="DHCPLeaseLost"})
         unless on (ovn_node, segment) ovn_dhcp_ipam_findings{impact!="advice", reason=~"SiteUnreachable|GatewaySilent|NoBridgeMapping|NoGatewayNode|PortNotBound|NorthboundRefused"}
         unless on (segment) ALERTS{alertname="OVNDHCPServerSilent", alertstate="firing"}
         unless on (ovn_node) ovn_dhcp_ipam_findings{impact!="advice", reason="NodeDaemonNotReady"}
+        unless on (ovn_node) (ovn_dhcp_ipam_node_info and on (instance) ovn_dhcp_ipam_dependency_up{dependency=~"node|api-write|ovs-vswitchd|ovn-controller|chassis"} == 0)
       for: 2m
       labels: {severity: critical}
       annotations:
         summary: 'Node {{ $labels.ovn_node }}, {{ $labels.segment }}: {{ $value }} attachments have lost their lease.'
         runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpleaseslost
     - alert: OVNDHCPNorthboundRefuses
-      expr: 'max by (ovn_node, network, kind) (ovn_dhcp_ipam_findings{impact!="advice", reason="NorthboundRefused"})'
+      expr: 'max by (namespace, ovn_node, network, kind) (ovn_dhcp_ipam_findings{impact!="advice", reason="NorthboundRefused"})'
       for: 5m
       labels: {severity: critical}
       annotations:
@@ -186,7 +219,7 @@ spec:
         runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpnorthboundrefuses
     - alert: OVNDHCPAddsFail
       expr: |
-        sum by (ovn_node, segment) (
+        sum by (namespace, ovn_node, segment) (
           ovn_dhcp_ipam_findings{impact!="advice", reason="NoWorkloadStarts"}
           unless on (instance) ovn_dhcp_ipam_ovsdb_connected{database="Open_vSwitch"} == 0
         )
@@ -198,20 +231,22 @@ spec:
         unless on (ovn_node) ALERTS{alertname="OVNDHCPNodeWithoutDaemon", alertstate="firing"}
         unless on (ovn_node) label_replace(ALERTS{alertname="OVNDHCPZoneWithoutController", alertstate="firing"}, "ovn_node", "$1", "ovn_zone", "(.*)")
         unless on () ALERTS{alertname="OVNDHCPNoController", alertstate="firing"}
+        unless on (ovn_node) (ovn_dhcp_ipam_node_info and on (instance) ovn_dhcp_ipam_dependency_up == 0)
+        unless on () ALERTS{alertname="OVNDHCPDependencyFailing", dependency=~"api-read|node|api-write|ovn-northd", alertstate="firing"}
       for: 10m
       labels: {severity: critical}
       annotations:
         summary: 'Node {{ $labels.ovn_node }}, {{ $labels.segment }}: no workload starts, and {{ $value }} are waiting.'
         runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpaddsfail
     - alert: OVNDHCPWorkloadsNotStarting
-      expr: 'sum by (ovn_node, network, segment) (ovn_dhcp_ipam_findings{impact!="advice", reason="FailedCreatePodSandBox"})'
+      expr: 'sum by (namespace, ovn_node, network, segment) (ovn_dhcp_ipam_findings{impact!="advice", reason="FailedCreatePodSandBox"})'
       for: 10m
       labels: {severity: warning}
       annotations:
         summary: 'Node {{ $labels.ovn_node }}{{ with $labels.network }}, network {{ . }}{{ end }}{{ with $labels.segment }}, {{ . }}{{ end }}: {{ $value }} workloads can''t start.'
         runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpworkloadsnotstarting
     - alert: OVNDHCPClaimsRefused
-      expr: 'sum by (ovn_node, network, segment, reason) (ovn_dhcp_ipam_findings{impact!="advice", reason=~"AddressInUse|AddressRefused|MACAddressInUse|DHCPClientIDInUse"})'
+      expr: 'sum by (namespace, ovn_node, network, segment, reason) (ovn_dhcp_ipam_findings{impact!="advice", reason=~"AddressInUse|AddressRefused|MACAddressInUse|DHCPClientIDInUse"})'
       for: 10m
       labels: {severity: warning}
       annotations:
@@ -219,7 +254,7 @@ spec:
         runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpclaimsrefused
     - alert: OVNDHCPFramesDropped
       expr: |
-        sum by (ovn_node, network, segment, reason) (
+        sum by (namespace, ovn_node, network, segment, reason) (
           ovn_dhcp_ipam_findings{impact!="advice", reason=~".+Dropped|DHCPServerBlocked"}
         )
       for: 15m
@@ -228,14 +263,14 @@ spec:
         summary: 'Node {{ $labels.ovn_node }}, network {{ $labels.network }}, {{ $labels.segment }}: {{ $value }} attachments keep losing frames: {{ $labels.reason }}.'
         runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpframesdropped
     - alert: OVNDHCPFiltersNotInstalled
-      expr: 'sum by (ovn_node, segment) (ovn_dhcp_ipam_findings{impact!="advice", reason="FiltersNotInstalled"})'
+      expr: 'sum by (namespace, ovn_node, segment) (ovn_dhcp_ipam_findings{impact!="advice", reason="FiltersNotInstalled"})'
       for: 15m
       labels: {severity: warning}
       annotations:
         summary: 'Node {{ $labels.ovn_node }}, {{ $labels.segment }}: {{ $value }} attachments lack some of their filters.'
         runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpfiltersnotinstalled
     - alert: OVNDHCPPortLimit
-      expr: 'sum by (ovn_node, segment) (ovn_dhcp_ipam_findings{impact!="advice", reason="ManyPortsOnNode"})'
+      expr: 'sum by (namespace, ovn_node, segment) (ovn_dhcp_ipam_findings{impact!="advice", reason="ManyPortsOnNode"})'
       for: 5m
       labels: {severity: warning}
       annotations:
@@ -244,7 +279,7 @@ spec:
     # This alert takes every reason that none above has, so a new reason needs no new rule.
     - alert: OVNDHCPWorkloadsImpaired
       expr: |
-        max by (ovn_node, network, segment, reason, impact) (ovn_dhcp_ipam_findings{
+        max by (namespace, ovn_node, network, segment, reason, impact) (ovn_dhcp_ipam_findings{
           impact!="advice", kind!~"network|policy|grant",
           reason!~"NodeDaemonNotReady|PortNotBound|SiteUnreachable|LargePacketsLost|GatewaySilent|NoBridgeMapping|NoGatewayNode",
           reason!~"DHCPRenewalUnanswered|DHCPLeaseOverdue|DHCPLeaseLost|NorthboundRefused|NoWorkloadStarts|FailedCreatePodSandBox",
@@ -258,28 +293,28 @@ spec:
         runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpworkloadsimpaired
     # The controllers of all zones count the same objects, so the remaining alerts on findings take the maximum.
     - alert: OVNDHCPPolicyNotInForce
-      expr: 'max by (network, reason) (ovn_dhcp_ipam_findings{impact!="advice", kind="policy", reason!="NorthboundRefused"})'
+      expr: 'max by (namespace, network, reason) (ovn_dhcp_ipam_findings{impact!="advice", kind="policy", reason!="NorthboundRefused"})'
       for: 5m
       labels: {severity: warning}
       annotations:
         summary: '{{ $value }} policies or NetworkQoS objects{{ with $labels.network }} for network {{ . }}{{ end }} are not in force as written: {{ $labels.reason }}.'
         runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcppolicynotinforce
     - alert: OVNDHCPGrantNotInForce
-      expr: 'max by (network, reason) (ovn_dhcp_ipam_findings{impact!="advice", kind="grant", reason!="NorthboundRefused"})'
+      expr: 'max by (namespace, network, reason) (ovn_dhcp_ipam_findings{impact!="advice", kind="grant", reason!="NorthboundRefused"})'
       for: 10m
       labels: {severity: warning}
       annotations:
         summary: '{{ $value }} grants{{ with $labels.network }} for network {{ . }}{{ end }} are not in force as written: {{ $labels.reason }}.'
         runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpgrantnotinforce
     - alert: OVNDHCPNetworkRefused
-      expr: 'max by (network, reason) (ovn_dhcp_ipam_findings{impact!="advice", kind="network", reason!~"NorthboundRefused|UnknownGatewayNode|UnmappedGatewayNode"})'
+      expr: 'max by (namespace, network, reason) (ovn_dhcp_ipam_findings{impact!="advice", kind="network", reason!~"NorthboundRefused|UnknownGatewayNode|UnmappedGatewayNode"})'
       for: 10m
       labels: {severity: warning}
       annotations:
         summary: 'The definition of {{ with $labels.network }}network {{ . }}{{ else }}a network{{ end }} is not in force: {{ $labels.reason }}.'
         runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpnetworkrefused
     - alert: OVNDHCPGatewayNodeUnusable
-      expr: 'max by (network, reason) (ovn_dhcp_ipam_findings{impact!="advice", kind="network", reason=~"UnknownGatewayNode|UnmappedGatewayNode"})'
+      expr: 'max by (namespace, network, reason) (ovn_dhcp_ipam_findings{impact!="advice", kind="network", reason=~"UnknownGatewayNode|UnmappedGatewayNode"})'
       for: 10m
       labels: {severity: warning}
       annotations:

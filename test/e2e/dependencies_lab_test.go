@@ -44,7 +44,7 @@ type dependencyFault struct {
 	// stopsForwarding says that the broken part itself carries the traffic.
 	stopsForwarding bool
 	stalesPolicies  bool
-	// alert selects the critical alert, unless that names the dependency.
+	// alert selects the alert, unless that names the dependency.
 	alert string
 }
 
@@ -53,6 +53,7 @@ type breakage func(dependencyWorld) (repair func())
 const (
 	noControllerAlert    = `alertname="OVNDHCPNoController"`
 	noVSwitchAlert       = `alertname="OVNDHCPNoOpenvSwitch"`
+	noSouthboundAlert    = `alertname="OVNDHCPNoSouthbound"`
 	noOVNControllerAlert = `dependency="ovn-controller"`
 )
 
@@ -66,7 +67,7 @@ var dependencyFaults = []dependencyFault{
 	{name: dependency.Northbound, how: "refused", begin: killed("central/ovnnb_db"), stalesPolicies: true, alert: noControllerAlert},
 	{name: dependency.Northbound, how: "hanging", begin: frozen("central/ovnnb_db"), stalesPolicies: true, alert: noControllerAlert},
 	{name: dependency.Southbound, how: "refused", begin: killed("central/ovnsb_db"), stalesPolicies: true, alert: noOVNControllerAlert},
-	{name: dependency.Southbound, how: "hanging", begin: frozen("central/ovnsb_db"), stalesPolicies: true, alert: noOVNControllerAlert},
+	{name: dependency.Southbound, how: "hanging", begin: frozen("central/ovnsb_db"), stalesPolicies: true, alert: noSouthboundAlert},
 	{name: dependency.Northd, how: "hanging", begin: frozen("central/ovn-northd"), stalesPolicies: true, needsWork: true},
 	{name: dependency.OVSDatabase, how: "refused", begin: killed("node1/db"), stalesPolicies: true, alert: noVSwitchAlert},
 	{name: dependency.OVSDatabase, how: "hanging", begin: frozen("node1/db"), stalesPolicies: true, alert: noVSwitchAlert},
@@ -74,7 +75,7 @@ var dependencyFaults = []dependencyFault{
 	{name: dependency.OVNController, how: "refused", begin: killed("node1/ovn-controller"), stalesPolicies: true},
 	{name: dependency.OVNController, how: "hanging", begin: frozen("node1/ovn-controller"), stalesPolicies: true},
 	{name: dependency.OVNController, how: "misconfigured", begin: wrongExternalID("ovn-remote", "unix:missing.sock"), stalesPolicies: true, inCI: true},
-	{name: dependency.Chassis, how: "misconfigured", begin: wrongExternalID("ovn-encap-ip", ""), stalesPolicies: true, stopsForwarding: true},
+	{name: dependency.Chassis, how: "misconfigured", begin: dependencyWorld.requestOtherChassis, stalesPolicies: true, stopsForwarding: true},
 	{name: dependency.StateDirectory, how: "refused", begin: dependencyWorld.makeDiskReadOnly, needsWork: true},
 }
 
@@ -141,7 +142,7 @@ func (w dependencyWorld) testFault(fault dependencyFault) {
 	w.t.Logf("health has named %s after %v", fault.name, time.Since(began).Round(time.Second))
 	w.assertCommandsAgree(fault)
 	alert := cmp.Or(fault.alert, fmt.Sprintf(`alertstate="firing", dependency=%q`, fault.name))
-	w.monitor.waitForSeries(fmt.Sprintf(`ALERTS{namespace="ovn-dhcp-ipam", severity="critical", %s}
+	w.monitor.waitForSeries(fmt.Sprintf(`ALERTS{namespace="ovn-dhcp-ipam", %s}
 		unless on () (ALERTS{severity="critical", alertstate="firing"} unless ALERTS{%[1]s})`, alert))
 
 	repair()
@@ -276,6 +277,16 @@ func (w dependencyWorld) deleteNode() func() {
 		_, err := nodes.Create(ctx, again, metav1.CreateOptions{})
 		w.must(err)
 	}
+}
+
+func (w dependencyWorld) requestOtherChassis() func() {
+	request := func(chassis string) {
+		patch := fmt.Appendf(nil, `{"metadata": {"annotations": {"k8s.ovn.org/node-chassis-id": %q}}}`, chassis)
+		_, err := w.api.Client.CoreV1().Nodes().Patch(w.t.Context(), "node1", types.MergePatchType, patch, metav1.PatchOptions{})
+		w.must(err)
+	}
+	request("other")
+	return func() { request(w.Lab.Nodes[0].Chassis) }
 }
 
 func (w dependencyWorld) recordsDir() string { return filepath.Join(w.StateDir(0), "attachments") }

@@ -42,7 +42,7 @@ func (d daemons) nodesFor(ctx context.Context, network *netcheck.Network, flags 
 		if flags.selector != "" || len(flags.names) > 0 {
 			return nil, errors.New("flags --node and --selector can't be used with --objects or --node-socket, which check only the daemons on this machine's sockets")
 		}
-		return nodesOnSockets(ctx, network, strings.Split(cmp.Or(d.nodeSocket, wire.SocketPath(network.PluginType)), ","), flags), nil
+		return nodesOnSockets(ctx, network, strings.Split(cmp.Or(d.nodeSocket, wire.FindSocket(network.PluginType)), ","), flags), nil
 	}
 	if d.hidden != nil {
 		return nil, d.hidden
