@@ -148,7 +148,7 @@ func TestStatus(t *testing.T) {
 		pods    []string
 		unread  int
 		binding string
-	}{"boss": {[]string{"late", "waiting", "web"}, 0, status.BindingBound}, "reader": {[]string{"late", "web"}, 4, ""}} {
+	}{"boss": {[]string{"late", "waiting", "web"}, 0, status.BindingBound}, "reader": {[]string{"late", "waiting", "web"}, 4, ""}} {
 		out, err := run(user, "status", "-A", "--node", node, "-o", "json")
 		var list struct {
 			Items  []status.Attachment

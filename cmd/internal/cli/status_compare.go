@@ -51,7 +51,9 @@ func (l *lister) readSiteViews(namespace string) siterules.Views {
 		}
 		return nil
 	}
-	if apierrors.IsForbidden(l.from.EachPod(l.ctx, "", "", add)) {
+	err := l.from.EachPod(l.ctx, "", "", add)
+	views.IsPartial = err != nil
+	if apierrors.IsForbidden(err) {
 		_ = l.from.EachPod(l.ctx, namespace, "", add)
 	}
 	return views
