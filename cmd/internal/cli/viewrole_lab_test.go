@@ -55,12 +55,13 @@ func testViewRole(t *testing.T) {
 		line, want string
 		status     int
 	}{
-		{"status --problems", `stuck .*typo .*NetworkNotFound.*not read: .*NetworkAttachmentDefinition default/lan`, 0},
+		{"status --problems", `stuck .*typo .*NetworkNotFound.*visitor .*not read: .*NetworkAttachmentDefinition default/lan`, 0},
 		{"status 0102.0000.0000.11", `is the MAC address of pod shop/db`, 0},
 		{"trace db", `192.0.2.11/24.*not checked: \d+ steps, for lack of rights`, 0},
 		{"trace typo", `NetworkNotFound`, 1},
 		{"trace stuck", `FAILED +CNI call.*not checked`, 1},
 		{"trace app --to db:5432", `shop/sql`, 0},
+		{"trace app --to 0200.0000.0011:5432", `to pod shop/db.*shop/sql`, 0},
 		{"trace app --to 192.0.2.11(Preferred):80", `shop/sql`, 2},
 		{"trace app --to pod/default/web:80", `you may not read the pods of namespace default`, 3},
 		{"capture db", `needs the rights`, 1},
