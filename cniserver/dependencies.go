@@ -104,14 +104,31 @@ func (s *Server) checkChassis(ctx context.Context) error {
 	return chassis.Check(requested, hostname)
 }
 
-// withCause puts the first of the dependencies that OVN needs to install a port, if it has an error, before that of an ADD
-// that has waited in vain. An ADD gets the errors of the API and the disk itself, and the list's may name another tenant's pod.
+// withCause puts the first of the portFaults before the error of an ADD that has waited in vain.
+// An ADD gets the errors of the API and the disk itself, and the list's may name another tenant's pod.
 func withCause(err error, all dependency.States) error {
-	causes := all.InError().Only(dependency.Node, dependency.OVSDatabase, dependency.VSwitchd, dependency.OVNController, dependency.Chassis)
+	causes := portFaults(all)
 	if len(causes) == 0 || !errors.Is(err, context.DeadlineExceeded) {
 		return err
 	}
 	// Error: the node daemon …: …
 	// Remedy: Repair what the error names first. `kubectl ovn-dhcp health` lists all that the daemons can't use.
 	return fmt.Errorf("the node daemon %s: %s; %w", causes[0].Name.Problem(), causes[0].LastError, err)
+}
+
+// withOVNControllerState adds what the node knows to the error of a port that OVN has not installed, unless withCause will.
+func withOVNControllerState(err error, all dependency.States) error {
+	known := all.Only(dependency.OVNController)
+	if len(known) == 0 || len(portFaults(all)) > 0 || !errors.Is(err, context.DeadlineExceeded) {
+		return err
+	}
+	if silence := time.Since(known[0].LastSuccess); silence > 2*dependencyInterval {
+		return fmt.Errorf("%w; ovn-controller has not answered for %v", err, silence.Round(time.Second))
+	}
+	return fmt.Errorf("%w; ovn-controller is connected, and needs the port from the controller and ovn-northd", err)
+}
+
+// portFaults returns the errors that keep OVN from installing a port on this node.
+func portFaults(all dependency.States) dependency.States {
+	return all.InError().Only(dependency.Node, dependency.OVSDatabase, dependency.VSwitchd, dependency.OVNController, dependency.Chassis)
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/dependency"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
@@ -66,7 +67,7 @@ func (o *ovnWaiter) awaitPort(ctx context.Context, a *state.Add) error {
 	if len(problems) > 0 {
 		return fmt.Errorf("%w; %w: %q", err, diag.ErrReportedOnPod, problems)
 	}
-	return errors.Join(err, problemsErr)
+	return errors.Join(withOVNControllerState(err, dependency.From(ctx).States()), problemsErr)
 }
 
 // awaitAddressUsable waits until OVN lets the pod send from its address, and announces it, so that the network works when

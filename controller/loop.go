@@ -374,6 +374,9 @@ func (l *loop) reportPolicyObjects() {
 }
 
 func (l *loop) reportNADs() {
+	if l.zone.err() != nil {
+		return // A layer2 NAD would get the blame for the missing Node.
+	}
 	if problems, changed := l.state.TakeNADProblems(); changed {
 		l.problems.Set(object.KindNAD, problems)
 		l.setLearners()

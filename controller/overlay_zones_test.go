@@ -93,3 +93,13 @@ func TestTransitSwitchFollowsRenamedNetwork(t *testing.T) {
 		}
 	}, overlayNAD, nodeWithID(1, "True"), nodeWithID(2, "True"), fixture.Pod("p1", "0a:00:00:00:00:01", "192.0.2.7/24"))
 }
+
+func TestOverlayIsNotBlamedForDeletedNode(t *testing.T) {
+	startBenchInZone(t, "n1", func(b *bench) {
+		b.change("- Node /n1")
+		b.wantZoneSynced("without the Node", 0)
+		b.wantProblem("without the Node", "")
+		b.change(nodeYAML("n1", "True"))
+		b.wantProblem("without an ID", "has no annotation k8s.ovn.org/node-id")
+	}, overlayNAD, nodeWithID(1, "True"))
+}

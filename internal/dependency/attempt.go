@@ -19,33 +19,41 @@ const (
 // Attempt is work that an idle daemon doesn't do, such as a write. Nothing would show the repair once the work is no longer
 // needed. So only repeated errors make the dependency fail, and they lapse.
 type Attempt struct {
-	pending *Use
-	what    string
-	began   time.Time
+	pending, results *Use
+	began            time.Time
 }
 
 // Begin begins an attempt, which lasts until Close. what is a constant that names the work, such as "write a pod".
 func (l *List) Begin(name Name, what string) Attempt {
 	pending := l.Track(name)
 	pending.Expect(slowAttempt, fmt.Errorf("%s: no answer", what))
-	return Attempt{pending: pending, what: what, began: time.Now()}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	i := slices.IndexFunc(l.uses, func(u *Use) bool { return u.key == what })
+	if i < 0 {
+		i = len(l.uses)
+		l.uses = append(l.uses, &Use{list: l, name: name, key: what})
+	}
+	results := l.uses[i]
+	results.update()
+	results.underWay++
+	return Attempt{pending: pending, results: results, began: time.Now()}
 }
 
 // Close ends the attempt. Without a Report, it has shown nothing about the dependency.
-func (a Attempt) Close() { a.pending.Close() }
+func (a Attempt) Close() {
+	a.pending.Close()
+	a.results.list.mu.Lock()
+	defer a.results.list.mu.Unlock()
+	a.results.underWay--
+}
 
 // Report records the result, which replaces that of earlier attempts at the same work.
 func (a Attempt) Report(err error) {
-	l := a.pending.list
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	i := slices.IndexFunc(l.uses, func(u *Use) bool { return u.key == a.what })
-	if i < 0 {
-		i = len(l.uses)
-		l.uses = append(l.uses, &Use{list: l, name: a.pending.name, key: a.what})
-	}
 	if err != nil {
-		err = fmt.Errorf("%s: %w", a.what, err)
+		err = fmt.Errorf("%s: %w", a.results.key, err)
 	}
-	l.uses[i].report(a.began, err)
+	a.results.list.mu.Lock()
+	defer a.results.list.mu.Unlock()
+	a.results.report(a.began, err)
 }

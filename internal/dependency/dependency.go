@@ -42,7 +42,7 @@ type kind struct {
 var kinds = []kind{
 	{APIRead, "can't read the Kubernetes objects", time.Minute},
 	{Node, "has no Node", 0},
-	{APIWrite, "can't write the Kubernetes objects", time.Minute},
+	{APIWrite, "can't write the Kubernetes objects", 40 * time.Second},
 	{Northbound, "can't use OVN's northbound database", 0},
 	{Southbound, "can't use OVN's southbound database", 30 * time.Second},
 	{Northd, "has no working ovn-northd", 45 * time.Second},

@@ -41,7 +41,9 @@ func From(ctx context.Context) *List {
 type Use struct {
 	list *List
 	name Name
-	key  string // only for attempts
+	// key is set if the use has the results of attempts, and underWay counts those that have yet to end.
+	key      string
+	underWay int
 
 	current fault
 	// overdue becomes the current fault at its time, unless a result comes first.
@@ -114,7 +116,7 @@ func (u *Use) update() {
 		u.fail(u.overdue)
 		u.overdue = fault{}
 	}
-	if u.key != "" && time.Since(u.current.at) > LongestRetry {
+	if u.key != "" && u.underWay == 0 && time.Since(u.current.at) > LongestRetry {
 		u.current = fault{}
 	}
 }

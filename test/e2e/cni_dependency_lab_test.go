@@ -29,8 +29,7 @@ func TestADDNamesDisconnectedOVNController(t *testing.T) {
 	add := w.Attach("ADD", pod, w.lan, netns)
 	w.assertCallFails(0, add, types.ErrTryAgainLater, cause+"; attach pod")
 	w.waitForReadiness(cause)
-	_, err := w.CNI(t.Context(), 0, site.Call{Command: "STATUS", Config: w.confWith(nil)})
-	w.must(err)
+	w.waitForStatusOK(w.confWith(map[string]any{"cniVersion": "1.1.0"}))
 
 	w.vsctl(0, "set", "Open_vSwitch", ".", "external_ids:ovn-remote="+remote)
 	w.waitForReadiness("200 OK")
