@@ -28,13 +28,11 @@ func (s *Session) followNorthd(ctx context.Context) {
 	defer use.Close()
 	var unseen sync.Map // when each such port was created, by UUID
 	s.session.Follow(func(_ string, before, after any) {
-		port, isPort := after.(*nb.PeeredSwitchPort)
-		isUnseen := isPort && port.Up == nil
-		if isUnseen && before == nil && isGroup(owner(port)) {
-			unseen.Store(port.UUID, time.Now())
-		}
-		if old, wasPort := before.(*nb.PeeredSwitchPort); wasPort && !isUnseen {
-			unseen.Delete(old.UUID)
+		switch {
+		case before == nil && lacksUp(after) && isGroup(owner(after)):
+			unseen.Store(identify(after).uuid, time.Now())
+		case lacksUp(before) && !lacksUp(after):
+			unseen.Delete(identify(before).uuid)
 		}
 	})
 	var awaited float64
@@ -56,6 +54,17 @@ func (s *Session) followNorthd(ctx context.Context) {
 			awaited++
 		}
 	}
+}
+
+// lacksUp reports whether a row is a port that ovn-northd has yet to handle.
+func lacksUp(row any) bool {
+	switch port := row.(type) {
+	case *packedPort:
+		return port.up == nil
+	case *nb.PeeredSwitchPort: // of a host's client
+		return port.Up == nil
+	}
+	return false
 }
 
 // takeOlder removes the times that have reached an age, and reports whether there were any.
