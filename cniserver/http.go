@@ -23,6 +23,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/daemondump"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/tracesocket"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/panics"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plugintype"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/unixsocket"
 )
 
@@ -71,6 +72,11 @@ func (s *Server) listen() (net.Listener, error) {
 	listener, err := unixsocket.ListenFor(path, s.log)
 	if err != nil {
 		return nil, fmt.Errorf("listen for CNI calls: %w", err)
+	}
+	if path == wire.SocketPath(wire.OVNKubernetes) { // The plugin ovn-dhcp calls only a socket that is marked as ours.
+		if err := os.WriteFile(path+plugintype.SocketMark, nil, 0o600); err != nil {
+			s.log.Warn("can't mark the socket as ours, so NADs of the type ovn-dhcp won't work", "err", err)
+		}
 	}
 	return callerListener{listener}, nil
 }

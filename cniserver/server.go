@@ -69,6 +69,7 @@ type Config struct {
 	// ClusterID identifies the cluster. MAC addresses derive from it.
 	ClusterID string
 	// PluginType is the "type" of the network configurations that the server accepts.
+	// OVN-Kubernetes' type also serves NADs of the type "ovn-dhcp".
 	PluginType string
 	// AnnotationKey is the pod annotation that the server writes. It must be the controller's.
 	AnnotationKey podnet.AnnotationKey

@@ -97,6 +97,7 @@ type Config struct {
 	// PluginType is the CNI plugin whose NADs are served; empty means DefaultPluginType. With any
 	// other plugin, the external_ids by which OVN-Kubernetes recognizes its networks get another
 	// prefix. Otherwise OVN-Kubernetes would remove the rows.
+	// The default type also serves NADs of the type "ovn-dhcp".
 	PluginType string
 	// Zone is the zone of the northbound database NB, if each zone has its own. Only pods on the
 	// zone's nodes get ports. It is empty if there are no zones. A node is in the zone that its
