@@ -66,6 +66,7 @@ func TestWhatAFailingDaemonHasRecorded(t *testing.T) {
 		{nil, podevent.DHCPLeaseLost, "outage NodeDaemonNotReady"},
 		{nil, podevent.AddressInUse, "at-risk NodeDaemonNotReady, outage AddressInUse"},
 		{failingSince(dependency.APIWrite, true), podevent.AddressInUse, "at-risk NodeDaemonNotReady"},
+		{failingSince(dependency.Chassis, true), podevent.InterfaceBroken, "outage NodeDaemonNotReady"},
 		{failingSince(dependency.VSwitchd, true), podevent.SiteUnreachable, "outage NodeDaemonNotReady"},
 		{failingSince(dependency.StateDirectory, true), podevent.SiteUnreachable, "at-risk NodeDaemonNotReady, outage SiteUnreachable"},
 	} {

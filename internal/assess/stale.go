@@ -39,7 +39,11 @@ func (p daemonProblem) obscures(f finding.Finding) bool {
 	if p.Reason == podevent.ControllerNotReady {
 		return isControllerReport(f)
 	}
-	return p.isStale() && isNodeReport(f) || IsFault(f) && disturbs(p.failed, finding.RowOf(f.Reason).Place)
+	place := finding.RowOf(f.Reason).Place
+	if f.Reason == podevent.InterfaceBroken { // An entry also has this reason for a port that OVN has not installed.
+		place = finding.PlaceBinding
+	}
+	return p.isStale() && isNodeReport(f) || IsFault(f) && disturbs(p.failed, place)
 }
 
 // showsOutage reports whether the problem takes the place of an outage that is known to last.

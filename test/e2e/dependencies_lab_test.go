@@ -41,7 +41,7 @@ type dependencyFault struct {
 	inCI  bool
 	// needsWork says that a daemon uses the dependency only when something changes. The test then starts a pod.
 	needsWork bool
-	// stopsForwarding says that the broken part itself carries the traffic.
+	// stopsForwarding says that OVN or Open vSwitch itself stops the traffic. The userspace datapath does while its database is gone.
 	stopsForwarding bool
 	stalesPolicies  bool
 	// alert selects the alert, unless that names the dependency.
@@ -69,7 +69,7 @@ var dependencyFaults = []dependencyFault{
 	{name: dependency.Southbound, how: "refused", begin: killed("central/ovnsb_db"), stalesPolicies: true, alert: noOVNControllerAlert},
 	{name: dependency.Southbound, how: "hanging", begin: frozen("central/ovnsb_db"), stalesPolicies: true, alert: noSouthboundAlert},
 	{name: dependency.Northd, how: "hanging", begin: frozen("central/ovn-northd"), stalesPolicies: true, needsWork: true},
-	{name: dependency.OVSDatabase, how: "refused", begin: killed("node1/db"), stalesPolicies: true, alert: noVSwitchAlert},
+	{name: dependency.OVSDatabase, how: "refused", begin: killed("node1/db"), stalesPolicies: true, stopsForwarding: true, alert: noVSwitchAlert},
 	{name: dependency.OVSDatabase, how: "hanging", begin: frozen("node1/db"), stalesPolicies: true, alert: noVSwitchAlert},
 	{name: dependency.VSwitchd, how: "hanging", begin: frozen("node1/ovs-vswitchd"), stalesPolicies: true, stopsForwarding: true},
 	{name: dependency.OVNController, how: "refused", begin: killed("node1/ovn-controller"), stalesPolicies: true},
@@ -167,7 +167,10 @@ func (w dependencyWorld) checkHealthBlames(name dependency.Name) error {
 }
 
 func (w dependencyWorld) assertCommandsAgree(fault dependencyFault) {
-	w.waitForAdminReport(strings.Fields(listProblems), fault.name.Problem()) // It follows with the next probe.
+	poll.Eventually(w.t, poll.True("status to name the dependency", func() bool { // It follows with the next probe.
+		out, _ := w.runProduct(strings.Fields(listProblems)...)
+		return strings.Contains(out, fault.name.Problem())
+	}))
 	w.waitForFailure("health", fault.name.Problem())
 	for _, command := range []string{"trace pod running", "trace network lan"} {
 		w.waitForFailure(command+" -o yaml", "dependency: "+string(fault.name))
