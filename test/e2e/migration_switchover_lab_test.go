@@ -8,6 +8,7 @@ package e2e
 import (
 	"encoding/json"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -19,9 +20,13 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
+
+// stallTimeout is shorter than the 30 seconds after which a wrong conntrack entry expires.
+const stallTimeout = 20 * time.Second
 
 // switchoverWorld has a quiet guest under a policy. Its observers are a host outside and a pod on each of three nodes.
 type switchoverWorld struct {
@@ -46,6 +51,7 @@ func TestSwitchover(t *testing.T) {
 
 func newSwitchoverWorld(t *testing.T) *switchoverWorld {
 	w := &switchoverWorld{world: newWorld(t, site.Options{Lab: lab.Options{Nodes: 3}})}
+	w.must(w.Lab.DisableTCPSequenceCheck(t.Context()))
 	peers := fmt.Sprintf("[{ipBlock: {cidr: %s/32}}, {podSelector: {matchLabels: {app: observer}}}]", w.Lab.Phys.Gateway)
 	w.apply(policyYAML("vm", fmt.Sprintf("{podSelector: {matchLabels: {kubevirt.io: virt-launcher}}, ingress: [{from: %s}], egress: [{to: %[1]s}]}", peers)))
 	startPod := func(app string, node int) socketHost {
@@ -97,11 +103,27 @@ func (w *switchoverWorld) connectObservers() (connections []tcpConnection) {
 
 func (w *switchoverWorld) assertConnectionsWork(when string, connections []tcpConnection) {
 	w.t.Helper()
-	const timeout = 20 * time.Second // a wrong conntrack entry would expire after 30 seconds
 	for i, c := range connections {
-		if err := c.exchange(timeout); err != nil {
+		if err := c.exchange(stallTimeout); err != nil {
 			w.t.Fatalf("the connection of the %s, %s: %v", w.observers[i].name, when, err)
 		}
+	}
+}
+
+// watchConntrackFlush returns a function that waits until a target's node has forgotten the connections that it has tracked so
+// far. Without the check of sequence numbers, their traffic wouldn't show that.
+func (w *switchoverWorld) watchConntrackFlush(target *vm) (wait func()) {
+	zone := w.vsctl(target.node, "get", "Bridge", "br-int", "external_ids:ct-zone-"+target.port())
+	dump := func() string {
+		return w.runOnNode(target.node, "ovs-appctl", "dpctl/dump-conntrack", "zone="+strings.Trim(zone, `"`))
+	}
+	tracked := regexp.MustCompile(`tcp,orig=\(.*?\)`).FindAllString(dump(), -1)
+	w.t.Logf("the target has tracked %d connections", len(tracked))
+	return func() {
+		poll.Within(w.t, stallTimeout, poll.True("the flush of the target's conntrack zone", func() bool {
+			now := dump()
+			return len(tracked) == 0 || slices.ContainsFunc(tracked, func(c string) bool { return !strings.Contains(now, c) })
+		}))
 	}
 }
 
@@ -144,9 +166,11 @@ func (w *switchoverWorld) migrateDuring(name string, beginOutage func() (end fun
 	}
 	assertNotDiverted()
 
+	waitForFlush := w.watchConntrackFlush(target)
 	announced, err := m.Move()
 	w.must(err)
 	<-announced
+	waitForFlush()
 	w.assertConnectionsWork(name+", opened before the copy", older)
 	w.assertConnectionsWork(name+", opened during the copy", newer)
 	w.connectObservers()
