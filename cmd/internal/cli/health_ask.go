@@ -76,12 +76,7 @@ func (h *health) ask(ctx context.Context, api *kube.User, namespace string, samp
 	if len(h.running) == 0 {
 		return
 	}
-	hasFailedProbe := map[string]bool{}
-	_ = api.EachWarning(ctx, namespace, "", func(e *corev1.Event) { // A user who may not read Events does without.
-		if e.Reason == "Unhealthy" && time.Since(e.LastTimestamp.Time) < probeEventLasts {
-			hasFailedProbe[e.InvolvedObject.Name] = true
-		}
-	})
+	hasFailedProbe, _ := api.PodsWithFailedProbes(ctx, namespace, time.Now().Add(-probeEventLasts)) // A user who may not read Events does without.
 	ctx, cancel := context.WithTimeout(ctx, dependenciesTimeout)
 	defer cancel()
 	chosen := chooseDaemons(h.running, hasFailedProbe, sample)
