@@ -76,7 +76,7 @@ func TestReportsAfterRenewals(t *testing.T) {
 	w.eventually(func() string {
 		out := w.runReport(0, "status", w.sourceFlag, "-o", "json")
 		var list struct{ Items []status.Attachment }
-		w.must(json.Unmarshal([]byte(out), &list))
+		w.must(json.NewDecoder(strings.NewReader(out)).Decode(&list))
 		if len(list.Items) != 1 || list.Items[0].Expiry != "exact" || (time.Until(list.Items[0].Expires)-time.Hour).Abs() > waitTimeout {
 			return "want an exact end in an hour: " + out
 		}

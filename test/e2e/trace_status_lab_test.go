@@ -155,7 +155,10 @@ func TestStatus(t *testing.T) {
 			Unread []string
 		}
 		if err == nil {
-			err = json.Unmarshal([]byte(out), &list)
+			err = json.NewDecoder(strings.NewReader(out)).Decode(&list)
+		}
+		if n := strings.Count(out, "\nnot read: "); n != test.unread {
+			t.Errorf("%s: %d warnings follow the document, want %d", user, n, test.unread)
 		}
 		var pods []string
 		for _, a := range list.Items {

@@ -105,7 +105,25 @@ func (c *statusCommand) run(ctx context.Context, args []string) error {
 		}
 		return selector.Matches(labels.Set(pod.Labels))
 	}
-	return listAttachments(ctx, from, c.statusOptions, printer)
+	return listAttachments(ctx, from, c.statusOptions, gapWarner{printer, c.output == string(formatJSON) || c.output == string(formatYAML)})
+}
+
+// gapWarner names what could not be read on the standard error, where no pipe hides it. A document lists that too.
+type gapWarner struct {
+	status.Printer
+	isDocument bool
+}
+
+func (w gapWarner) End(unread []string) error {
+	var listed []string
+	if w.isDocument {
+		listed = unread
+	}
+	err := w.Printer.End(listed)
+	for _, what := range unread {
+		printLine(os.Stderr, "not read: %s", what)
+	}
+	return err
 }
 
 // narrowTo limits the list to where a workload or an address is, and returns an error if there is none.

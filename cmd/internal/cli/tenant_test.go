@@ -48,6 +48,7 @@ func TestDataKeepsItsOrigin(t *testing.T) {
 			out, messages := runMain(t, strings.Fields(line+flags))
 			if strings.HasSuffix(line, "json") {
 				out = strings.Join(regexp.MustCompile(`(?m)^\{"namespace":"default".*\}`).FindAllString(out, -1), "\n")
+				messages = regexp.MustCompile(`(?m)^not read: .* shop/.*\n`).ReplaceAllString(messages, "")
 			}
 			all += out + messages
 		}
