@@ -12,7 +12,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/client-go/util/workqueue"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive"
@@ -107,7 +106,7 @@ func newLoop(cfg Config, p *pending) *loop {
 		metrics:    m,
 		ownership:  ownership.NewTracker(cfg.PluginType, state, cfg.Log),
 		foreign:    ownership.NewForeignNADs(cfg.PluginType),
-		zone:       &zoneCheck{name: cfg.Zone, nodes: sets.New[string](), use: dependencies.Track(dependency.Node)},
+		zone:       newZoneCheck(cfg.Zone, dependencies),
 		unwanted:   map[rowgroup.Key]time.Time{},
 		retries:    workqueue.NewTypedItemExponentialFailureRateLimiter[rowgroup.Key](minRetry, maxRetry),
 		changed:    map[object.Ref]bool{},

@@ -39,7 +39,7 @@ func (l *loop) listFindings() (all []finding.Finding) {
 func (l *loop) countNodeAttachments() {
 	gauge := l.metrics.nodeAttachments
 	for node, count := range l.state.TakeAttachmentCounts() {
-		isOurs := l.zone.name == "" || l.zone.nodes.Has(node)
+		isOurs := l.zone.name == "" || l.zone.nodes[node] != ""
 		if isOurs && count > 0 {
 			gauge.WithLabelValues(node).Set(float64(count))
 			continue

@@ -36,6 +36,7 @@ func (l *loop) followChassis(view *sbdb.View) {
 			byHost, hostsKnown := view.ChassisByHost()
 			networks, networksKnown := view.PhysicalNetworks()
 			if hostsKnown && networksKnown {
+				l.zone.setChassis(byHost)
 				l.state.SetChassis(byHost)
 				l.state.SetPhysicalNetworks(networks)
 			}

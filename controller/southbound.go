@@ -276,6 +276,9 @@ func (l *loop) bindingProblems(now time.Time, k rowgroup.Key, want nbdb.Rows) []
 	if l.unboundFor(now, k) < bindWithin {
 		return recorded
 	}
+	if l.zone.lacksChassis(chassis) {
+		return trouble("is still unbound after %v: the southbound database has no such chassis", bindWithin)
+	}
 	return trouble("is still unbound after %v", bindWithin)
 }
 

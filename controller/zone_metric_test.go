@@ -32,6 +32,31 @@ func TestZoneMetric(t *testing.T) {
 	}, fixture.NAD)
 }
 
+func TestZoneNeedsOneChassis(t *testing.T) {
+	for name, c := range map[string]struct {
+		zone      string
+		byHost    map[string][]string
+		isFailing bool
+	}{
+		"by name":          {"z", map[string][]string{"host": {"n1"}}, false},
+		"by host name":     {"z", map[string][]string{"n2": {"id"}}, false},
+		"only remote ones": {"z", map[string][]string{"n3": {"id"}}, true},
+		"none":             {"z", nil, true},
+		"no zones":         {"", nil, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var list dependency.List
+			z := newZoneCheck(c.zone, &list)
+			z.nodes = map[string]string{"n1": "n1", "n2": "n2"}
+			z.setChassis(c.byHost)
+			time.Sleep(time.Minute)
+			if err := list.States().Err(); (err != nil) != c.isFailing {
+				t.Errorf("%s: got %v, want an error: %t", name, err, c.isFailing)
+			}
+		})
+	}
+}
+
 func (b *bench) wantZoneSynced(when string, want float64) {
 	b.t.Helper()
 	synctest.Wait()

@@ -62,7 +62,7 @@ func (d *Daemons) Trusted(node string, recorded []finding.Finding) []finding.Fin
 // policyObstacles returns the failing dependencies that keep a change of policies or labels from reaching a node's ports.
 func policyObstacles(node, controller dependency.States) dependency.States {
 	return slices.Concat(
-		controller.Only(dependency.APIRead, dependency.Node, dependency.Northbound, dependency.Southbound, dependency.Northd),
+		controller.Only(dependency.APIRead, dependency.Node, dependency.Northbound, dependency.Southbound, dependency.Northd, dependency.Chassis),
 		node.Only(dependency.OVSDatabase, dependency.VSwitchd, dependency.OVNController, dependency.Chassis),
 	).Failing()
 }

@@ -63,9 +63,12 @@ func (n *Node) InZone(zone string) bool { return n != nil && slices.Contains(n.z
 // InZone reports whether a node, which may be nil, is in a zone.
 func InZone(n *corev1.Node, zone string) bool { return n != nil && slices.Contains(zonesOf(n), zone) }
 
+// ChassisOf returns the name or host name of the chassis that a node's ports request.
+func ChassisOf(n *corev1.Node) string { return cmp.Or(n.Annotations[nodeChassisAnnotation], n.Name) }
+
 func parseNode(n *corev1.Node) *Node {
 	parsed := &Node{
-		chassis:  cmp.Or(n.Annotations[nodeChassisAnnotation], n.Name),
+		chassis:  ChassisOf(n),
 		zones:    zonesOf(n),
 		Cordoned: n.Spec.Unschedulable,
 	}
