@@ -12,5 +12,5 @@ func TestDocumentsNameTheirGaps(t *testing.T) {
 	flags := " --objects " + dir + " --node-socket " + dir + "/none --controller-socket " + dir + "/none"
 	wantSaid(t, "trace pod/web -o json"+flags, "Warning: pod default/web, network default/lan: not checked: ")
 	wantSaid(t, "trace network lan -o yaml"+flags, ": not checked: ")
-	wantSaid(t, "status -o json --objects "+writeObjects(t, map[string]string{"web.yaml": podOnLAN}), "not read: ")
+	wantSaid(t, "status -o json --objects "+writeObjects(t, map[string]string{"web.yaml": podOnLAN, "broken.yaml": "{"}), "not read: ")
 }
