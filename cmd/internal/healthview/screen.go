@@ -39,7 +39,11 @@ type Screen struct {
 // Text returns the findings, the summary and the table of networks.
 func (s Screen) Text() string {
 	head := append(s.summary(), s.resources()...)
-	lists := slices.Concat(s.listed("pending", s.Pending), s.listed("not read", s.Unread), s.unmeasured(), s.dependencies())
+	unread := s.listed("not read", s.Unread)
+	for i, line := range unread {
+		unread[i] = s.fit(line, s.Width) // An error has its cause at the end.
+	}
+	lists := slices.Concat(s.listed("pending", s.Pending), unread, s.unmeasured(), s.dependencies())
 	const frame = 4 // These are two empty lines, the table's header, and the line with further reasons.
 	problems := s.cutEnds(s.problems(healthLines - frame - len(head) - len(s.Networks) - len(lists)))
 	if len(problems) > 0 {

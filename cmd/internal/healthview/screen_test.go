@@ -113,3 +113,11 @@ func TestHealthGroupsByNetworkAndCause(t *testing.T) {
 		}
 	}
 }
+
+func TestUnreadKeepsItsCause(t *testing.T) {
+	s := Screen{Width: 80}
+	s.Unread = []string{`pods: Get "https://192.0.2.1/api/v1/pods?limit=500": dial tcp 192.0.2.1:443: connect: connection refused`}
+	if got := s.Text(); !strings.Contains(got, "not read: pods") || !strings.Contains(got, "connection refused\n") {
+		t.Errorf("the subject or the cause is missing:\n%s", got)
+	}
+}
