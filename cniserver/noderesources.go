@@ -9,12 +9,9 @@ import (
 )
 
 // NodeResources is the part of the Kubernetes API through which a node offers extended resources for its networks.
-// It should also implement NodeLeases.
+// It should also implement [offering.Leases]. Otherwise nodes compare their tests through the labels of their Nodes, whose changes
+// make work for other controllers.
 type NodeResources interface{ offering.API }
-
-// NodeLeases is the optional part of NodeResources through which nodes compare their tests. Without it they use the labels of their
-// Nodes, whose changes make work for other controllers.
-type NodeLeases interface{ offering.Leases }
 
 // newOfferer returns nil if the node offers no resources.
 func (s *Server) newOfferer(prober *probe.Prober) *offering.Offerer {
@@ -23,6 +20,6 @@ func (s *Server) newOfferer(prober *probe.Prober) *offering.Offerer {
 	}
 	return offering.New(offering.Config{
 		Node: s.cfg.NodeName, ClusterID: s.cfg.ClusterID, PluginType: s.cfg.PluginType, NoProbes: s.cfg.NoSiteProbes,
-		API: s.cfg.NodeResources, Rooms: s.ports.Rooms, Prober: prober, Workloads: s.site, Log: s.cfg.Log,
+		API: s.cfg.NodeResources, ClusterSize: s.pods.ClusterSize, Rooms: s.ports.Rooms, Prober: prober, Workloads: s.site, Log: s.cfg.Log,
 	})
 }

@@ -16,6 +16,9 @@ import (
 
 // Pods gives access to the pods: in the Kubernetes API, or in a directory of objects.
 // It should also implement the optional interfaces of [FullPods]. [New] logs those that it lacks.
+//
+// If it has a method CountNodes(context.Context) (int, error), the servers of a large cluster report a fault that they share at a
+// bounded rate in all. Otherwise each writes up to ten entries a second.
 type Pods interface {
 	// GetPod returns a pod as it is now. If there is none, apierrors.IsNotFound holds for the error.
 	GetPod(ctx context.Context, namespace, name string) (*corev1.Pod, error)
@@ -72,14 +75,7 @@ type ReadPodAnnotator interface {
 	AnnotateReadPod(ctx context.Context, pod *corev1.Pod, annotation string, change func(old string) (string, error)) error
 }
 
-// NodeCounter is an optional interface of Pods, which [FullPods] doesn't include. With it, the servers of a large cluster
-// report a fault that they share at a bounded rate in all. Without it, each writes up to ten entries a second.
-type NodeCounter interface {
-	// CountNodes returns the number of the cluster's nodes.
-	CountNodes(ctx context.Context) (int, error)
-}
-
-// FullPods is Pods with its other optional interfaces. A wrapper that embeds FullPods instead of Pods keeps them.
+// FullPods is Pods with its optional interfaces. A wrapper that embeds FullPods instead of Pods keeps them.
 // Later releases may add interfaces to it.
 type FullPods interface {
 	Pods

@@ -157,7 +157,6 @@ type source struct {
 // cheap, and it holds no conditions.
 var (
 	_ cniserver.FullPods    = (*kube.Client)(nil)
-	_ cniserver.NodeCounter = (*kube.Client)(nil)
 	_ controller.FullSource = (*kube.Source)(nil)
 
 	_ cniserver.ProblemEventLister = (*directory.Dir)(nil)

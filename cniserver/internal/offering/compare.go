@@ -98,7 +98,7 @@ func (t *tester) findDifference(ctx context.Context) (isDecided bool, err error)
 
 // awaitTurn gives up soon, so that a repair is still noticed in time.
 func (t *tester) awaitTurn(ctx context.Context) error {
-	for start := time.Now(); !t.pace.maySearch(); {
+	for start := time.Now(); !t.pace.maySearch(ctx); {
 		if time.Since(start) >= settleInterval {
 			return errNoTurn
 		}
@@ -112,8 +112,8 @@ func (t *tester) awaitTurn(ctx context.Context) error {
 // challenge has another node test the segment, and returns its new report.
 func (t *tester) challenge(ctx context.Context, old witness) (w witness, hasPassed bool, err error) {
 	t.update(func(r *noderesource.Report) { r.Challenge = old.challenge() })
-	for start := time.Now(); time.Since(start) < challengeTimeout+2*t.pace.pause(); {
-		pause := t.pace.pause()
+	pause := t.pace.pause(ctx)
+	for start := time.Now(); time.Since(start) < challengeTimeout+2*pause; {
 		if err := backoff.Sleep(ctx, pause); err != nil {
 			return w, false, err
 		}

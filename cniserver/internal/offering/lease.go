@@ -86,7 +86,7 @@ func (w *leaseWriter) run(ctx context.Context) error {
 			w.cfg.Log.Warn("can't publish the node's tests, so it can't find out whether it is cut off from a VLAN; will retry", "lease", w.name, "err", err)
 			w.changed.send()
 		}
-		if err := backoff.Sleep(ctx, max(w.pace.pause(), backoff.Delay(writePause, time.Minute, failures))); err != nil {
+		if err := backoff.Sleep(ctx, max(w.pace.pause(ctx), backoff.Delay(writePause, time.Minute, failures))); err != nil {
 			return err
 		}
 	}
@@ -95,7 +95,6 @@ func (w *leaseWriter) run(ctx context.Context) error {
 func (w *leaseWriter) write(ctx context.Context, lease *coordinationv1.Lease) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	w.pace.update(ctx)
 	if err := w.api.PutLease(ctx, w.name, lease); err != nil {
 		return err
 	}

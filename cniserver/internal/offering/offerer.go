@@ -50,6 +50,8 @@ type Config struct {
 	// NoProbes leaves the decision to the bridge mappings and the port limit.
 	NoProbes bool
 	API      API
+	// ClusterSize is podapi.Writer.ClusterSize.
+	ClusterSize func(context.Context) int
 	// Rooms is portlimit.Gate.Rooms.
 	Rooms     func(context.Context, map[state.Segment][]string) (map[state.Segment]portlimit.Room, error)
 	Prober    *probe.Prober
@@ -80,7 +82,7 @@ func New(cfg Config) *Offerer {
 	if !hasLeases {
 		leases = nodesAsLeases{cfg.API}
 	}
-	pace := newPace(cfg.API)
+	pace := newPace(cfg.ClusterSize)
 	return &Offerer{
 		cfg: cfg, nads: newNADSet(cfg, changed), site: newSite(cfg), witnesses: &witnesses{cfg: cfg, api: leases},
 		pace: pace, lease: newLeaseWriter(cfg, leases, pace), changed: changed,

@@ -9,14 +9,11 @@ import (
 	"time"
 
 	"golang.org/x/time/rate"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
 const (
 	// clusterRate is how many Leases all nodes together write in a second, and how many searches they make while none is answered.
 	clusterRate = 25
-	// countInterval is the least time between two counts of the Nodes.
-	countInterval = 10 * time.Minute
 	// These limit a node's searches for all segments together.
 	searchesPerSecond = 0.5
 	searchBurst       = 20
@@ -26,51 +23,31 @@ const (
 
 // pace keeps a node within its share of clusterRate. The first write and search after a quiet time don't wait.
 type pace struct {
-	api      API
+	nodes    func(context.Context) int
 	searches *rate.Limiter
-	counted  time.Time
 
 	mu                   sync.Mutex
-	share                time.Duration
 	lastSearch, lastPass time.Time
 }
 
-func newPace(api API) *pace {
-	return &pace{api: api, searches: rate.NewLimiter(searchesPerSecond, searchBurst)}
+func newPace(nodes func(context.Context) int) *pace {
+	return &pace{nodes: nodes, searches: rate.NewLimiter(searchesPerSecond, searchBurst)}
 }
 
-// update counts the Nodes by reading one of them. If that fails, the previous count stays. Only the leaseWriter calls it.
-func (p *pace) update(ctx context.Context) {
-	if time.Since(p.counted) < countInterval {
-		return
-	}
-	list, err := p.api.ListNodes(ctx, metav1.ListOptions{Limit: 1})
-	if err != nil {
-		return
-	}
-	p.counted = time.Now()
-	nodes := int64(len(list.Items))
-	if list.RemainingItemCount != nil {
-		nodes += *list.RemainingItemCount
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.share = time.Duration(nodes) * time.Second / clusterRate
+func (p *pace) share(ctx context.Context) time.Duration {
+	return time.Duration(p.nodes(ctx)) * time.Second / clusterRate
 }
 
 // pause returns the least time between two writes of a Lease, and between two reads of a witness's.
-func (p *pace) pause() time.Duration {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return max(writePause, p.share)
-}
+func (p *pace) pause(ctx context.Context) time.Duration { return max(writePause, p.share(ctx)) }
 
 // maySearch takes a turn if there is one.
-func (p *pace) maySearch() bool {
+func (p *pace) maySearch(ctx context.Context) bool {
+	share := p.share(ctx)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	mayBeShared := time.Since(p.lastPass) > passMemory
-	if mayBeShared && time.Since(p.lastSearch) < p.share || !p.searches.Allow() {
+	if mayBeShared && time.Since(p.lastSearch) < share || !p.searches.Allow() {
 		return false
 	}
 	p.lastSearch = time.Now()

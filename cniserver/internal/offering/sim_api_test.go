@@ -66,6 +66,11 @@ func (a *simAPI) takeUsage() (usage apiUsage) {
 	return usage
 }
 
+func (a *simAPI) size(context.Context) (nodes int) {
+	a.locked(func() { nodes = len(a.nodes) + a.furtherNodes })
+	return nodes
+}
+
 func (a *simAPI) watch(ctx context.Context, look func()) error {
 	for backoff.Sleep(ctx, watchDelay) == nil {
 		a.locked(look)
@@ -126,8 +131,6 @@ func (a *simAPI) ListNodes(_ context.Context, options metav1.ListOptions) (*core
 		list.Items = append(list.Items, *a.nodes[name])
 		if len(list.Items) == int(options.Limit) {
 			list.Continue = name
-			remaining := int64(len(a.nodes) + a.furtherNodes - len(list.Items))
-			list.RemainingItemCount = &remaining
 			break
 		}
 	}

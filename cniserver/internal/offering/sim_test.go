@@ -139,7 +139,7 @@ func (n *simNode) restart() {
 		api = struct{ API }{api}
 	}
 	o := New(Config{
-		Node: n.name, ClusterID: "cluster", PluginType: "ovn-dhcp", NoProbes: n.noProbes,
+		Node: n.name, ClusterID: "cluster", PluginType: "ovn-dhcp", NoProbes: n.noProbes, ClusterSize: n.cluster.api.size,
 		API: api, Rooms: n.rooms, Prober: probe.New(n.Links()), Workloads: n, Log: slog.New(slog.DiscardHandler),
 	})
 	budget, err := framebudget.New(0, nil)

@@ -25,7 +25,7 @@ const (
 	turnLifetime = 5 * time.Second
 )
 
-// nodeCounter is cniserver.NodeCounter.
+// nodeCounter is an optional interface of cniserver.Pods.
 type nodeCounter interface {
 	CountNodes(context.Context) (int, error)
 }
@@ -42,16 +42,20 @@ type clusterSize struct {
 
 // gap returns the time between two turns of this node.
 func (c *clusterSize) gap(ctx context.Context) time.Duration {
+	nodes := c.get(ctx)
+	if nodes <= smallCluster {
+		return ShortestGap
+	}
+	return time.Duration(nodes) * time.Second / clusterRate
+}
+
+func (c *clusterSize) get(ctx context.Context) int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.counter != nil && !time.Now().Before(c.nextCount) {
 		c.count(ctx)
 	}
-	nodes := c.nodes.Load()
-	if nodes <= smallCluster {
-		return ShortestGap
-	}
-	return time.Duration(nodes) * time.Second / clusterRate
+	return int(c.nodes.Load())
 }
 
 func (c *clusterSize) count(ctx context.Context) {
@@ -70,12 +74,15 @@ func (c *clusterSize) count(ctx context.Context) {
 // CountNodesOnce makes sure that there is a count before a fault, during which the API may be too slow for one.
 func (w *Writer) CountNodesOnce(ctx context.Context) {
 	if w.size.nodes.Load() == 0 {
-		w.size.gap(ctx)
+		w.size.get(ctx)
 	}
 }
 
+// ClusterSize returns a recent count of the nodes, or 0 if there has never been one.
+func (w *Writer) ClusterSize(ctx context.Context) int { return w.size.get(ctx) }
+
 // IsClusterLarge reports whether the node has to share the rate of its reports with the other nodes.
-func (w *Writer) IsClusterLarge(ctx context.Context) bool { return w.size.gap(ctx) > ShortestGap }
+func (w *Writer) IsClusterLarge(ctx context.Context) bool { return w.size.get(ctx) > smallCluster }
 
 // Turns spreads out writes that only inform people. A fault of the site causes them for all pods, on all nodes at once.
 type Turns struct {

@@ -212,7 +212,7 @@ func (a *API) awaitVersion(ctx context.Context, index int) (v podVersion, ok boo
 	return v, false
 }
 
-// CountNodes implements cniserver.NodeCounter.
+// CountNodes is an optional method of cniserver.Pods.
 func (a *API) CountNodes(context.Context) (int, error) { return int(a.Nodes.Load()), nil }
 
 // PodProblems returns none, since there is no controller.

@@ -10,7 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// CountNodes implements cniserver.NodeCounter. It reads one Node, with which the API server says how many remain.
+// CountNodes is an optional method of cniserver.Pods. It reads one Node, with which the API server says how many remain.
 func (c *Client) CountNodes(ctx context.Context) (int, error) {
 	list, err := c.typed.CoreV1().Nodes().List(ctx, metav1.ListOptions{Limit: 1})
 	if err != nil {

@@ -21,7 +21,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 )
 
-// NodeResources implements cniserver.NodeResources and cniserver.NodeLeases.
+// NodeResources implements cniserver.NodeResources, with the optional methods for Leases.
 type NodeResources struct {
 	client    *Client
 	namespace string
