@@ -17,6 +17,8 @@ import (
 const (
 	// challengeTimeout is how long a witness has for its test. Both nodes may also have to pause before they write.
 	challengeTimeout = 16 * time.Second
+	// silenceInterval is the pause between two polls of a node that waits for a witness.
+	silenceInterval = 4 * time.Second
 	// witnessInterval is how often a node that is cut off reads its witness's Node.
 	witnessInterval = time.Minute
 	// longestSearchPause limits the growing pause between two searches for a witness.
@@ -25,7 +27,10 @@ const (
 	retryAfter = 10 * time.Minute
 )
 
-var errNoTurn = errors.New("the node has searched for too many witnesses")
+var (
+	errNoTurn   = errors.New("the node has searched for too many witnesses")
+	errAnswered = errors.New("the site answers again")
+)
 
 // witnessSearch is what a tester remembers about other nodes during one silence.
 type witnessSearch struct {
@@ -41,7 +46,7 @@ func (s *witnessSearch) isWorthAsking(w witness) bool {
 // compare keeps, replaces or gives up the witness of a silent node. Nothing changes while the API fails.
 func (t *tester) compare(ctx context.Context) {
 	err := t.updateWitness(ctx)
-	if err != nil && !errors.Is(err, errNoTurn) && ctx.Err() == nil {
+	if err != nil && !errors.Is(err, errNoTurn) && !errors.Is(err, errAnswered) && ctx.Err() == nil {
 		t.cfg.Log.Warn("can't compare the node with others; its network resource stays as it is", "resource", t.name, "err", err)
 	}
 }
@@ -81,6 +86,13 @@ func (t *tester) findDifference(ctx context.Context) (isDecided bool, err error)
 	defer t.update(func(r *noderesource.Report) { r.Challenge = noderesource.Challenge{} })
 	for _, candidate := range candidates {
 		w, hasPassed, err := t.challenge(ctx, candidate)
+		if hasPassed && t.pace.pause(ctx) > silenceInterval {
+			// In a large cluster a proof may have waited for its write since before the challenge. Only the next is surely newer.
+			if t.test(ctx, w.Peer) != outcome.Failed {
+				return true, nil
+			}
+			w, hasPassed, err = t.challenge(ctx, w)
+		}
 		if err != nil {
 			return false, fmt.Errorf("wait for the test of node %s: %w", candidate.node, err)
 		}
@@ -114,7 +126,7 @@ func (t *tester) challenge(ctx context.Context, old witness) (w witness, hasPass
 	t.update(func(r *noderesource.Report) { r.Challenge = old.challenge() })
 	pause := t.pace.pause(ctx)
 	for start := time.Now(); time.Since(start) < challengeTimeout+2*pause; {
-		if err := backoff.Sleep(ctx, pause); err != nil {
+		if err := t.awaitInSilence(ctx, pause, old.Peer); err != nil {
 			return w, false, err
 		}
 		w, err = t.witnesses.read(ctx, old.node, t.name, pause)
@@ -127,4 +139,16 @@ func (t *tester) challenge(ctx context.Context, old witness) (w witness, hasPass
 	}
 	t.search.unanswered[old.challenge()] = time.Now()
 	return w, false, nil
+}
+
+// awaitInSilence polls the segment during a long pause. Otherwise a site that returns briefly would seem to answer only the witness.
+func (t *tester) awaitInSilence(ctx context.Context, pause time.Duration, ofWitness noderesource.Peer) error {
+	waiting, cancel := context.WithTimeout(ctx, pause)
+	defer cancel()
+	for backoff.Sleep(waiting, silenceInterval) == nil {
+		if t.site.poll(waiting, t.on, hostsOf(ofWitness)) == outcome.Passed && t.test(ctx, ofWitness) == outcome.Passed {
+			return errAnswered
+		}
+	}
+	return ctx.Err()
 }

@@ -171,3 +171,27 @@ func TestReplacedGatewayIsPolledDirectly(t *testing.T) {
 		c.checkNoWrites()
 	})
 }
+
+// TestFlappingSiteWithdrawsNothingAmong500Nodes has the site return and fail again while nodes wait for their witnesses.
+func TestFlappingSiteWithdrawsNothingAmong500Nodes(t *testing.T) {
+	for down := 60 * time.Second; down <= 80*time.Second; down += 10 * time.Second {
+		t.Run(down.String(), func(t *testing.T) {
+			simulate(t, 2, func(c *simCluster) {
+				c.api.furtherNodes = 496
+				for i := range 4 {
+					c.join(fmt.Sprint(i))
+					time.Sleep(8 * time.Second)
+				}
+				time.Sleep(2 * time.Minute)
+				c.api.takeUsage()
+				for range 5 {
+					c.setSiteDown(true)
+					time.Sleep(down)
+					c.setSiteDown(false)
+					time.Sleep(15 * time.Second)
+				}
+				c.checkNeverWithheld()
+			})
+		})
+	}
+}
