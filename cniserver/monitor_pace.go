@@ -45,7 +45,9 @@ func (m *attachmentMonitor) delayFor(ctx context.Context, a state.Attachment, fo
 	if !isAboutSite && !m.pods.IsClusterLarge(ctx) {
 		return 0
 	}
-	return m.pods.ProblemTurns.DelayFor(ctx, a.Key(), m.claimFirstTurn(a, found.summary()))
+	// Neither another tenant's entries nor those of a shared fault may hold up a workload's own problem.
+	group := a.Namespace + "/" + recorded.summary().reasons + "/" + found.summary().reasons
+	return m.pods.ProblemTurns.DelayFor(ctx, a.Key(), group, m.claimFirstTurn(a, found.summary()))
 }
 
 // claimFirstTurn reports whether no entry says the same yet, or is about to.

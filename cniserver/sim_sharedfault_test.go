@@ -7,6 +7,7 @@ import (
 	"bytes"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -272,5 +273,38 @@ func TestSharedEventsTakeTurns(t *testing.T) {
 			s.t.Errorf("got %d Events, want %d and that of the ADD", got, want)
 		}
 		s.within(200*time.Second, "all Events", func() bool { return len(s.api.Events()) == guestsPerNode+1 })
+	})
+}
+
+// plantProblem writes a problem into an entry, as if the monitor had found it earlier.
+func (s *simulation) plantProblem(w *simWorkload, p entryproblem.Problem) {
+	recorded, _ := s.daemon.monitor.recordedFor(w.record)
+	if err := s.daemon.pods.UpdateProblems(s.t.Context(), w.record, []entryproblem.Problem{p}, recorded.site, nil); err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+func TestOwnRepairOvertakesSharedFault(t *testing.T) {
+	simulateLargeCluster(t, func(s *simulation) {
+		s.addGuests()
+		s.Gateway.SetPaused(true)
+		s.within(promisedVerdict, "the first entry", func() bool { return slices.ContainsFunc(s.workloads, s.hasProblem) })
+		time.Sleep(2 * costWindow)
+		w := s.workloads[slices.IndexFunc(s.workloads, s.hasProblem)]
+		s.plantProblem(w, entryproblem.Problem{Reason: podevent.PortSecurityDropped, Message: "repaired by now"})
+		s.within(3*costWindow, "the repair", func() bool { return !strings.Contains(s.podOf(w).Annotations[podnet.Annotation], "repaired by now") })
+	})
+}
+
+// TestProblemOfOtherLeaseDelaysNoRenewal: the problem of a station or an IPv6 lease can last for good.
+func TestProblemOfOtherLeaseDelaysNoRenewal(t *testing.T) {
+	simulateLargeCluster(t, func(s *simulation) {
+		s.addGuests()
+		for _, w := range s.workloads[:3] {
+			before := s.entryOf(w).DHCP.Expires
+			s.plantProblem(w, entryproblem.Problem{Reason: podevent.DHCPLeaseLost, DHCP: entryproblem.DHCPHistory{Address: s.NewAddr(), Since: time.Now()}})
+			w.SendRenewal(s.DHCP)
+			s.within(2*time.Second, "the renewal", func() bool { return s.entryOf(w).DHCP.Expires.After(before) })
+		}
 	})
 }

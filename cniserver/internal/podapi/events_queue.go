@@ -54,7 +54,7 @@ func (q *eventQueue) createDue(ctx context.Context, a state.Attachment) (time.Du
 			q.takeOldest(a.Key())
 			continue
 		}
-		if delay := q.turns.DelayFor(ctx, a.Key(), false); delay > 0 {
+		if delay := q.turns.DelayFor(ctx, a.Key(), a.Namespace, false); delay > 0 {
 			return delay, nil
 		}
 		create := q.takeOldest(a.Key())

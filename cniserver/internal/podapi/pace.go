@@ -91,16 +91,21 @@ type Turns struct {
 	origin time.Time
 
 	mu    sync.Mutex
-	byKey map[string]time.Time
+	byKey map[string]turn
+}
+
+type turn struct {
+	key, group string
+	at         time.Time
 }
 
 func newTurns(size *clusterSize) *Turns {
-	return &Turns{size: size, origin: time.Now().Add(-rand.N(time.Hour)), byKey: map[string]time.Time{}}
+	return &Turns{size: size, origin: time.Now().Add(-rand.N(time.Hour)), byKey: map[string]turn{}}
 }
 
-// DelayFor returns how long an attachment has to wait. If that is 0, it has used its turn. Each call moves it to the first turn that
-// is free.
-func (t *Turns) DelayFor(ctx context.Context, key string, isUrgent bool) time.Duration {
+// DelayFor returns how long an attachment has to wait. If that is 0, it has used its turn. Groups alternate, so that a large one
+// can't hold up a small one.
+func (t *Turns) DelayFor(ctx context.Context, key, group string, isUrgent bool) time.Duration {
 	gap := ShortestGap
 	if !isUrgent {
 		gap = t.size.gap(ctx)
@@ -108,26 +113,33 @@ func (t *Turns) DelayFor(ctx context.Context, key string, isUrgent bool) time.Du
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	now := time.Now()
-	maps.DeleteFunc(t.byKey, func(_ string, turn time.Time) bool { return now.Sub(turn) > turnLifetime })
-	turn, isQueued := t.byKey[key]
+	maps.DeleteFunc(t.byKey, func(_ string, old turn) bool { return now.Sub(old.at) > turnLifetime })
+	own, isQueued := t.byKey[key]
 	delete(t.byKey, key)
-	if isQueued && !turn.After(now) {
+	if isQueued && !own.at.After(now) {
 		return 0
 	}
-	t.byKey[key] = t.firstFreeTurn(now, gap)
-	return t.byKey[key].Sub(now)
+	t.insert(turn{key: key, group: group}, now, gap)
+	return t.byKey[key].at.Sub(now)
 }
 
-func (t *Turns) firstFreeTurn(now time.Time, gap time.Duration) time.Time {
-	isTaken := map[time.Duration]bool{}
-	for _, turn := range t.byKey {
-		isTaken[turn.Sub(t.origin)] = true
+// insert takes the first turn that is free, or whose group has more earlier turns than the newcomer's. Those who thus move back
+// learn of it at their next call.
+func (t *Turns) insert(next turn, now time.Time, gap time.Duration) {
+	holders := map[time.Duration]turn{}
+	for _, holder := range t.byKey {
+		holders[holder.at.Sub(t.origin)] = holder
 	}
+	earlier := map[string]int{}
 	offset := now.Sub(t.origin).Truncate(gap) + gap
-	for isTaken[offset] {
-		offset += gap
+	for ; holders[offset].key != "" && earlier[holders[offset].group] <= earlier[next.group]; offset += gap {
+		earlier[holders[offset].group]++
 	}
-	return t.origin.Add(offset)
+	for ; next.key != ""; offset += gap {
+		next.at = t.origin.Add(offset)
+		t.byKey[next.key] = next
+		next = holders[offset]
+	}
 }
 
 // Cancel frees the turn of an attachment that has nothing to write any more.

@@ -19,11 +19,13 @@ import (
 
 // isRenewalAfterOutage reports whether the cluster is large, an entry has a problem with its lease, and only the lease's times are new.
 func (s *Syncer) isRenewalAfterOutage(ctx context.Context, a state.Attachment, annotation string) bool {
-	isLeaseFault := func(p entryproblem.Problem) bool { return leaserules.IsAboutDHCPClient(p) && !p.Advisory }
+	old, _, _ := podnet.EntryIn(annotation, a.NADKey) // An unreadable entry has no expiry.
+	isLeaseFault := func(p entryproblem.Problem) bool {
+		return leaserules.IsAboutDHCPClient(p) && !p.Advisory && p.DHCP.Address == old.Leased().Addr()
+	}
 	if a.AwaitsMigration() || !slices.ContainsFunc(entryproblem.Node.Read(annotation)[a.NADKey].Problems, isLeaseFault) {
 		return false
 	}
-	old, _, _ := podnet.EntryIn(annotation, a.NADKey) // An unreadable entry has no expiry.
 	_, renewed, err := s.withSyncedEntry(a, annotation, NewLease)
 	if err != nil || old.DHCP.Expires.IsZero() || !renewed.DHCP.Expires.After(old.DHCP.Expires) {
 		return false
