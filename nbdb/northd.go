@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
@@ -21,14 +22,21 @@ const (
 	northdRetry    = time.Second
 )
 
+// policyInterval is how long nb_cfg must have rested before a changed policy increments it.
+const policyInterval = time.Minute
+
 // followNorthd reports whether ovn-northd keeps up with nb_cfg, until ctx ends. An increment makes every ovn-controller
-// write, so it makes one only when ovn-northd has left a new port without the column up for some seconds.
+// write. So it makes one only when ovn-northd has left a new port without the column up for some seconds, or after a
+// change of a policy's rows, which have no such column.
 func (s *Session) followNorthd(ctx context.Context) {
 	use := dependency.From(ctx).Track(dependency.Northd)
 	defer use.Close()
 	var unseen sync.Map // when each such port was created, by UUID
-	s.session.Follow(func(_ string, before, after any) {
+	var hasPolicyChanged atomic.Bool
+	s.session.Follow(func(table string, before, after any) {
 		switch {
+		case isPolicyTable(table) && (isGroup(owner(before)) || isGroup(owner(after))):
+			hasPolicyChanged.Store(true)
 		case before == nil && lacksUp(after) && isGroup(owner(after)):
 			unseen.Store(identify(after).uuid, time.Now())
 		case lacksUp(before) && !lacksUp(after):
@@ -36,6 +44,7 @@ func (s *Session) followNorthd(ctx context.Context) {
 		}
 	})
 	var awaited float64
+	var incremented time.Time // by any program
 	for pause := northdInterval; backoff.Sleep(ctx, pause) == nil; {
 		g, err := s.readGlobal(ctx)
 		if err != nil {
@@ -49,11 +58,20 @@ func (s *Session) followNorthd(ctx context.Context) {
 			continue
 		}
 		pause = northdInterval
-		awaited = g.nbCfg
-		if isDoubted && s.incrementNBCfg(ctx, g) == nil {
-			awaited++
+		if g.nbCfg != awaited {
+			awaited, incremented = g.nbCfg, time.Now()
+		}
+		if !isDoubted && (time.Since(incremented) < policyInterval || !hasPolicyChanged.Swap(false)) {
+			continue
+		}
+		if s.incrementNBCfg(ctx, g) == nil {
+			awaited, incremented = awaited+1, time.Now()
 		}
 	}
+}
+
+func isPolicyTable(table string) bool {
+	return table == nb.ACLTable || table == nb.PortGroupTable || table == nb.AddressSetTable || table == nb.QoSTable
 }
 
 // lacksUp reports whether a row is a port that ovn-northd has yet to handle.

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -240,5 +241,7 @@ func (s *simulation) transactionsForRemoteVMs(ctx context.Context) (int, error) 
 		}
 	}
 	after, err := readTransactions(s.lab.NB)
-	return len(after) - len(before), err
+	// An earlier change may still increment nb_cfg.
+	isGlobal := func(tables transaction) bool { return tables["NB_Global"] != nil }
+	return len(slices.DeleteFunc(after, isGlobal)) - len(slices.DeleteFunc(before, isGlobal)), err
 }

@@ -565,12 +565,12 @@ func (c *learningWorld) testForeignBindings(m *clientlessVM) {
 	}
 }
 
-// northboundLogSize returns the size of the northbound database's transaction log.
-func (c *learningWorld) northboundLogSize() int64 {
+// northboundLogSize counts the northbound database's transactions, except those about nb_cfg, which follow earlier changes.
+func (c *learningWorld) northboundLogSize() int {
 	c.t.Helper()
-	info, err := os.Stat(filepath.Join(c.Lab.Dir, "central", "ovnnb_db.db"))
+	log, err := os.ReadFile(filepath.Join(c.Lab.Dir, "central", "ovnnb_db.db"))
 	c.must(err)
-	return info.Size()
+	return strings.Count(string(log), "OVSDB JSON") - strings.Count(string(log), `"NB_Global":`)
 }
 
 // TestPortBindingsAndAnnouncements restarts ovn-controller, which then announces the address of a silent guest. That

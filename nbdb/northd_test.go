@@ -1,0 +1,70 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package nbdb
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	libovsdb "github.com/ovn-org/libovsdb/ovsdb"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/dependency"
+)
+
+// globalServer adds NB_Global and an ovn-northd to a connection. It takes each transaction for an increment.
+type globalServer struct {
+	connection
+	isStopped    atomic.Bool
+	nbCfg, sbCfg atomic.Int32
+}
+
+func (s *globalServer) Commit(context.Context, ...libovsdb.Operation) error {
+	s.nbCfg.Add(1)
+	return nil
+}
+
+func (s *globalServer) Select(context.Context, string, []string, ...libovsdb.Condition) ([]libovsdb.Row, error) {
+	if !s.isStopped.Load() {
+		s.sbCfg.Store(s.nbCfg.Load())
+	}
+	options := libovsdb.OvsMap{GoMap: map[any]any{"northd_internal_version": "1"}}
+	return []libovsdb.Row{{"options": options, "nb_cfg": float64(s.nbCfg.Load()), "sb_cfg": float64(s.sbCfg.Load())}}, nil
+}
+
+func TestChangedPolicyRevealsAStoppedNorthd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var list dependency.List
+		f := newFake(t)
+		server := &globalServer{connection: &f.server}
+		go (&Session{session: server}).followNorthd(dependency.NewContext(t.Context(), &list))
+		changePolicy := func(port int) {
+			if err := f.Edit(func(rows *Rows) { rows.ACLs[0].Match = fmt.Sprint("tcp.dst==", port) }); err != nil {
+				t.Fatal(err)
+			}
+		}
+		wantAfter := func(wait time.Duration, increments int32, isFailing bool) {
+			t.Helper()
+			time.Sleep(wait)
+			if err := list.States().Err(); (err != nil) != isFailing || server.nbCfg.Load() != increments {
+				t.Fatalf("got %d increments and %v, want %d and an error: %t", server.nbCfg.Load(), err, increments, isFailing)
+			}
+		}
+		wantAfter(time.Hour+time.Second, 0, false)
+		for port := range 50 {
+			changePolicy(port)
+			time.Sleep(5 * time.Second)
+		}
+		wantAfter(10*time.Second, 5, false)
+		server.isStopped.Store(true)
+		changePolicy(80)
+		wantAfter(110*time.Second, 6, true)
+		server.isStopped.Store(false)
+		wantAfter(2*time.Second, 6, false)
+		wantAfter(time.Hour, 6, false)
+	})
+}
