@@ -20,24 +20,30 @@ const (
 // needed. So only repeated errors make the dependency fail, and they lapse.
 type Attempt struct {
 	pending, results *Use
-	began            time.Time
 }
 
 // Begin begins an attempt, which lasts until Close. what is a constant that names the work, such as "write a pod".
 func (l *List) Begin(name Name, what string) Attempt {
 	pending := l.Track(name)
-	pending.Expect(slowAttempt, fmt.Errorf("%s: no answer", what))
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	i := slices.IndexFunc(l.uses, func(u *Use) bool { return u.key == what })
 	if i < 0 {
 		i = len(l.uses)
-		l.uses = append(l.uses, &Use{list: l, name: name, key: what})
+		l.uses = append(l.uses, &Use{list: l, name: name, key: what, underWay: map[*Use]time.Time{}})
 	}
 	results := l.uses[i]
 	results.update()
-	results.underWay++
-	return Attempt{pending: pending, results: results, began: time.Now()}
+	results.await(pending)
+	return Attempt{pending: pending, results: results}
+}
+
+// await starts the time that one of the use's attempts has for its result.
+func (u *Use) await(pending *Use) {
+	now := time.Now()
+	u.underWay[pending] = now
+	pending.current = fault{}
+	pending.overdue = fault{text: u.key + ": no answer", since: now, at: now.Add(slowAttempt)}
 }
 
 // Close ends the attempt. Without a Report, it has shown nothing about the dependency.
@@ -45,7 +51,7 @@ func (a Attempt) Close() {
 	a.pending.Close()
 	a.results.list.mu.Lock()
 	defer a.results.list.mu.Unlock()
-	a.results.underWay--
+	delete(a.results.underWay, a.pending)
 }
 
 // Report records the result, which replaces that of earlier attempts at the same work.
@@ -55,5 +61,11 @@ func (a Attempt) Report(err error) {
 	}
 	a.results.list.mu.Lock()
 	defer a.results.list.mu.Unlock()
-	a.results.report(a.began, err)
+	a.results.report(a.results.underWay[a.pending], err)
+	if err != nil {
+		return
+	}
+	for pending := range a.results.underWay { // A dependency that serves others is only slow.
+		a.results.await(pending)
+	}
 }

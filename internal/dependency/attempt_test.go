@@ -27,3 +27,20 @@ func TestSlowRetriesAreOneFault(t *testing.T) {
 		})
 	}
 }
+
+func TestSlowAttemptAmongSuccessesIsNoFault(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var list List
+		slow := list.Begin(APIWrite, "write a pod")
+		for range 6 {
+			other := list.Begin(APIWrite, "write a pod")
+			other.Report(nil)
+			other.Close()
+			time.Sleep(10 * time.Second)
+		}
+		slow.Report(context.DeadlineExceeded)
+		if err := list.States().Err(); err != nil {
+			t.Error(err)
+		}
+	})
+}

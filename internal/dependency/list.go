@@ -41,9 +41,9 @@ func From(ctx context.Context) *List {
 type Use struct {
 	list *List
 	name Name
-	// key is set if the use has the results of attempts, and underWay counts those that have yet to end.
+	// key is set if the use has the results of attempts, and underWay has a use for each that has yet to end.
 	key      string
-	underWay int
+	underWay map[*Use]time.Time // since when it waits without any attempt's success
 
 	current fault
 	// overdue becomes the current fault at its time, unless a result comes first.
@@ -116,19 +116,21 @@ func (u *Use) update() {
 		u.fail(u.overdue)
 		u.overdue = fault{}
 	}
-	if u.key != "" && u.underWay == 0 && time.Since(u.current.at) > LongestRetry {
+	if u.key != "" && len(u.underWay) == 0 && time.Since(u.current.at) > LongestRetry {
 		u.current = fault{}
 	}
 }
 
 func (u *Use) fail(f fault) {
-	f.text = plaintext.Shorten(plaintext.Escape(f.text), maxError)
+	f.text = printable(f.text)
 	if !u.current.since.IsZero() {
 		f.since = u.current.since
 	}
 	u.current = f
 	u.list.remember(u.name, func(s *State) { s.LastError, s.LastErrorTime = f.text, f.at })
 }
+
+func printable(text string) string { return plaintext.Shorten(plaintext.Escape(text), maxError) }
 
 // lasted returns how long the current fault is known to have lasted.
 func (u *Use) lasted() time.Duration {
