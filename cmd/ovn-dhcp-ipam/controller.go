@@ -148,6 +148,7 @@ func (c *common) addStaticRanges(ranges *string) {
 
 // completeController sets what the controller's own flags don't.
 func (c *common) completeController(cfg *controller.Config, from source, metrics *metricsServer, log *slog.Logger) {
+	metrics.log = log
 	cfg.PluginType, cfg.Learn, cfg.Log = c.pluginType, c.learn, log
 	cfg.AnnotationKey = c.annotationKey
 	cfg.Source, cfg.AnnotatePod, cfg.Metrics = from.follow(cfg.Zone), from.pods.AnnotatePod, metrics.registry

@@ -49,5 +49,6 @@ func runDHCP(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
+	metrics.log = cfg.Log
 	return metrics.run(ctx, func(ctx context.Context) error { return server.Run(ctx, listener) })
 }

@@ -40,6 +40,7 @@ type metricsServer struct {
 	registry     *prometheus.Registry
 	level        *slog.LevelVar
 	dependencies *dependency.List
+	log          *slog.Logger // nil if the process has no dependencies
 	// ready returns an error while the process can't do its work.
 	ready func(ctx context.Context) error
 }
@@ -115,6 +116,9 @@ func (m *metricsServer) run(ctx context.Context, main func(ctx context.Context) 
 	g, ctx := errgroup.WithContext(dependency.NewContext(ctx, m.dependencies))
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	if m.log != nil {
+		go m.dependencies.Log(ctx, m.log)
+	}
 	if m.address != "" {
 		listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp", m.address)
 		if err != nil {

@@ -101,6 +101,7 @@ func addNodeFlags(flags *common) *cniserver.Config {
 
 // newServer returns the node daemon's server. It finds out what the flags leave open.
 func newServer(ctx context.Context, cfg *cniserver.Config, flags *common, from source, metrics *metricsServer, log *slog.Logger) (*cniserver.Server, error) {
+	metrics.log = log
 	cfg.Log, cfg.Pods, cfg.Metrics = log, from.pods, metrics.registry
 	cfg.PublishNodeAddresses = from.publish
 	cfg.GetNAD = from.nad

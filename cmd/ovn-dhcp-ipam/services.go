@@ -40,6 +40,7 @@ func runServices(ctx context.Context, args []string) error {
 	if err := flags.setUpNode(ctx, source{kube: client}, "", log); err != nil {
 		return err
 	}
+	metrics.log = log
 	cfg.Kubernetes, cfg.Log = client.RESTConfig(), log
 	cfg.PluginType, cfg.AnnotationKey = flags.pluginType, flags.annotationKey
 	cfg.Metrics = metrics.registry
