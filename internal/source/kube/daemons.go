@@ -26,16 +26,19 @@ const daemonSelector = AppLabel + " in (" + NodeApp + "," + ControllerApp + ")"
 // DaemonNamespace returns the namespace of the daemons' pods: usual if it has any, or if no namespace has. Any tenant
 // can put their label on a pod, so elsewhere only node daemons on the host's network count, and only in one namespace.
 func (u *User) DaemonNamespace(ctx context.Context, usual string) (string, error) {
-	pods, err := u.typed.CoreV1().Pods(usual).List(ctx, metav1.ListOptions{LabelSelector: daemonSelector, Limit: 1})
-	if err == nil && len(pods.Items) > 0 {
+	pods, usualErr := u.typed.CoreV1().Pods(usual).List(ctx, metav1.ListOptions{LabelSelector: daemonSelector, Limit: 1})
+	if usualErr == nil && len(pods.Items) > 0 {
 		return usual, nil
 	}
 	found := sets.New[string]()
-	err = u.EachDaemon(ctx, metav1.NamespaceAll, func(pod *corev1.Pod) {
+	err := u.EachDaemon(ctx, metav1.NamespaceAll, func(pod *corev1.Pod) {
 		if pod.Labels[AppLabel] == NodeApp && pod.Spec.HostNetwork {
 			found.Insert(pod.Namespace)
 		}
 	})
+	if err != nil && usualErr != nil {
+		return "", usualErr // Nothing suggests that the daemons are elsewhere.
+	}
 	if err != nil {
 		return "", fmt.Errorf("find the daemons' namespace (you can set it with --daemon-namespace): %w", err)
 	}
