@@ -73,9 +73,9 @@ func (s *Server) listen() (net.Listener, error) {
 	if err != nil {
 		return nil, fmt.Errorf("listen for CNI calls: %w", err)
 	}
-	if path == wire.SocketPath(wire.OVNKubernetes) { // The plugin ovn-dhcp calls only a socket that is marked as ours.
+	if path == wire.SocketPath(wire.OVNKubernetes) || path == wire.SocketPath(plugintype.Beside) { // See wire.FindSocket.
 		if err := os.WriteFile(path+plugintype.SocketMark, nil, 0o600); err != nil {
-			s.log.Warn("can't mark the socket as ours, so NADs of the type ovn-dhcp won't work", "err", err)
+			s.log.Warn("can't mark the socket as ours, so NADs of the type ovn-dhcp may not work", "err", err)
 		}
 	}
 	return callerListener{listener}, nil

@@ -25,5 +25,7 @@ func TestChooseSocket(t *testing.T) {
 	listener, err := net.ListenUnix("unix", &net.UnixAddr{Name: "own"})
 	expect("with a daemon of its own", "own", err)
 	listener.SetUnlinkOnClose(false)
-	expect("when that one has left its socket behind", "shared", listener.Close())
+	expect("when that one has crashed", "own", listener.Close())
+	expect("when it has left only its mark", "own", os.Rename("own", "own"+plugintype.SocketMark))
+	expect("when it is removed", "shared", os.Remove("own"+plugintype.SocketMark))
 }

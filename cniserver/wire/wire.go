@@ -47,17 +47,16 @@ func FindSocket(plugin string) string {
 	return chooseSocket(SocketPath(plugin), SocketPath(OVNKubernetes))
 }
 
-// chooseSocket goes by the mark, which outlasts the daemon, so that a DEL is postponed where the daemon will find it.
+// chooseSocket goes by files that outlast a daemon, so that no other daemon gets its calls while it restarts.
 func chooseSocket(own, shared string) string {
-	if _, err := os.Lstat(shared + plugintype.SocketMark); err != nil {
+	exists := func(path string) bool {
+		_, err := os.Lstat(path)
+		return err == nil
+	}
+	if exists(own) || exists(own+plugintype.SocketMark) || !exists(shared+plugintype.SocketMark) {
 		return own
 	}
-	conn, err := net.Dial("unix", own)
-	if err != nil {
-		return shared
-	}
-	conn.Close()
-	return own
+	return shared
 }
 
 // maxResponse limits the length of an answer, in bytes.

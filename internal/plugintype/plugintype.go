@@ -13,7 +13,7 @@ const (
 	Beside = "ovn-dhcp"
 )
 
-// SocketMark is appended to the path of OVN-Kubernetes' socket to name a file, which says that the socket is ours.
+// SocketMark is appended to the path of either type's socket to name a file, which says that the socket is ours.
 const SocketMark = ".ovn-dhcp-ipam"
 
 // Serves reports whether the daemons of one plugin type serve the NADs that are written with another.

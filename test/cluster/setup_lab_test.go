@@ -28,12 +28,15 @@ func remove(t *testing.T) {
 	}
 	shell(t, "! kubectl get cudn lan || kubectl delete cudn lan --timeout 300s; kubectl delete net-attach-def lan --ignore-not-found")
 	eventually(t, func() string { return northbound(t) })
-	shell(t, removal)
+	shell(t, removal+"; "+removeSockets)
 	nothingLeft(t)
 	if rows := northbound(t); rows != "" {
 		t.Errorf("in the northbound database stays:\n%s", rows)
 	}
 }
+
+// removeSockets lets a later installation of the default type get the calls of the plugin ovn-dhcp.
+const removeSockets = "for node in n1 n2; do node $node rm -rf /run/ovn-dhcp; done"
 
 // northbound returns the external_ids of the product's rows in OVN's northbound databases,
 // except those of the address set that names the leader.
