@@ -62,12 +62,12 @@ func ParseSelections(value, podNamespace string) ([]Selection, error) {
 		}
 	} else {
 		for item := range strings.SplitSeq(value, ",") {
-			path, ifname, _ := strings.Cut(strings.TrimSpace(item), "@")
+			path, ifname, _ := strings.Cut(item, "@")
 			namespace, name, ok := strings.Cut(path, "/")
 			if !ok {
 				namespace, name = "", path
 			}
-			selections = append(selections, Selection{Namespace: namespace, Name: name, Interface: ifname})
+			selections = append(selections, Selection{Namespace: strings.TrimSpace(namespace), Name: strings.TrimSpace(name), Interface: strings.TrimSpace(ifname)})
 		}
 	}
 	times := map[string]int{}

@@ -24,6 +24,7 @@ func TestFindRequest(t *testing.T) {
 		{"another selected", "ns/other", "net1", Request{NADKey: "ns/lan"}},
 		{"comma list", "other, lan", "net2", Request{NADKey: "ns/lan"}},
 		{"comma list with interface", "ns/lan@eth5", "eth5", Request{NADKey: "ns/lan"}},
+		{"with the spaces that Multus allows", "lan, ns / lan @ eth5", "eth5", Request{NADKey: "ns/lan/1"}},
 		{"by position", twice, "net1", Request{NADKey: "ns/lan"}},
 		{"the second one", twice, "net3", Request{NADKey: "ns/lan/1", MAC: mac, DefaultRoute: true}},
 		{"after Multus' defaultNetworks", `[{"name":"lan","mac":"02:00:00:00:00:07"}]`, "net2", Request{NADKey: "ns/lan", MAC: mac}},
