@@ -140,7 +140,7 @@ type AddressRange struct {
 	// Addresses is the first and last address, such as 192.0.2.10-192.0.2.49, a prefix, or one address. An IPv6 range must
 	// fit into a /96.
 	// +kubebuilder:validation:MaxLength=79
-	// +kubebuilder:validation:XValidation:rule="isCIDR(self) || size(self.split('-')) <= 2 && isIP(self.find('^[^-]*')) && isIP(self.find('[^-]*$'))",message="must be two addresses such as 192.0.2.10-192.0.2.49, a prefix, or one address"
+	// +kubebuilder:validation:XValidation:rule="isCIDR(self) || size(self.split('-')) <= 2 && isIP(self.find('^[^-]*')) && isIP(self.find('[^-]*$'))",message="must be two addresses such as 192.0.2.10-192.0.2.49 (with a plain hyphen), a prefix, or one address"
 	// +kubebuilder:validation:XValidation:rule="!isCIDR(self) || cidr(self).ip().family() == 4 || cidr(self).prefixLength() >= 96",message="an IPv6 range must fit into a /96"
 	// +kubebuilder:validation:XValidation:rule="!isCIDR(self) || cidr(self).masked().ip() in [cidr(self).ip()]",message="a prefix must begin with its first address; write one address without a prefix length"
 	// +kubebuilder:validation:XValidation:rule="!self.matches('^([0-9]{1,3}[.-]){7}[0-9]{1,3}$') || [self.findAll('[0-9]+')].all(b, ((int(b[0])*256 + int(b[1]))*256 + int(b[2]))*256 + int(b[3]) <= ((int(b[4])*256 + int(b[5]))*256 + int(b[6]))*256 + int(b[7]))",message="must go from a lower to a higher address"

@@ -331,8 +331,8 @@ spec:
                       maxLength: 79
                       type: string
                       x-kubernetes-validations:
-                      - message: must be two addresses such as 192.0.2.10-192.0.2.49,
-                          a prefix, or one address
+                      - message: must be two addresses such as 192.0.2.10-192.0.2.49
+                          (with a plain hyphen), a prefix, or one address
                         rule: isCIDR(self) || size(self.split('-')) <= 2 && isIP(self.find('^[^-]*'))
                           && isIP(self.find('[^-]*$'))
                       - message: an IPv6 range must fit into a /96

@@ -55,6 +55,7 @@ var rejectedOnApply = []mistake{
 	{"default/lan", "lan", "must be NAMESPACE/NAME"},
 	{"default/lan", "default/lan, clusterUserDefinedNetwork: lan", "set either clusterUserDefinedNetwork"},
 	{"networkAttachmentDefinition", "name", "spec.network.name"},
+	{addresses, "10.1.192.9–10.1.192.48", "plain hyphen"},
 	{addresses, "10.1.192.9-48", "must be two addresses"},
 	{addresses, "10.1.192.9-10.1.192.300", "must be two addresses"},
 	{addresses, "10.1.192.48-10.1.192.9", "from a lower to a higher"},

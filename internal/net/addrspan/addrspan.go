@@ -31,7 +31,7 @@ func Parse(text string) (Span, error) {
 	last, lastErr := netip.ParseAddr(strings.TrimSpace(to))
 	switch {
 	case firstErr != nil || lastErr != nil:
-		return Span{}, errors.New("must be two addresses such as 192.0.2.10-192.0.2.49, a prefix, or one address")
+		return Span{}, errors.New("must be two addresses such as 192.0.2.10-192.0.2.49 (with a plain hyphen), a prefix, or one address")
 	case first.BitLen() != last.BitLen() || last.Less(first):
 		return Span{}, errors.New("must go from a lower to a higher address of the same family")
 	}
