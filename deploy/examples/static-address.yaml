@@ -1,23 +1,9 @@
-# The network "lan" with a range outside the DHCP server's pool, and a pod with a static address from it.
-apiVersion: k8s.ovn.org/v1
-kind: ClusterUserDefinedNetwork
-metadata:
-  name: lan
-spec:
-  namespaceSelector:
-    matchLabels: {kubernetes.io/metadata.name: default}
-  network:
-    topology: Localnet
-    localnet:
-      role: Secondary
-      physicalNetworkName: physnet
-      ipam: {mode: DHCP}
----
+# A range outside the DHCP server's pool on the network of lan.yaml, and a pod with a static address from it.
 apiVersion: ovn-dhcp-ipam.io/v1alpha1
 kind: NetworkGrant
 metadata: {name: static}
 spec:
-  network: {clusterUserDefinedNetwork: lan}
+  network: {networkAttachmentDefinition: default/lan}
   namespaces: [default]
   ranges:
   - {addresses: 10.1.192.10-10.1.192.49, subnet: 10.1.192.0/24, gateway: 10.1.192.1, dns: [10.1.192.1]}
@@ -25,9 +11,9 @@ spec:
 apiVersion: v1
 kind: Pod
 metadata:
-  name: db
+  name: ledger
   namespace: default
-  labels: {app: db}
+  labels: {app: ledger}
   annotations:
     k8s.v1.cni.cncf.io/networks: lan
     ovn-dhcp-ipam/static-addresses: '{"lan": "10.1.192.20"}'

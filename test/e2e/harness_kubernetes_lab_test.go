@@ -84,13 +84,28 @@ func (w kubeWorld) runProduct(args ...string) (string, error) {
 }
 
 // applyNetworkExample applies an example, makes its network the world's network, and returns its pod. config holds the
-// fields in which that network's configuration differs from the world's.
+// fields in which that network's configuration differs from the world's. It is nil for an example without a network.
 func (w kubeWorld) applyNetworkExample(file string, config map[string]any) *corev1.Pod {
 	w.t.Helper()
 	example, err := os.ReadFile("../../deploy/examples/" + file)
 	w.must(err)
 	objects := strings.Split(string(example), "\n---\n")
-	network, grants, podText := objects[0], objects[1:len(objects)-1], objects[len(objects)-1]
+	grants, podText := objects[:len(objects)-1], objects[len(objects)-1]
+	if config != nil {
+		w.replaceLAN(grants[0], config)
+		grants = grants[1:]
+	}
+	for _, grant := range grants {
+		w.applyGrant(grant)
+	}
+	pod := &corev1.Pod{}
+	w.must(yaml.UnmarshalStrict([]byte(podText), pod))
+	pod.Spec.NodeName = w.Lab.Nodes[0].Name
+	return pod
+}
+
+func (w kubeWorld) replaceLAN(network string, config map[string]any) {
+	w.t.Helper()
 	w.must(w.Delete("nad", "default", "lan"))
 	w.lan = w.lanWith(config)
 	if w.hasZonePerNode() {
@@ -100,13 +115,6 @@ func (w kubeWorld) applyNetworkExample(file string, config map[string]any) *core
 		w.apply(network)
 	}
 	w.waitForSwitch("cluster_udn_lan_ovn_localnet_switch")
-	for _, grant := range grants {
-		w.applyGrant(grant)
-	}
-	pod := &corev1.Pod{}
-	w.must(yaml.UnmarshalStrict([]byte(podText), pod))
-	pod.Spec.NodeName = w.Lab.Nodes[0].Name
-	return pod
 }
 
 // grantCommands is how the guides apply a NetworkGrant.

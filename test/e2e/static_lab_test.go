@@ -40,7 +40,7 @@ func TestStaticAddresses(t *testing.T) {
 	t.Parallel()
 	o := site.Options{ControllerArgs: []string{"--learn", "all"}, NodeArgs: []string{"--learn", "all"}}
 	w := newKubeWorld(t, o)
-	db := w.applyNetworkExample("static-address.yaml", map[string]any{"name": "cluster_udn_lan"})
+	db := w.applyNetworkExample("static-address.yaml", nil)
 	call := w.prepareAdd(db, w.lan)
 	mac, addr := resultAddresses(t, w.callCNI(0, call))
 	if addr != w.hostPrefix(20) {
