@@ -58,6 +58,7 @@ func testViewRole(t *testing.T) {
 		{"status --problems", `stuck .*typo .*NetworkNotFound.*visitor .*not read: .*NetworkAttachmentDefinition default/lan`, 0},
 		{"status 0102.0000.0000.11", `is the MAC address of pod shop/db`, 0},
 		{"trace db", `192.0.2.11/24.*not checked: \d+ steps, for lack of rights`, 0},
+		{"trace visitor", `network +NetworkAttachmentDefinition default/lan: .*forbidden`, 1},
 		{"trace typo", `NetworkNotFound`, 1},
 		{"trace stuck", `FAILED +CNI call.*not checked`, 1},
 		{"trace app --to db:5432", `shop/sql`, 0},

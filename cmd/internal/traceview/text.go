@@ -89,9 +89,12 @@ func (t Attachment) summary() string {
 	return tracerow.Summary(slices.Concat(t.Findings, t.Packets))
 }
 
-// shown returns the checks that get a line. Without the daemons, one line stands for all that have no result.
+// shown returns the checks that get a line. Without the daemons, one line stands for all that have no result,
+// except for that of the NAD, which needs another right.
 func (t Attachment) shown(rows []tracerow.Finding) []tracerow.Finding {
-	return slices.DeleteFunc(slices.Clone(rows), func(row tracerow.Finding) bool { return t.NotAsked && row.Verdict == assess.Unknown })
+	return slices.DeleteFunc(slices.Clone(rows), func(row tracerow.Finding) bool {
+		return t.NotAsked && row.Verdict == assess.Unknown && row.Place != finding.PlaceNetwork
+	})
 }
 
 // unaskedLines returns the lines that take the place of the checks which need the daemons.
