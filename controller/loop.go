@@ -256,7 +256,7 @@ func (l *loop) reconcile(ctx context.Context, db Database) error {
 	}
 	// The status of NADs depends on the existing rows.
 	mayTakeOver := l.zone.err() == nil
-	if err := l.ownership.Observe(ctx, db, keys, mayTakeOver); err != nil {
+	if err := l.ownership.Observe(ctx, db, keys, mayTakeOver, l.rereadNAD); err != nil {
 		return err
 	}
 	l.reconcileMACBindings(time.Now(), events.observed)
@@ -312,6 +312,11 @@ func (l *loop) look(o object.Ref) {
 	if o.Kind != object.KindNode {
 		l.state.Contain("look", o, func() { l.store(o) })
 	}
+}
+
+func (l *loop) rereadNAD(name string) {
+	l.look(object.NAD(name))
+	l.updateRanges()
 }
 
 // store passes an object of any kind but Node from the source to the state.

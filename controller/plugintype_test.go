@@ -9,6 +9,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plugintype"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
@@ -67,9 +68,21 @@ func TestControllerOfTheWrittenTypeGetsTheNetwork(t *testing.T) {
 			alone := &sharedDatabase{}
 			alone.control(t, plugintype.Beside, red)
 			db := &sharedDatabase{}
-			db.control(t, order[0], red)
-			db.control(t, order[1], red)
+			first, _ := db.control(t, order[0], red)
+			second, _ := db.control(t, order[1], red)
 			db.wantRows(t, "when "+order[0]+" starts first", alone.String())
+			if got := first.reported() + second.reported(); got != "" {
+				t.Errorf("problems when %s starts first: %s", order[0], got)
+			}
+			for _, plugin := range []string{DefaultPluginType, plugintype.Beside} {
+				first.set(t, networkObjects(plugin, "red", "red"))
+				second.set(t, networkObjects(plugin, "red", "red"))
+				settle()
+				rows := strings.Count(db.String(), nbrows.PluginKey+` = "`+plugin+`"`)
+				if got := first.reported() + second.reported(); rows != 2 || got != "" {
+					t.Errorf("%d rows have moved to %s, want switch and port; problems: %s", rows, plugin, got)
+				}
+			}
 		})
 	}
 }

@@ -169,6 +169,18 @@ func (st *State) SetOtherNetworkOwner(network, holder string) {
 	st.networks.SetOtherOwner(network, holder)
 }
 
+// SetCeded records whether a network is left to a controller of the type ovn-dhcp. If that has changed, the caller has to
+// store its NADs again.
+func (st *State) SetCeded(network string, isCeded bool) (changed bool) {
+	ceded := st.in.Objects.Ceded
+	changed = ceded[network] != isCeded
+	delete(ceded, network)
+	if isCeded {
+		ceded[network] = true
+	}
+	return changed
+}
+
 // SetNAD stores a NetworkAttachmentDefinition. nil means that it is gone; the result is the zero value then.
 func (st *State) SetNAD(o object.Ref, from *unstructured.Unstructured) (info input.NADInfo) {
 	old := st.ranges.NetworkOfNAD(o.NamespacedName())

@@ -12,6 +12,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/input"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plugintype"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -23,7 +24,7 @@ const clusterNetwork = "default"
 type networkState struct {
 	name   string
 	plugin string // ours
-	// wanted means that a valid NAD of ours names the network. others are the NADs that do and that others may serve, by name.
+	// wanted means that a valid NAD of ours names the network. others are the NADs of others that do, by name.
 	wanted bool
 	others []input.NADInfo
 	// wantedSince is when the oldest valid NAD of ours was created.
@@ -47,6 +48,11 @@ type portSummary struct {
 // holder says who else holds the network; "" means that we may write its rows.
 func (s networkState) holder() string {
 	return cmp.Or(s.heldByOVNKubernetes(), s.heldByController())
+}
+
+// isCeded reports whether the switch belongs to a controller of the type ovn-dhcp, whose NADs we would otherwise serve too.
+func (s networkState) isCeded() bool {
+	return s.plugin == derive.DefaultPluginType && s.switchPlugin() == plugintype.Beside
 }
 
 func (s networkState) heldByOVNKubernetes() string {

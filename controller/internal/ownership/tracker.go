@@ -113,11 +113,18 @@ func (t *Tracker) takeStale(now time.Time, keys map[rowgroup.Key]bool) sets.Set[
 
 // Observe tells the State which rows of ours some groups have. If a network changes hands, it adds all groups to keys.
 // If mayTakeOver is set, it first claims the rows that OVN-Kubernetes has left on our networks.
-func (t *Tracker) Observe(ctx context.Context, db Database, keys map[rowgroup.Key]bool, mayTakeOver bool) error {
+// rereadNAD stores a NAD again, in the State and in the Tracker.
+func (t *Tracker) Observe(ctx context.Context, db Database, keys map[rowgroup.Key]bool, mayTakeOver bool, rereadNAD func(name string)) error {
 	ports := sync.OnceValue(func() map[string]portSummary { return t.summarizePorts(db) })
 	all := false
 	for network := range t.takeStale(time.Now(), keys) {
 		state := t.networkState(db, network, ports)
+		if t.state.SetCeded(network, state.isCeded()) {
+			for name := range maps.Clone(t.nads[network]) {
+				rereadNAD(name)
+			}
+			state = t.networkState(db, network, ports)
+		}
 		if t.decideHolder(state) {
 			all = true
 		}
@@ -182,7 +189,7 @@ func (t *Tracker) networkState(db Database, network string, ports func() map[str
 			s.wanted = true
 			s.wantedSince = n.Created
 		}
-		if !n.Ours || n.Valid && n.Plugin != t.plugin { // A controller of the very type that a NAD has keeps its network.
+		if !n.Ours {
 			s.others = append(s.others, n)
 		}
 	}

@@ -55,11 +55,14 @@ type NAD struct {
 	HasDevices bool
 }
 
-func parseNAD(u *unstructured.Unstructured, pluginType string) *NAD {
+func parseNAD(u *unstructured.Unstructured, pluginType string, ceded map[string]bool) *NAD {
 	n := &NAD{Source: u, Name: u.GetNamespace() + "/" + u.GetName(), created: u.GetCreationTimestamp().Time}
 	n.config, _, _ = unstructured.NestedString(u.Object, "spec", "config")
 	read := nadconfig.Read(n.Name, n.config, pluginType)
 	n.Declared = read.Declared
+	if ceded[n.Declared.Network] && read.PluginType != pluginType {
+		return n
+	}
 	n.Ours = read.Ours
 	n.Conf = read.Conf
 	n.Intended = read.Meant
@@ -104,7 +107,7 @@ func (n *NAD) CompareAge(other *NAD) int {
 }
 
 func (n *NAD) same(other *NAD) bool {
-	return n.config == other.config && n.created.Equal(other.created) && n.HasDevices == other.HasDevices && n.misplaced == other.misplaced &&
+	return n.config == other.config && n.Ours == other.Ours && n.created.Equal(other.created) && n.HasDevices == other.HasDevices && n.misplaced == other.misplaced &&
 		n.wrongResource == other.wrongResource && maps.Equal(n.Source.GetLabels(), other.Source.GetLabels()) &&
 		equality.Semantic.DeepEqual(n.Source.GetOwnerReferences(), other.Source.GetOwnerReferences())
 }

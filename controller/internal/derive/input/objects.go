@@ -25,6 +25,8 @@ type Objects struct {
 	Plugin     string               // this controller's CNI plugin type
 	Zone       string               // this controller's zone, or "" if there are no zones
 	Annotation podnet.AnnotationKey // the pod annotation that describes a pod's attachments
+	// Ceded has the networks whose NADs of the type ovn-dhcp are left to a controller of that very type.
+	Ceded map[string]bool
 
 	NADs       *derivation.Map[string, *NAD] // by namespace/name
 	Pods       *PodStore
@@ -44,6 +46,7 @@ func newObjects(d *derivation.Graph, o Options) *Objects {
 		Plugin:     o.PluginType,
 		Zone:       o.Zone,
 		Annotation: o.AnnotationKey,
+		Ceded:      map[string]bool{},
 		NADs:       facts.NewMap[string, *NAD](d, (*NAD).same),
 		Pods:       newPodStore(d, o.AnnotationKey),
 		Nodes:      facts.NewMap[string, *Node](d, (*Node).same),
@@ -64,7 +67,7 @@ func (s *Objects) setNAD(o object.Ref, from *unstructured.Unstructured) NADInfo 
 		s.NADs.Set(o.NamespacedName(), nil, false)
 		return NADInfo{}
 	}
-	return s.storeNAD(o, parseNAD(from, s.Plugin))
+	return s.storeNAD(o, parseNAD(from, s.Plugin, s.Ceded))
 }
 
 func (s *Objects) storeNAD(o object.Ref, n *NAD) NADInfo {
