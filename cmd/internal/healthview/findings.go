@@ -12,16 +12,18 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
+// shownGroups is how many groups of findings the short screen has.
+const shownGroups = 3
+
 // problems returns a few lines for each of the worst groups of findings: whom it concerns, the causes, and what was observed of
 // its first finding. spare is the number of lines that the rest of the screen leaves. Only observations are cut to fit.
 func (s Screen) problems(spare int) (lines []string) {
-	const most = 3
 	if s.Full {
 		return nil
 	}
 	groups := groupFindings(s.Health)
-	shown := groups[:min(len(groups), most)]
-	spare = max(spare, 2*most)
+	shown := groups[:min(len(groups), shownGroups)]
+	spare = max(spare, 2*shownGroups)
 	for i, g := range shown {
 		text := plaintext.Wrap("", g.heading(), s.Width)
 		observed := g.findings[0]

@@ -52,6 +52,8 @@ type group struct {
 	findings []finding.Finding
 	// repeats counts the earlier groups with the same fault.
 	repeats int
+	// turn counts the earlier groups that, like this one, are only about the workloads of one namespace.
+	turn int
 }
 
 // groupFindings returns the groups, failed dependencies first, and then outages. Within an impact, every fault comes once before any
@@ -76,6 +78,24 @@ func groupFindings(h healthrules.Health) (groups []group) {
 		groups[i].findings = append(groups[i].findings, f)
 	}
 	slices.SortStableFunc(groups, func(a, b group) int { return cmp.Or(a.rank()-b.rank(), a.repeats-b.repeats) })
+	return takeTurns(groups)
+}
+
+// takeTurns keeps one namespace from filling the screen, since its users can write Events with any reason.
+func takeTurns(groups []group) []group {
+	turns := map[string]int{}
+	for i, g := range groups {
+		namespace := g.findings[0].Subject.Namespace
+		isOfOthers := func(f finding.Finding) bool { return f.Subject.Namespace != namespace }
+		if g.kind == finding.Workload && !slices.ContainsFunc(g.findings, isOfOthers) {
+			groups[i].turn = turns[namespace]
+			turns[namespace]++
+		}
+	}
+	const share = shownGroups - 1
+	slices.SortStableFunc(groups, func(a, b group) int {
+		return cmp.Or(a.turn/share-b.turn/share, a.rank()-b.rank(), max(a.turn, a.repeats)-max(b.turn, b.repeats))
+	})
 	return groups
 }
 

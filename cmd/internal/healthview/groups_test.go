@@ -30,3 +30,24 @@ func TestFailedStartsAreGroupedByTheirError(t *testing.T) {
 		t.Errorf("the typos hide the stopped server:\n%s", text)
 	}
 }
+
+func TestOneNamespaceDoesNotFillTheScreen(t *testing.T) {
+	about := func(namespace, reason string, impact finding.Impact) finding.Finding {
+		return finding.Finding{Subject: finding.Subject{Kind: finding.Workload, Namespace: namespace}, Reason: reason, Impact: impact}
+	}
+	for want, others := range map[string][]finding.Finding{
+		"A B C": nil,
+		"A X Y": {about("x", "X", finding.Outage), about("y", "Y", finding.Outage)},
+		"A B X": {about("x", "X", finding.AtRisk), about("y", "Y", finding.AtRisk)},
+		"A D B": {about("x", "D", finding.Outage)},
+	} {
+		var h healthrules.Health
+		for _, reason := range []string{"A", "B", "C", "D"} {
+			h.Findings = append(h.Findings, about("shop", reason, finding.Outage))
+		}
+		h.Findings = append(h.Findings, others...)
+		if got := strings.Join(reasonsOf(groupFindings(h)[:shownGroups]), " "); got != want {
+			t.Errorf("the screen shows %s, want %s", got, want)
+		}
+	}
+}
