@@ -18,7 +18,6 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/internal/auditview"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/internal/lookup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/auditrules"
 )
 
@@ -77,8 +76,12 @@ func (c *auditCommand) run(ctx context.Context, args []string) error {
 	if err := c.output.check(); err != nil {
 		return err
 	}
-	if err := c.parseGateways(); err != nil {
-		return err
+	for _, text := range c.gateways {
+		gateway, err := parseGateway(text)
+		if err != nil {
+			return err
+		}
+		c.facts.Gateways = append(c.facts.Gateways, gateway)
 	}
 	if err := c.chooseWorkloads(ctx, args); err != nil {
 		return err
@@ -99,18 +102,6 @@ func (c *auditCommand) run(ctx context.Context, args []string) error {
 	}
 	printWarnings(slices.Concat(text.Warnings(), c.warnings))
 	return text.Err()
-}
-
-func (c *auditCommand) parseGateways() error {
-	for _, text := range c.gateways {
-		typed, err := lookup.ParseAddress(text)
-		gateway := typed.IP
-		if err != nil || !gateway.Is4() || !gateway.IsGlobalUnicast() {
-			return fmt.Errorf("flag --gateway: %q: must be the IPv4 address of a host", text)
-		}
-		c.facts.Gateways = append(c.facts.Gateways, gateway)
-	}
-	return nil
 }
 
 // chooseWorkloads opens the source of the objects, and applies the arguments and flags that select pods.

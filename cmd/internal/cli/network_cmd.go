@@ -66,12 +66,15 @@ func (f *nodeFlags) check() (gateway netip.Addr, err error) {
 	if f.gateway == "" {
 		return gateway, nil
 	}
-	address, err := lookup.ParseAddress(f.gateway)
-	gateway = address.IP
-	if err != nil || !gateway.Is4() || !gateway.IsGlobalUnicast() {
-		return gateway, fmt.Errorf("flag --gateway: %q: must be the IPv4 address of a host", f.gateway)
+	return parseGateway(f.gateway)
+}
+
+func parseGateway(text string) (netip.Addr, error) {
+	address, err := lookup.ParseAddress(text)
+	if err != nil || !address.IP.Is4() || !address.IP.IsGlobalUnicast() {
+		return netip.Addr{}, fmt.Errorf("flag --gateway: %q: must be the IPv4 address of a host", text)
 	}
-	return gateway, nil
+	return address.IP, nil
 }
 
 // checkTraceFlags rejects the flags of trace that have no effect on what is traced.
