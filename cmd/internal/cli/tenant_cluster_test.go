@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/netip"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -48,8 +49,8 @@ func tenantObjects(t *testing.T, field func(ordinary string) string) []string {
 	}
 	const entry = `{%q: {"mac_address": "02:00:00:00:00:%d", "ipam_mode": "dhcp", "ip_addresses": ["192.0.2.%[2]d/24"], "dhcp": {"state": "bound"}%s}}`
 	const audited = `, "audit_grant": {}, "audit_report": {"would_drop": ["foreign_address", "other_destination"], "findings": {
-		"foreign_address": {"samples": [{"source": "192.0.2.11"}, {"source": "192.0.2.8"}]},
-		"other_destination": {"samples": [{"source": "192.0.2.9", "source_mac": "02:00:00:00:00:09", "destination": "192.0.2.99"}]}}}`
+		"foreign_address": {"samples": [{"first": "2026-01-01T00:00:00Z", "source": "192.0.2.11"}, {"first": "2026-01-01T00:00:00Z", "source": "192.0.2.8", "claimed": true}]},
+		"other_destination": {"samples": [{"first": "2026-01-01T00:00:00Z", "source": "192.0.2.9", "source_mac": "02:00:00:00:00:09", "destination": "192.0.2.99"}]}}}`
 	pod("app", "Running", object{"ownerReferences": owner("apps/v1", "StatefulSet", field("app")), "annotations": object{
 		podnet.Annotation:           fmt.Sprintf(entry, "shop/own", 20, ""),
 		selection.VirtualAnnotation: asciiJSON(t, object{field("wan"): []string{field("198.51.100.1")}}),
@@ -142,6 +143,12 @@ func serveDaemons(t *testing.T) string {
 		return socket
 	}
 	node := tracesocket.Handler(func(_ context.Context, q evidence.Question) evidence.Node {
+		subnets := []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")}
+		if q.Audit != nil {
+			port := evidence.DropPort{Namespace: "shop", NADKey: "default/lan", IsVM: true, IsWatched: true, HasAddress: true, Subnets: subnets}
+			holders := map[netip.Addr]string{netip.MustParseAddr("192.0.2.8"): "", netip.MustParseAddr("192.0.2.11"): "02:00:00:00:00:11", netip.MustParseAddr("192.0.2.99"): ""}
+			return evidence.Node{Name: "node1", Audit: []evidence.AuditedPort{{Pod: "guest", DropPort: port, Holders: holders}}}
+		}
 		addr := netip.MustParseAddr("192.0.2.50")
 		n := evidence.Node{Name: "node1", Attached: q.Pod == "app" || q.Pod == "guest", Holders: map[netip.Addr]string{addr: ""}}
 		if !n.Attached {
@@ -151,14 +158,17 @@ func serveDaemons(t *testing.T) string {
 		n.Bridge = "br-ex"
 		n.Check = &evidence.Check{}
 		n.Ports = &evidence.PortUsage{Count: 1}
-		port := evidence.DropPort{Namespace: q.Namespace, NADKey: q.NADKey, HasAddress: true, Subnets: []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")}}
+		port := evidence.DropPort{Namespace: q.Namespace, NADKey: q.NADKey, HasAddress: true, Subnets: subnets}
 		for _, reason := range []droprules.DropReason{droprules.DropForeignAddress, droprules.DropDHCPServer} {
 			facts := &evidence.DropFacts{Port: port, Review: evidence.GrantReview{Refusal: new("")}}
 			n.Drops = append(n.Drops, evidence.Drop{Reason: string(reason), Samples: []evidence.Frame{{Source: addr}}, Facts: facts})
 		}
 		return n
 	})
-	controller := tracesocket.Handler(func(context.Context, evidence.Question) evidence.Controller {
+	controller := tracesocket.Handler(func(_ context.Context, q evidence.Question) evidence.Controller {
+		if q.Audit != nil {
+			return evidence.Controller{Audit: slices.Repeat([]evidence.GrantReview{{Refusal: new(""), LacksGrant: true}}, len(q.Audit.Requests))}
+		}
 		return evidence.Controller{Port: &evidence.Port{Bound: true, Chassis: "node1"}}
 	})
 	return " --node-socket " + serve(node) + " --controller-socket " + serve(controller)

@@ -37,7 +37,7 @@ func TestDataKeepsItsOrigin(t *testing.T) {
 	daemons := serveDaemons(t)
 	lines := []string{"health --full", "status -A -o wide", "status 192.0.2.21", "adopted", "release 192.0.2.21", "preflight", "convert-ranges", "capture shop/new0"}
 	for _, line := range []string{
-		"health", "status -A", "audit -A", "trace web --to pod/shop/guest:80", "trace network shop/own" + daemons,
+		"health", "status -A", "audit -A" + daemons, "trace web --to pod/shop/guest:80", "trace network shop/own" + daemons,
 		"trace pod shop/app" + daemons, "trace pod shop/guest" + daemons, "trace pod shop/target" + daemons, "trace pod shop/unmapped" + daemons,
 		"trace pod shop/new0" + daemons,
 	} {
