@@ -7,16 +7,19 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
+	utilnet "k8s.io/apimachinery/pkg/util/net"
 	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/util/watchlist"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1alpha1"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/dependency"
 )
 
@@ -29,6 +32,8 @@ const (
 	watchLag = 8 * time.Second
 	// longestSilence allows for a watch without bookmarks, and for the short one that follows it.
 	longestSilence = bookmarkInterval + shortWatch + 2*watchLag
+	// refusedSpread spreads the daemons' tries to reach a server that is down.
+	refusedSpread = 3 * time.Second
 	// listTimeout ends a list that the server, which allows a minute by default, has failed to end.
 	listTimeout = 5 * time.Minute
 )
@@ -71,7 +76,10 @@ func (r *reading) fail(err error) {
 	r.heard = time.Time{}
 	switch {
 	case errors.Is(err, context.Canceled):
-	case apierrors.IsResourceExpired(err), apierrors.IsGone(err), apierrors.IsInvalid(err): // The reflector lists instead.
+	case apierrors.IsResourceExpired(err), apierrors.IsGone(err): // A restarted server answers so, and the reflector lists.
+		r.use.Forget()
+		r.use.Expect(longestSilence, r.errSilent)
+	case apierrors.IsInvalid(err): // The server has no streaming lists, so the reflector asks for a plain one.
 		r.use.Expect(longestSilence, r.errSilent)
 	case r.isDispensable(err):
 		r.use.Forget()
@@ -112,7 +120,18 @@ func (r *reading) timeout(options metav1.ListOptions) time.Duration {
 	return time.Duration(*options.TimeoutSeconds) * time.Second
 }
 
+// watch repeats a refused connection, which costs the server nothing. The reflector's own pause would grow to a minute,
+// and it would pause again before its list.
 func (r *reading) watch(ctx context.Context, options metav1.ListOptions) (watch.Interface, error) {
+	for {
+		w, err := r.watchOnce(ctx, options)
+		if !utilnet.IsConnectionRefused(err) || backoff.Sleep(ctx, time.Second+rand.N(refusedSpread)) != nil {
+			return w, err
+		}
+	}
+}
+
+func (r *reading) watchOnce(ctx context.Context, options metav1.ListOptions) (watch.Interface, error) {
 	timeout := r.timeout(options)
 	options.TimeoutSeconds = new(int64(timeout.Seconds()))
 	ctx, cancel := context.WithCancel(ctx)

@@ -152,6 +152,25 @@ func TestIdleWatchCostsLittleAndOutlastsARestart(t *testing.T) {
 	}
 }
 
+func TestErrorEndsSoonAfterTheServerIsBack(t *testing.T) {
+	for _, answer := range []*watchFault{nil, {refusal: apierrors.NewResourceExpired("too old")}} {
+		for _, outage := range []time.Duration{52 * time.Second, 100 * time.Second, time.Hour} {
+			synctest.Test(t, func(t *testing.T) {
+				s := &watchServer{}
+				list := s.follow(t, "Pod")
+				time.Sleep(time.Minute)
+				s.fault.Store(&watchFault{refusal: syscall.ECONNREFUSED})
+				time.Sleep(outage)
+				s.fault.Store(answer)
+				time.Sleep(7 * time.Second)
+				if left := list.States().InError(); len(left) > 0 {
+					t.Errorf("after an outage of %v: %v", outage, left)
+				}
+			})
+		}
+	}
+}
+
 func TestOptionalKindCountsOnceItWasRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		forbidden := &watchFault{refusal: apierrors.NewForbidden(corev1.Resource("grants"), "", errors.New("no role"))}
