@@ -171,6 +171,7 @@ spec:
         )
         unless on (ovn_node, segment) ovn_dhcp_ipam_findings{impact!="advice", reason="NorthboundRefused"}
         unless on (ovn_node) (ovn_dhcp_ipam_node_info and on (instance) ovn_dhcp_ipam_dependency_up{dependency=~"api-read|node|ovs-vswitchd|ovn-controller|chassis"} == 0)
+        unless on (ovn_node) (ovn_dhcp_ipam_controller_node_attachments and on (instance) ovn_dhcp_ipam_dependency_up{dependency="chassis"} == 0)
       for: 5m
       labels: {severity: critical}
       annotations:
