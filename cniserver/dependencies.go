@@ -104,6 +104,23 @@ func (s *Server) checkChassis(ctx context.Context) error {
 	return chassis.Check(requested, hostname)
 }
 
+// denialKnower is an optional interface of Pods.
+type denialKnower interface {
+	// DeniedWrite returns when and why the last write of a pod was denied, if that still matters.
+	DeniedWrite(namespace, name string) (time.Time, error)
+}
+
+// dependenciesFor adds a pod's denied write to the list. That may explain the pod's faults, but leaves the daemon ready.
+func (s *Server) dependenciesFor(namespace, pod string) dependency.States {
+	all := s.dependencies.States()
+	if source, ok := s.cfg.Pods.(denialKnower); ok {
+		if at, err := source.DeniedWrite(namespace, pod); err != nil {
+			return all.With(dependency.APIWrite, at, err)
+		}
+	}
+	return all
+}
+
 // withCause puts the first of the portFaults before the error of an ADD that has waited in vain.
 // An ADD gets the errors of the API and the disk itself, and the list's may name another tenant's pod.
 func withCause(err error, all dependency.States) error {

@@ -58,7 +58,7 @@ func (s *Server) answer(ctx context.Context, q evidence.Question) evidence.Node 
 	if !q.OnlyDependencies {
 		answer = s.evidence.Answer(ctx, q)
 	}
-	answer.Dependencies = s.dependencies.States()
+	answer.Dependencies = s.dependenciesFor(q.Namespace, q.Pod)
 	return answer
 }
 

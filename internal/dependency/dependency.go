@@ -94,6 +94,15 @@ func (all States) Only(names ...Name) States {
 	return slices.DeleteFunc(slices.Clone(all), func(s State) bool { return !slices.Contains(names, s.Name) })
 }
 
+// With returns the states with an error that only one caller has, unless the dependency has an error for all.
+func (all States) With(name Name, at time.Time, err error) States {
+	if len(all.Only(name).InError()) > 0 {
+		return all
+	}
+	others := slices.DeleteFunc(slices.Clone(all), func(s State) bool { return s.Name == name })
+	return append(others, State{Name: name, Since: at, LastError: printable(err.Error()), LastErrorTime: at})
+}
+
 // Err returns the errors of the failing dependencies, or nil.
 func (all States) Err() error {
 	var errs []error

@@ -69,6 +69,7 @@ var dependencyFaults = []dependencyFault{
 	{name: dependency.Southbound, how: "refused", begin: killed("central/ovnsb_db"), stalesPolicies: true, alert: noOVNControllerAlert},
 	{name: dependency.Southbound, how: "hanging", begin: frozen("central/ovnsb_db"), stalesPolicies: true, alert: noSouthboundAlert},
 	{name: dependency.Northd, how: "hanging", begin: frozen("central/ovn-northd"), stalesPolicies: true, needsWork: true},
+	{name: dependency.Northd, how: "policy", begin: dependencyWorld.changePolicyWithoutNorthd, stalesPolicies: true},
 	{name: dependency.OVSDatabase, how: "refused", begin: killed("node1/db"), stalesPolicies: true, stopsForwarding: true, alert: noVSwitchAlert},
 	{name: dependency.OVSDatabase, how: "hanging", begin: frozen("node1/db"), stalesPolicies: true, alert: noVSwitchAlert},
 	{name: dependency.VSwitchd, how: "hanging", begin: frozen("node1/ovs-vswitchd"), stalesPolicies: true, stopsForwarding: true},
@@ -76,6 +77,7 @@ var dependencyFaults = []dependencyFault{
 	{name: dependency.OVNController, how: "hanging", begin: frozen("node1/ovn-controller"), stalesPolicies: true},
 	{name: dependency.OVNController, how: "misconfigured", begin: wrongExternalID("ovn-remote", "unix:missing.sock"), stalesPolicies: true, inCI: true},
 	{name: dependency.Chassis, how: "misconfigured", begin: dependencyWorld.requestOtherChassis, stalesPolicies: true, stopsForwarding: true},
+	{name: dependency.Chassis, how: "refused", begin: dependencyWorld.takeTunnelAddress, stalesPolicies: true, stopsForwarding: true},
 	{name: dependency.StateDirectory, how: "refused", begin: dependencyWorld.makeDiskReadOnly, needsWork: true},
 }
 
@@ -92,6 +94,33 @@ func TestFailedDependencyIsNamed(t *testing.T) {
 			})
 		}
 	}
+}
+
+// TestDeniedWriteShowsInItsPodsTrace lets an admission policy keep the node daemon from restoring one pod's entry.
+func TestDeniedWriteShowsInItsPodsTrace(t *testing.T) {
+	t.Parallel()
+	keepSetup(t, "its world sets the form")
+	w := newDependencyWorld(t)
+	w.attachMember("default", "denied", 0, nil)
+	w.attachMember("default", "other", 0, nil)
+	w.apply(`{apiVersion: admissionregistration.k8s.io/v1, kind: ValidatingAdmissionPolicy, metadata: {name: deny}, spec: {
+  matchConstraints: {resourceRules: [{apiGroups: [""], apiVersions: [v1], operations: [UPDATE], resources: [pods/status]}]},
+  validations: [{expression: "object.metadata.name != 'denied' || !has(object.metadata.annotations) || !('` + w.Annotation() + `' in object.metadata.annotations)", message: not this pod}]}}`)
+	w.apply(`{apiVersion: admissionregistration.k8s.io/v1, kind: ValidatingAdmissionPolicyBinding, metadata: {name: deny},
+  spec: {policyName: deny, validationActions: [Deny]}}`)
+	w.waitForRefusedStatus("denied")
+	w.must(w.ChangePod("default", "denied", func(pod *corev1.Pod) { delete(pod.Annotations, w.Annotation()) }))
+	w.waitForAdminReport([]string{"trace", "pod", "denied", "--network", "default/lan"}, dependency.APIWrite.Problem(), "not this pod")
+	w.waitForAdminReport([]string{"trace", "pod", "other"}, "all in order")
+	w.must(w.api.Client.AdmissionregistrationV1().ValidatingAdmissionPolicyBindings().Delete(t.Context(), "deny", metav1.DeleteOptions{}))
+	w.waitForAdminReport([]string{"trace", "pod", "denied", "--network", "default/lan"}, "all in order")
+}
+
+func (w kubeWorld) waitForRefusedStatus(pod string) {
+	poll.Eventually(w.t, poll.True("admission control to take effect", func() bool {
+		_, err := w.api.Client.CoreV1().Pods("default").Patch(w.t.Context(), pod, types.MergePatchType, []byte("{}"), metav1.PatchOptions{}, "status")
+		return err != nil
+	}))
 }
 
 // dependencyWorld has a node that is a zone. Its daemons are probed and scraped, and the commands reach them through the API server.
@@ -243,10 +272,7 @@ func brokenWebhook(hangs bool) breakage {
 		w.apply(`{apiVersion: admissionregistration.k8s.io/v1, kind: ValidatingWebhookConfiguration, metadata: {name: broken},
   webhooks: [{name: broken.example.com, clientConfig: {url: "https://` + address + `"}, sideEffects: None, admissionReviewVersions: [v1],
     rules: [{apiGroups: [""], apiVersions: [v1], operations: [UPDATE], resources: [pods/status]}]}]}`)
-		poll.Eventually(w.t, poll.True("the webhook to take effect", func() bool {
-			_, err := w.api.Client.CoreV1().Pods("default").Patch(w.t.Context(), "running", types.MergePatchType, []byte("{}"), metav1.PatchOptions{}, "status")
-			return err != nil
-		}))
+		w.waitForRefusedStatus("running")
 		return func() {
 			w.must(w.api.Client.AdmissionregistrationV1().ValidatingWebhookConfigurations().Delete(w.t.Context(), "broken", metav1.DeleteOptions{}))
 		}
@@ -290,6 +316,25 @@ func (w dependencyWorld) requestOtherChassis() func() {
 	}
 	request("other")
 	return func() { request(w.Lab.Nodes[0].Chassis) }
+}
+
+// takeTunnelAddress leaves a chassis of another name, as a reinstalled node does. The database then rejects the node's own.
+func (w dependencyWorld) takeTunnelAddress() func() {
+	sbctl := func(args ...string) {
+		_, err := w.Lab.Sbctl(w.t.Context(), args...)
+		w.must(err)
+	}
+	address := strings.Trim(w.vsctl(0, "get", "Open_vSwitch", ".", "external_ids:ovn-encap-ip"), "\"\n")
+	start := killed("node1/ovn-controller")(w) // That of 26.03 can crash if its chassis is replaced while it runs.
+	defer start()
+	sbctl("chassis-del", w.Lab.Nodes[0].Chassis, "--", "chassis-add", "former", "geneve", address)
+	return func() { sbctl("chassis-del", "former") }
+}
+
+func (w dependencyWorld) changePolicyWithoutNorthd() func() {
+	thaw := frozen("central/ovn-northd")(w)
+	w.apply(policyYAML("p", "{podSelector: {}, ingress: [{}]}"))
+	return thaw
 }
 
 func (w dependencyWorld) recordsDir() string { return filepath.Join(w.StateDir(0), "attachments") }

@@ -137,7 +137,8 @@ func (c *Client) patchAnnotation(ctx context.Context, pod *corev1.Pod, annotatio
 	if watched := c.watchedPods.Load(); watched != nil {
 		watched.markPatched(pod.Namespace, pod.Name)
 	}
-	counts := func(err error) bool { return c.podRefusals.counts(pod.Namespace, err) }
+	name := types.NamespacedName{Namespace: pod.Namespace, Name: pod.Name}
+	counts := func(err error) bool { return c.podRefusals.counts(name, err) }
 	return write(ctx, "write a pod", counts, func() error {
 		// A node may write only a pod's status. That includes the annotations.
 		//
@@ -145,6 +146,9 @@ func (c *Client) patchAnnotation(ctx context.Context, pod *corev1.Pod, annotatio
 		// Remedy: OVN-Kubernetes' webhook rejected the update. Check the
 		// [annotation key](../installation/ovn-kubernetes.md#the-annotations-key).
 		_, err := c.typed.CoreV1().Pods(pod.Namespace).Patch(ctx, pod.Name, types.JSONPatchType, patch, metav1.PatchOptions{}, "status")
+		if err == nil {
+			c.podRefusals.forget(name)
+		}
 		return err
 	})
 }

@@ -6,6 +6,8 @@ package kube
 import (
 	"context"
 	"errors"
+	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"sync"
@@ -13,6 +15,7 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/dependency"
 )
@@ -45,18 +48,20 @@ func isOutage(err error) bool {
 // podRefusals tells the refusal of all pods from that of one tenant's.
 type podRefusals struct {
 	mu sync.Mutex
-	// last is the latest denial, and other the latest one in another namespace.
-	last, other denial
+	// denied has the pods whose last write admission control has lately denied.
+	denied map[types.NamespacedName]denial
 }
 
 type denial struct {
-	namespace string
-	at        time.Time
+	err error
+	at  time.Time
 }
+
+func (d denial) hasLapsed() bool { return time.Since(d.at) > dependency.LongestRetry }
 
 // counts reports whether the error of a pod's write is a fault of the daemon's access. A denial by admission control is
 // one only if another namespace has lately had one too.
-func (p *podRefusals) counts(namespace string, err error) bool {
+func (p *podRefusals) counts(pod types.NamespacedName, err error) bool {
 	answer, ok := errors.AsType[*apierrors.StatusError](err)
 	if isOutage(err) || ok && lacksRight(answer.Status()) {
 		return true
@@ -66,11 +71,34 @@ func (p *podRefusals) counts(namespace string, err error) bool {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.last.namespace != namespace {
-		p.other = p.last
+	if p.denied == nil {
+		p.denied = map[types.NamespacedName]denial{}
 	}
-	p.last = denial{namespace, time.Now()}
-	return time.Since(p.other.at) < dependency.LongestRetry
+	maps.DeleteFunc(p.denied, func(_ types.NamespacedName, d denial) bool { return d.hasLapsed() })
+	p.denied[pod] = denial{err, time.Now()}
+	for other := range p.denied {
+		if other.Namespace != pod.Namespace {
+			return true
+		}
+	}
+	return false
+}
+
+func (p *podRefusals) forget(pod types.NamespacedName) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	delete(p.denied, pod)
+}
+
+// DeniedWrite returns when and why admission control has denied the last write of a pod, if it has lately done so.
+func (c *Client) DeniedWrite(namespace, name string) (time.Time, error) {
+	c.podRefusals.mu.Lock()
+	defer c.podRefusals.mu.Unlock()
+	d := c.podRefusals.denied[types.NamespacedName{Namespace: namespace, Name: name}]
+	if d.hasLapsed() {
+		return time.Time{}, nil
+	}
+	return d.at, fmt.Errorf("write this pod: %w", d.err)
 }
 
 // lacksRight recognizes the authorizer's refusal. That of an admission policy has a cause, and a webhook's has no details.

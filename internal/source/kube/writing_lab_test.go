@@ -13,6 +13,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/yaml"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
@@ -66,7 +67,7 @@ func TestRefusalsOfARealServer(t *testing.T) {
 			}
 			var refusals podRefusals
 			err = client.patchAnnotation(t.Context(), pod, c.annotation, "1")
-			if err == nil || refusals.counts("a", err) != c.forOne || refusals.counts("b", err) != c.forSeveral {
+			if err == nil || refusals.counts(types.NamespacedName{Namespace: "a"}, err) != c.forOne || refusals.counts(types.NamespacedName{Namespace: "b"}, err) != c.forSeveral {
 				return fmt.Errorf("%+v: got %#v", c, err)
 			}
 			return nil

@@ -17,6 +17,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/record"
@@ -55,7 +56,7 @@ func TestWhichWritesMakeADaemonUnready(t *testing.T) {
 			var refusals podRefusals
 			for range 8 {
 				for namespace := range strings.FieldsSeq(c.namespaces) {
-					counts := func(err error) bool { return refusals.counts(namespace, err) }
+					counts := func(err error) bool { return refusals.counts(types.NamespacedName{Namespace: namespace}, err) }
 					_ = write(dependency.NewContext(t.Context(), &list), "write a pod", counts, func() error { return c.err })
 				}
 				time.Sleep(10 * time.Second)
@@ -67,6 +68,25 @@ func TestWhichWritesMakeADaemonUnready(t *testing.T) {
 			wantFailing(t, &list, "", time.Second) // Nothing is left to write.
 		})
 	}
+}
+
+func TestDenialIsKeptForItsPod(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var c Client
+		pod := types.NamespacedName{Namespace: "a", Name: "p"}
+		for name, end := range map[string]func(){
+			"written":         func() { c.podRefusals.forget(pod) },
+			"no longer tried": func() { time.Sleep(2 * dependency.LongestRetry) },
+		} {
+			c.podRefusals.counts(pod, apierrors.NewBadRequest("denied"))
+			_, own := c.DeniedWrite("a", "p")
+			_, other := c.DeniedWrite("a", "q")
+			end()
+			if _, later := c.DeniedWrite("a", "p"); own == nil || other != nil || later != nil {
+				t.Errorf("%s: got %v, for another pod %v, and later %v", name, own, other, later)
+			}
+		}
+	})
 }
 
 func TestHangingWriteCountsButASingleFailureDoesNot(t *testing.T) {
