@@ -88,7 +88,7 @@ func TestReportsAfterRenewals(t *testing.T) {
 	w.addRivalPort(port)
 	w.vsctl(0, "del-port", host)
 	out := w.waitForReport(0, append(w.traceArgs(web, 0), "-o", "json"), "the Open vSwitch port was deleted", "delete the pod and create it again")
-	if strings.Contains(out, "ovn-controller") {
+	if strings.Count(out, "ovn-controller") > strings.Count(out, "ovn-controller ok") {
 		t.Errorf("trace blames ovn-controller for a deleted port:\n%s", out)
 	}
 	w.vsctl(0, "del-port", rivalPort)

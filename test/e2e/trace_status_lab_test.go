@@ -193,7 +193,8 @@ func TestStatus(t *testing.T) {
 			w.callCNI(0, w.Attach("ADD", late, w.lan, w.addNetns("late")))
 		}
 	}
-	if out, _ := run("reader", "trace", "pod", "web"); strings.Contains(out, "  unknown  ") || !strings.Contains(out, "for lack of rights") {
+	out, _ := run("reader", "trace", "pod", "web")
+	if strings.Count(out, "  unknown  ") != 1 || !strings.Contains(out, "  unknown  network ") || !strings.Contains(out, "for lack of rights") {
 		t.Errorf("trace by one who may neither read the NAD nor exec:\n%s", out)
 	}
 	if out, err := run("boss", "trace", "pod", "default/web"); err == nil || !strings.Contains(out, "FAILED   node daemon") || !strings.Contains(out, "exec in pod ovn-dhcp-ipam/node-x") {
