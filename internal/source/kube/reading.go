@@ -17,6 +17,7 @@ import (
 	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/util/watchlist"
+	"k8s.io/klog/v2"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1alpha1"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
@@ -125,8 +126,12 @@ func (r *reading) timeout(options metav1.ListOptions) time.Duration {
 func (r *reading) watch(ctx context.Context, options metav1.ListOptions) (watch.Interface, error) {
 	for {
 		w, err := r.watchOnce(ctx, options)
-		if !utilnet.IsConnectionRefused(err) || backoff.Sleep(ctx, time.Second+rand.N(refusedSpread)) != nil {
+		if !utilnet.IsConnectionRefused(err) {
 			return w, err
+		}
+		klog.FromContext(ctx).V(4).Info("can't watch; trying again", "type", r.kind, "err", err)
+		if backoff.Sleep(ctx, time.Second+rand.N(refusedSpread)) != nil {
+			return nil, err
 		}
 	}
 }
