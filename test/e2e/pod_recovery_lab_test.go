@@ -21,6 +21,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
@@ -181,7 +182,8 @@ func TestDiskFull(t *testing.T) {
 	const prefix = "2001:db8:1::/64"
 	w.send(router, broadcast, routerAdvertisementFrame(router.mac, netip.MustParsePrefix(prefix), 200))
 	w.waitForPodIPv6(dual, prefix)
-	w.eventually(readinessProbe(t, w.Lab.Nodes[0].Command, metricsAddress))
+	whyUnready := readinessProbe(t, w.Lab.Nodes[0].Command, metricsAddress)
+	poll.Eventually(t, poll.True("the full disk to make the daemon unready", func() bool { return strings.Contains(whyUnready(), "503") }))
 	w.waitForNonzeroMetrics(
 		`ovn_dhcp_ipam_node_cni_duration_seconds_count{code="0",command="ADD"}`, `ovn_dhcp_ipam_node_step_duration_seconds_count{action="do",step="acquire lease"}`,
 		`ovn_dhcp_ipam_node_attachments{state="live"}`, `ovn_dhcp_ipam_node_leases{physical_network="physnet",state="bound"}`,
@@ -199,6 +201,8 @@ func TestDiskFull(t *testing.T) {
 	w.eventually(unwritten("1"))
 	w.runOnNode(0, "rm", filepath.Join(places[0], "filler"))
 	w.eventually(unwritten("0"))
+	w.runOnNode(0, "rm", filepath.Join(places[1], "filler"))
+	w.eventually(whyUnready)
 }
 
 // TestLeaseRecordLost overwrites a lease's record with zeros. At its start, the daemon must recover the lease.

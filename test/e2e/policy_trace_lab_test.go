@@ -227,10 +227,17 @@ func (l *connectionLab) predict(alsoAsTenant bool) []predictedConnection {
 	return append(predictions, slices.DeleteFunc(l.usedPaths(limited), isUnknown)...)
 }
 
-// usedPaths leaves out the paths of the standby's virtual IP, and of the lease that the imported guest ignores.
+// usedPaths leaves out the paths of the standby's virtual IP, and of the lease that the imported guest ignores. An address
+// that only audit mode has seen is also traced as that of an outside host, which doesn't exist here.
 func (l *connectionLab) usedPaths(result connrules.Connection) (used []predictedConnection) {
+	hasPod := map[netip.Addr]bool{}
+	for _, path := range result.Paths {
+		for _, end := range []connrules.ConnectionEnd{path.Source, path.Destination} {
+			hasPod[end.Address] = hasPod[end.Address] || end.Pod != ""
+		}
+	}
 	hostAt := func(end connrules.ConnectionEnd) int {
-		return slices.IndexFunc(l.hosts, func(h *echoHost) bool { return h.addr == end.Address && (end.Pod == "" || end.Pod == h.pod) })
+		return slices.IndexFunc(l.hosts, func(h *echoHost) bool { return h.addr == end.Address && (!hasPod[h.addr] || end.Pod == h.pod) })
 	}
 	for _, path := range result.Paths {
 		from, to := hostAt(path.Source), hostAt(path.Destination)
