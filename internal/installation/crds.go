@@ -45,6 +45,7 @@ var manifestDigests = []string{
 	"17b0adaf0e2e4d9990ca57bd5fb97486a7ad0a533fd14e9a6c21214ffb3bf1e8", // networkgrants.ovn-dhcp-ipam.io
 	"c2b26fdc4fd002023bfccddf2ffa765ed16336ee668196a1750938422819419e", // networkgrants.ovn-dhcp-ipam.io
 	"f5a0fc463ddad98fe67edd1c3b05c512291171fe58e1841c95ae8737ab0d2950", // networkgrants.ovn-dhcp-ipam.io
+	"602435dc4b9baae42af95f9c5d600801559b3943b174ccf2e36c93dae02e4268", // networkgrants.ovn-dhcp-ipam.io
 }
 
 var crdResource = schema.GroupVersionResource{Group: "apiextensions.k8s.io", Version: "v1", Resource: "customresourcedefinitions"}
