@@ -25,12 +25,8 @@ const northdGoal = 1.5
 // addAmongPorts measures ADDs in a large cluster whose ovn-northd runs. The network of the ADDs has as many ports as
 // each of the others.
 func (b *bench) addAmongPorts(ctx context.Context) (err error) {
-	progress("starting etcd, kube-apiserver, OVN 25.03, a node and a DHCP server")
-	release, err := lab.OVN25()
-	if err != nil {
-		return err
-	}
-	s, err := b.installIn(ctx, lab.Options{OVN: release}, "--log-level", "info")
+	progress("starting etcd, kube-apiserver, OVN, a node and a DHCP server")
+	s, err := b.installIn(ctx, lab.Options{}, "--log-level", "info")
 	if err != nil {
 		return err
 	}
@@ -56,7 +52,7 @@ func (b *bench) addAmongPorts(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	t := table{title: fmt.Sprintf("ADD among %d ports on %d networks: the Kubernetes API, OVN 25.03 with ovn-northd, one real node", p.attached, p.networks)}
+	t := table{title: fmt.Sprintf("ADD among %d ports on %d networks: the Kubernetes API, ovn-northd, one real node", p.attached, p.networks)}
 	t.add(rows...)
 	return t.print()
 }

@@ -35,6 +35,8 @@ type bench struct {
 	bin   string // folder with the product's commands
 	hello string // program
 	tiny  bool   // whether the parts only show that they work
+	// ovnFolder has the OVN of the labs.
+	ovnFolder string
 	// ovnkube is the build of OVN-Kubernetes that is measured too; "" for none.
 	ovnkube ovnkube.Build
 	// ovnKubernetes is the folder with the image and chart of OVN-Kubernetes; "" for none.
@@ -101,6 +103,9 @@ func run(args []string) (err error) {
 		return err
 	}
 	if b.hello, err = filepath.Abs(flags.Arg(1)); err != nil {
+		return err
+	}
+	if err := b.useCurrentOVN(); err != nil {
 		return err
 	}
 	names := flags.Args()[2:]

@@ -28,7 +28,7 @@ type addSeries struct {
 
 // overlay measures ADDs on a layer2 network beside those on a localnet network of the same site.
 func (b *bench) overlay(ctx context.Context) (err error) {
-	progress("starting OVN 25.03, three nodes and two DHCP servers")
+	progress("starting OVN, three nodes and two DHCP servers")
 	s, stop, err := b.installOverlay(ctx)
 	if err != nil {
 		return err
@@ -48,7 +48,7 @@ func (b *bench) overlay(ctx context.Context) (err error) {
 	if err := addByTurns(ctx, all, b.sized(45, 1)); err != nil {
 		return err
 	}
-	t := table{title: "ADD on layer2 and on localnet: the Kubernetes API, OVN 25.03, a node for each series, a dnsmasq for each network"}
+	t := table{title: "ADD on layer2 and on localnet: the Kubernetes API, a node for each series, a dnsmasq for each network"}
 	for _, series := range all[1:] {
 		rows, err := series.beside(ctx, all[0])
 		if err != nil {
@@ -62,11 +62,7 @@ func (b *bench) overlay(ctx context.Context) (err error) {
 // installOverlay starts a site of three nodes, of which two are on the physical network. A tiny one saves
 // the time of an API server.
 func (b *bench) installOverlay(ctx context.Context) (s *installation, stop func() error, err error) {
-	release, err := lab.OVN25()
-	if err != nil {
-		return nil, nil, err
-	}
-	options := lab.Options{OVN: release, Nodes: 3, OverlayGateways: 2}
+	options := lab.Options{Nodes: 3, OverlayGateways: 2}
 	if b.tiny {
 		plain, err := site.Start(ctx, site.Options{Bin: b.bin, Lab: options})
 		return &installation{Site: plain}, plain.Stop, err

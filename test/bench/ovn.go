@@ -15,12 +15,8 @@ import (
 
 // ovn measures what the controller's rows cost ovn-northd and ovn-controller.
 func (b *bench) ovn(ctx context.Context) (err error) {
-	progress("starting OVN 25.03 and a node")
-	release, err := lab.OVN25()
-	if err != nil {
-		return err
-	}
-	l, err := lab.Start(ctx, lab.Options{OVN: release})
+	progress("starting OVN and a node")
+	l, err := lab.Start(ctx, lab.Options{})
 	if err != nil {
 		return err
 	}
@@ -44,7 +40,7 @@ func (b *bench) ovn(ctx context.Context) (err error) {
 	if err := s.bringUp(ctx, local); err != nil {
 		return err
 	}
-	t := table{title: fmt.Sprintf("CPU time of OVN 25.03 for one start: %d ports on a network, %d of them on the node", ports, local)}
+	t := table{title: fmt.Sprintf("CPU time of OVN for one start: %d ports on a network, %d of them on the node", ports, local)}
 	if err := s.measure(ctx, &t); err != nil {
 		return err
 	}

@@ -17,7 +17,6 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
@@ -34,8 +33,6 @@ type population struct {
 	groupOf func(i int) string
 	// hasVMs means that each attached pod runs a virtual machine.
 	hasVMs bool
-	// ovn is the folder of the OVN that the networks need, as in lab.Options.
-	ovn string
 }
 
 // populate creates nodes and networks. Pods will be like the one given.
@@ -96,7 +93,7 @@ func (p *population) network(i int) site.Network {
 }
 
 // changeToLayer2 changes the topology of all networks. Each keeps its VLAN as the uplink.
-func (p *population) changeToLayer2(ctx context.Context) (err error) {
+func (p *population) changeToLayer2(ctx context.Context) error {
 	nads := p.plane.Dynamic.Resource(schema.GroupVersionResource{Group: "k8s.cni.cncf.io", Version: "v1", Resource: "network-attachment-definitions"})
 	relay := podnet.Relay{Server: "192.0.2.2", Address: "192.0.2.50/24", NextHop: "192.0.2.1", Nodes: []string{p.node(0)}}
 	for i := range p.networks {
@@ -108,8 +105,7 @@ func (p *population) changeToLayer2(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	p.ovn, err = lab.OVN25()
-	return err
+	return nil
 }
 
 // grow adds pods until there are so many with and without an attachment.

@@ -59,7 +59,7 @@ func (b *bench) simulate(ctx context.Context, p *population, southbound bool, ar
 	if err != nil {
 		return err
 	}
-	l, err := lab.Start(ctx, lab.Options{OVN: p.ovn, NBOnly: true, BareSB: southbound})
+	l, err := lab.Start(ctx, lab.Options{NBOnly: true, BareSB: southbound})
 	if err != nil {
 		return err
 	}

@@ -5,23 +5,34 @@ package main
 
 import (
 	"context"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"runtime"
 	"strings"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 )
 
-// versions returns what the programs say about their versions. A part that uses another OVN than
-// the system's says so in its title.
+// useCurrentOVN makes every lab run the current OVN, unless a part chooses another.
+func (b *bench) useCurrentOVN() (err error) {
+	b.ovnFolder, err = lab.OVN26()
+	if err != nil {
+		return err
+	}
+	return os.Setenv(lab.OVNEnv, b.ovnFolder)
+}
+
+// versions returns what the programs say about their versions.
 func (b *bench) versions(ctx context.Context) map[string]string {
 	versions := map[string]string{
 		"go":       runtime.Version(),
 		"checkout": firstLine(ctx, "git", "describe", "--always", "--dirty"),
+		"dnsmasq":  firstLine(ctx, "dnsmasq", "--version"),
 	}
-	for _, name := range []string{"ovn-northd", "ovsdb-server", "dnsmasq"} {
-		versions[name] = firstLine(ctx, name, "--version")
+	for _, name := range []string{"ovn-northd", "ovsdb-server"} {
+		versions[name] = firstLine(ctx, filepath.Join(b.ovnFolder, "bin", name), "--version")
 	}
 	tools, _ := kube.Tools(ctx, "etcd", "kube-apiserver") // the parts that need them report this
 	for _, dir := range filepath.SplitList(tools) {
