@@ -166,9 +166,8 @@ check: needs-kube ## run CI's first stage, before you submit a change: lint, doc
 	@$(if $(narrowed),,$(MAKE) --no-print-directory lint docs $(call took,checking the code and the manual))
 	@$(RUN_TESTS) $@ $(call took,testing)
 
-test-long: needs-system ## run all the scenarios and cases that CI leaves out, and then test-kernel on Linux 6.12 (PKG, RUN)
+test-long: needs-system ## run all the scenarios and cases that CI leaves out, except those of test-kernel (PKG, RUN)
 	@$(RUN_TESTS) $@ $(call took,testing)
-	@$(if $(narrowed),,$(MAKE) --no-print-directory test-kernel KERNEL=6.12)
 
 .PHONY: test-summary
 test-summary: ## count the scenarios in the latest runs of test, check, test-scenarios and test-system, and name those that they leave out
@@ -180,9 +179,9 @@ test-fuzz: packages-race ## run all fuzz targets for ten seconds, with the race 
 	@$(RACE) $(MAKE) --no-print-directory fuzz FUZZTIME=10s FUZZFLAGS="-race -vet off" $(call took,fuzzing)
 
 .PHONY: test-all
-test-all: ## run test, check, test-scenarios, test-system, test-long and test-fuzz
+test-all: ## run test, check, test-scenarios, test-system, test-long, test-kernel on Linux 6.12 and test-fuzz
 	@$(if $(narrowed),$(error PKG and RUN narrow test, check, test-scenarios, test-system and test-long, but not test-all))
-	@for target in test check test-scenarios test-system test-long test-fuzz; do $(MAKE) --no-print-directory $$target || exit; done
+	@for target in test check test-scenarios test-system test-long "test-kernel KERNEL=6.12" test-fuzz; do $(MAKE) --no-print-directory $$target || exit; done
 
 .PHONY: test-busy
 test-busy: root ## run test without Go's result cache, beside two loops that only take processor time (TARGET=test-all for another)

@@ -1,5 +1,5 @@
 # The targets of .ci/run, the fuzz targets, shellcheck and govulncheck, side by side.
-# The release and the nightly run call this workflow too, and only they ask for "make test-long".
+# The release and the nightly run call this workflow too, and only they ask for the long tests.
 name: test
 on:
   pull_request:
@@ -12,7 +12,7 @@ on:
         type: string
         default: ""
       long:
-        description: Whether to run "make test-long" too.
+        description: Whether to run "make test-long" and "make test-kernel" too.
         type: boolean
         default: false
 permissions:
@@ -38,16 +38,23 @@ jobs:
         target: ${{ matrix.target }}
         variables: ${{ inputs.variables }}
         name: test-${{ matrix.target }}
+  # Each of these takes hours on two cores, so they don't share a job.
   long:
-    name: make test-long
+    name: make ${{ matrix.target }}
     if: inputs.long
     runs-on: ubuntu-24.04
-    timeout-minutes: 240
+    timeout-minutes: 300
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+        - {target: test-long}
+        - {target: test-kernel, variables: KERNEL=6.12}
     steps:
     - uses: actions/checkout@v4
       with: {fetch-depth: 0}
     - uses: ./.github/actions/make
       with:
-        target: test-long
-        variables: ${{ inputs.variables }}
-        name: test-long
+        target: ${{ matrix.target }}
+        variables: ${{ matrix.variables }} ${{ inputs.variables }}
+        name: long-${{ matrix.target }}

@@ -190,7 +190,7 @@ func TestSummaryOfCI(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	const want = `Left to "make test-long", beside the further cases of the kernel datapath:
+	const want = `Left to "make test-long":
   ./test/e2e TestChaos (further cases)
   ./test/e2e TestLimit
 

@@ -67,7 +67,7 @@ func summarizeCI(logs string, packages []*testPackage) (string, error) {
 		tables = append(tables, table...)
 	}
 	var text strings.Builder
-	text.WriteString("Left to \"make test-long\", beside the further cases of the kernel datapath:\n")
+	text.WriteString("Left to \"make test-long\":\n")
 	for _, pkg := range packages {
 		for _, t := range pkg.tests {
 			if !slices.ContainsFunc(suites, func(s suite) bool { return s.inCI && s.includes(t) }) {
