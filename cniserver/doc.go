@@ -5,20 +5,23 @@
 // daemon's side of the CNI shim's socket. It connects to the node's own Open vSwitch database and to the API that
 // serves the pods, never to OVN's databases.
 //
-// This package determines the order of the steps. The packages under internal do the work, and each imports only those
-// listed before it:
+// This package determines the order of the steps. The packages under internal do the work, and test/imports says
+// which may import which:
 //
 //   - netdev, cnierr, fault: netlink helpers, CNI error codes, fault injection
 //   - state: the record of each attachment, its kinds, and its lock
 //   - reconcile: the queue that runs the checks of attachments after their ADDs
 //   - cniresult: the result of an ADD
 //   - sriov: whether an ADD borrows a virtual function
+//   - starts: the workloads whose ADD fails
 //   - podapi: the pod's annotation and Events
 //   - vswitch: ports in Open vSwitch
 //   - podif: the pod's interface, addresses and routes
+//   - links: connections to guests, ports and uplinks, which tests can simulate
 //   - drops: reports of the frames that port security and the node's filters drop
 //   - filter: nftables rules
 //   - portsync: makes the rules, the port and the entry match the record and the lease
+//   - dhcpservers: whether each DHCP server answers
 //   - leases: acquiring, updating and releasing leases
 //   - probe: asks guests and other hosts who has an address
 //   - announce: announcements of the new addresses
@@ -29,9 +32,12 @@
 //   - adoption: which addresses the node claims for a guest
 //   - guest: what virtual machines do after the ADD
 //   - auditing: what a port in audit mode sends
+//   - capturing: a workload's frames, for the command capture
+//   - leasewatch: what DHCP clients ask in vain
 //   - reachability: whether the site answers the node's workloads
 //   - portlimit: the limit on the node's ports
 //   - hostaddr: the node's own addresses
+//   - offering: the Node's network resources
 //   - diag: the node's answers to "ovn-dhcp-ipam trace"
 //
 // # ADD

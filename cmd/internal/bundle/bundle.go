@@ -2,6 +2,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package bundle collects one archive for a bug report. It only reads, and goes on without whatever it can't read.
+//
+// A bundle concludes nothing. It has the output of the other commands, a fixed list of fields of the objects (objects.go), and the
+// text that each daemon writes about its own state (package daemondump).
 package bundle
 
 import (

@@ -2,7 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package takeover tracks, without I/O, how far a node has come with the controller's offer to take over an adopted address or a
-// station from another NIC. The node asks the holder, and accepts the offer if that is silent.
+// station from another NIC. The node asks the holder, and accepts the offer if that is silent. The higher term, in the record or
+// the station's entry, then wins in every zone.
 package takeover
 
 import (
