@@ -9,8 +9,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/simnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/noderesource"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/outcome"
 )
 
@@ -174,12 +176,20 @@ func TestReplacedGatewayIsPolledDirectly(t *testing.T) {
 
 // TestFlappingSiteWithdrawsNothingAmong500Nodes has the site return and fail again while nodes wait for their witnesses.
 func TestFlappingSiteWithdrawsNothingAmong500Nodes(t *testing.T) {
+	t.Run("with polls", func(t *testing.T) { flapSite(t, nil) })
+	// Nodes can't poll a site that answers no ARP probe, just like one that has only IPv6.
+	t.Run("without polls", func(t *testing.T) {
+		flapSite(t, func(f simnet.Frame) bool { return ether.Type(f.Bytes) == ether.TypeARP })
+	})
+}
+
+func flapSite(t *testing.T, isDropped func(simnet.Frame) bool) {
 	for down := 60 * time.Second; down <= 80*time.Second; down += 10 * time.Second {
 		t.Run(down.String(), func(t *testing.T) {
 			simulate(t, 2, func(c *simCluster) {
 				c.api.furtherNodes = 496
 				for i := range 4 {
-					c.join(fmt.Sprint(i))
+					c.join(fmt.Sprint(i)).Drop(isDropped)
 					time.Sleep(8 * time.Second)
 				}
 				time.Sleep(2 * time.Minute)
