@@ -42,7 +42,7 @@
 // One admission decides about the IP addresses of all sources (arbiter/admission.go).
 //
 // A network with pods keeps its settings until all NADs that have pods on it agree on new ones. The settings are stored
-// on its switch, under ovn-dhcp-ipam/settings (nbrows/settings.go).
+// on its switch, under ovn-dhcp-ipam/settings (package netsettings).
 //
 // A pod keeps its rows if its annotation can't be read, or if its NAD is deleted or becomes invalid. If the NAD is changed
 // to name another network, the port moves there as a newcomer, unless any port of the NAD has a grant (netdef/moves.go).
