@@ -80,3 +80,16 @@ func TestWhatAFailingDaemonHasRecorded(t *testing.T) {
 		}
 	}
 }
+
+func TestNewErrorIsNotInOrder(t *testing.T) {
+	for want, dependencies := range map[Verdict]dependency.States{
+		OK:      {{Name: dependency.APIWrite, LastError: "refused"}},
+		Unknown: failingSince(dependency.APIWrite, false),
+	} {
+		e := healthy()
+		e.Node.Dependencies = dependencies
+		if got := Trace(now, *e).at(finding.PlaceDaemon); got.Verdict != want {
+			t.Errorf("got %v (%s), want %v", got.Verdict, got.Message(), want)
+		}
+	}
+}

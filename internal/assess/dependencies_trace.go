@@ -61,6 +61,9 @@ func (r Result) mayBeDisturbed() bool { return r.isFinding() && r.Dependency == 
 func (a *attachment) givenDaemons(results Results) Results {
 	checked := slices.Clone(results)
 	for _, d := range []tracedDaemon{a.nodeDaemon(), a.controller()} {
+		if own := results.at(d.place); own.Verdict == OK && len(d.dependencies.InError()) > 0 {
+			own.Verdict = Unknown // The line shows an error that may yet pass.
+		}
 		failed := d.suspects(checked)
 		if len(failed) == 0 {
 			continue
