@@ -139,6 +139,7 @@ func runOnce(ctx context.Context, cfg Config, serve func(ctx context.Context, s 
 		},
 		cfg.every(probeInterval, func(ctx context.Context) error { return cfg.checkSession(ctx, s) }),
 	)
+	s.end(errors.New(err.Error())) // Waiting callers get the reason as text, since a timeout in it is not theirs.
 	return served, fmt.Errorf("OVSDB server %s: %w", s.endpoint, err)
 }
 

@@ -322,6 +322,9 @@ func TestServerThatHangs(t *testing.T) {
 	}
 	srv.signal(t, syscall.SIGSTOP)
 	await(t, "the end of the session", s.ended)
+	if err := s.Commit(t.Context(), insert("a")); !errors.Is(err, ErrEnded) || !strings.Contains(err.Error(), "no answer") {
+		t.Errorf("got %v, want the reason for the session's end", err)
+	}
 }
 
 // TestServerThatStopsReading checks that no call hangs if the server stops in the middle of a large request.
