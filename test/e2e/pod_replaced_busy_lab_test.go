@@ -21,8 +21,12 @@ func TestSandboxesReplacedWhileOVNIsBusy(t *testing.T) {
 	t.Parallel()
 	const busyFor = 3 * time.Second
 	w := newWorld(t, site.Options{NodeArgs: []string{"--add-timeout", "3m", "--install-timeout", "2m"}})
+	pods := 40 // An OVN before 25.03 needs several passes for so many removals.
+	if testing.Short() {
+		pods = 10 // With the race detector, a busy machine can't make 40 ADDs within the daemon's timeouts.
+	}
 	var calls []site.Call
-	for i := range 40 {
+	for i := range pods {
 		pod, netns := w.newPod(fmt.Sprint("replaced", i), 0)
 		calls = append(calls, w.Attach("ADD", pod, w.lan, netns))
 	}
