@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// progressInterval is the time before the first line of progress, and the least time between two lines.
-const progressInterval = 2 * time.Second
+// progressInterval is the time before the first line of progress, and the least time between two lines. Tests change it.
+var progressInterval = 2 * time.Second
 
 // progress says what a command is doing once that takes long. Quick work prints nothing. Its methods are safe for
 // concurrent use, and do nothing on a nil pointer.

@@ -21,6 +21,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/healthrules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // mark is in each of the awkwardTexts.
@@ -34,6 +35,7 @@ var awkwardTexts = []string{
 // TestDataKeepsItsOrigin plants awkward text in the fields that a tenant controls, and parses what the commands print. Seed 0
 // plants nothing. The others choose a third of the fields, because one invalid field can hide the next.
 func TestDataKeepsItsOrigin(t *testing.T) {
+	testenv.Declare(t, testenv.SlowWithRace)
 	daemons := serveDaemons(t)
 	lines := []string{"health --full", "status -A -o wide", "status 192.0.2.21", "adopted", "release 192.0.2.21", "preflight", "convert-ranges", "capture shop/new0"}
 	for _, line := range []string{

@@ -9,15 +9,18 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 	"unicode"
 
 	"sigs.k8s.io/yaml"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // TestTenantsTextStaysText runs the commands on a pod whose networks have hostile names.
 func TestTenantsTextStaysText(t *testing.T) {
+	testenv.Declare(t, testenv.SlowWithRace)
 	for _, name := range []string{"\x1b[2J\nforged", "\u009b2J\x7f\u202e\U000e0041", strings.Repeat("long", 25000)} {
 		key := "shop/" + name
 		entries := map[string]any{key: map[string]any{"mac_address": "02:00:00:00:00:01", "ipam_mode": "dhcp"}}
@@ -76,6 +79,8 @@ func runMain(t *testing.T, args []string) (out, messages string) {
 	t.Helper()
 	realArgs, stderr := os.Args, os.Stderr
 	defer func() { os.Args, os.Stderr = realArgs, stderr }()
+	defer func(usual time.Duration) { progressInterval = usual }(progressInterval)
+	progressInterval = time.Hour // The messages must not depend on the machine's speed.
 	os.Args = append([]string{Program}, args...)
 	messages, _ = printed(t, func() error {
 		os.Stderr = os.Stdout
