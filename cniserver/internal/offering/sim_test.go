@@ -58,9 +58,9 @@ type simNode struct {
 }
 
 // simulate plays a scenario with several seeds. The cluster has a NAD that names lan.
-func simulate(t *testing.T, seeds uint64, scenario func(*simCluster)) {
+func simulate(t *testing.T, seeds int, scenario func(*simCluster)) {
 	first := seed.FromEnv(t)
-	for i := range seeds {
+	for i := range uint64(seed.Count(seeds)) {
 		synctest.Test(t, func(t *testing.T) {
 			api := &simAPI{nodes: map[string]*corev1.Node{}, leases: map[string]*coordinationv1.Lease{}, nads: map[string]*unstructured.Unstructured{}}
 			c := &simCluster{Segment: simnet.New(first+i, simnet.Noise{FrameDelay: 10 * time.Millisecond}), t: t, api: api}
