@@ -5,6 +5,7 @@ package cli
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"strconv"
 	"strings"
@@ -22,6 +23,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/source/kube"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 func TestDaemonHealth(t *testing.T) {
@@ -122,6 +124,30 @@ func TestHealthSaysThatNothingIsInstalled(t *testing.T) {
 	wantSaid(t, "health"+serveObjects(t), "the state is unknown: "+healthview.NotInstalled)
 	forbidden := serveHandler(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusForbidden) })
 	wantSaid(t, "health"+forbidden, "the state is unknown: not everything could be read")
+}
+
+func TestHealthTakesReachabilityFromGuestsPod(t *testing.T) {
+	launcher := func(name, labels, verdict string) string {
+		entry := fmt.Sprintf(`{"default/lan": {"ip_addresses": ["10.0.0.2/24"], "mac_address": "02:00:00:00:00:01", "ipam_mode": "dhcp",
+			"dhcp": {"state": "bound", "reachability": {"verdict": %q}}}}`, verdict)
+		return fmt.Sprintf(`{apiVersion: v1, kind: Pod, spec: {nodeName: %[1]s}, metadata: {namespace: default, name: %[1]s, uid: %[1]s,
+			labels: {vm.kubevirt.io/name: db, %s}, annotations: {%s: %q}}}`, name, labels, podnet.Annotation, entry)
+	}
+	const target = "kubevirt.io/migrationJobUID: job"
+	for _, test := range []struct {
+		name, sourceVerdict, targetLabels string
+		want                              int
+	}{
+		{"the source reaches the site", "reachable", target, 0},
+		{"the source is not measured", "unknown", target, 1},
+		{"the guest has arrived", "reachable", target + ", kubevirt.io/nodeName: target", 1},
+	} {
+		flags := serveObjects(t, launcher("source", "", test.sourceVerdict), launcher("target", test.targetLabels, "unknown"))
+		out, err := printed(t, func() error { return Run(t.Context(), Program, strings.Fields("health -o yaml"+flags)) })
+		if want := fmt.Sprintf("unmeasured: %d\n", test.want); !strings.Contains(out, want) {
+			t.Errorf("%s: the output lacks %q: %v\n%s", test.name, want, err, out)
+		}
+	}
 }
 
 func TestFewDaemonsAreAsked(t *testing.T) {
