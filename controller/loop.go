@@ -20,6 +20,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/ownership"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/staticrange"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/dependency"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/metrics"
@@ -235,7 +236,7 @@ func (l *loop) alarm() <-chan time.Time {
 	if len(waits) == 0 {
 		return nil
 	}
-	return time.After(slices.Min(waits))
+	return backoff.After(slices.Min(waits))
 }
 
 // reconcile looks at what is pending or due, and writes the changes.

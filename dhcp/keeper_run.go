@@ -8,6 +8,8 @@ import (
 	"errors"
 	"sync"
 	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 )
 
 const (
@@ -39,7 +41,7 @@ func (k *Keeper) Run(ctx context.Context) error {
 	k.running.Go(func() { k.reportInterfacesGoneAtStart(ctx) })
 	for {
 		select {
-		case <-time.After(k.startDueJobs(ctx)):
+		case <-backoff.After(k.startDueJobs(ctx)):
 		case <-k.wake:
 		case <-ctx.Done():
 			return ctx.Err()

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"math"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -33,6 +34,27 @@ func TestSleepEndsWithContext(t *testing.T) {
 		}
 		if err := Sleep(ctx, time.Hour); !errors.Is(err, context.DeadlineExceeded) || time.Since(start) != 3*time.Second {
 			t.Errorf("Sleep = %v after %v, want the context's error after 3s", err, time.Since(start))
+		}
+	})
+}
+
+// TestManySleepersWithoutDelay crashes the race detector if After uses a timer.
+func TestManySleepersWithoutDelay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		start := time.Now()
+		var sleepers sync.WaitGroup
+		for range 4 {
+			sleepers.Go(func() {
+				for range 20000 {
+					if err := Sleep(t.Context(), 0); err != nil {
+						t.Error(err)
+					}
+				}
+			})
+		}
+		sleepers.Wait()
+		if slept := time.Since(start); slept != 0 {
+			t.Errorf("slept for %v", slept)
 		}
 	})
 }

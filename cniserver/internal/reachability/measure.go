@@ -50,7 +50,7 @@ func (m *Monitor) awaitRound(ctx context.Context, s *subnet) bool {
 		case <-ctx.Done():
 			return false
 		case <-s.wake:
-		case <-time.After(time.Until(due)):
+		case <-backoff.After(time.Until(due)):
 			return !m.forgetIfUnused(s)
 		}
 	}
