@@ -15,7 +15,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
@@ -82,7 +81,7 @@ func (g *Tracker) moveBinding(ctx context.Context, a state.Attachment, mac net.H
 	select {
 	case <-confirmed:
 		return
-	case <-backoff.After(patience):
+	case <-time.After(patience):
 	}
 	client := mac.String()
 	if client == a.MAC {
