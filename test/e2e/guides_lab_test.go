@@ -148,7 +148,13 @@ func (w *world) followVMGuides() *kubevirt.Machine {
 	to.markMigrationCompleted(target)
 	from.deleteLauncher(source, corev1.PodSucceeded)
 	w.waitForGuestReachable(guest, source.addr)
-	w.waitForManual(manual.Output{Page: "docs/guides/live-migration.md", Command: "kubectl ovn-dhcp status vm/db", Skip: 1, Await: []string{"address -"}})
+	w.waitForManual(manual.Output{
+		Page:    "docs/guides/live-migration.md",
+		Command: "kubectl ovn-dhcp status vm/db",
+		Skip:    1,
+		Await:   []string{"address -"},
+		Varies:  []string{"bound|node-renewed"}, // The node renews the lease if the gateway is slow to answer.
+	})
 	w.must(guest.Stop(w.t.Context()))
 	to.deleteLauncher(target, corev1.PodSucceeded)
 	return machine
