@@ -73,7 +73,7 @@ type Attachment struct {
 	Renews  time.Time `json:"renews,omitzero"`
 	// Port is the name of the logical switch port. PortSecurity says which addresses the pod
 	// may send from: its own, any while a guest's is not confirmed (open), or none, which
-	// leaves DHCP. The port is disabled while a virtual machine is yet to migrate to the pod.
+	// leaves DHCP. The port is disabled while a virtual machine is yet to migrate to the pod, or has left it for another zone.
 	Port         string `json:"port"`
 	PortSecurity string `json:"portSecurity"`
 	// Standby says that the port is ready for that virtual machine, although PortSecurity is disabled.
@@ -158,6 +158,9 @@ func Of(pod *corev1.Pod, served func(nad string) bool, reported Problems) []Atta
 			if a.VM != "" && podnet.LauncherOf(pod, networks).Awaited() {
 				a.disablePort()
 				a.Standby = e.Migration != nil && e.Migration.Standby
+			}
+			if e.Migration != nil && e.Migration.YieldedTo != "" {
+				a.disablePort()
 			}
 			out = append(out, a)
 		}

@@ -146,6 +146,17 @@ func TestTargetOnStandby(t *testing.T) {
 	}
 }
 
+func TestSourceThatHasYielded(t *testing.T) {
+	for migration, want := range map[string]string{`{"standby":true}`: SecurityAddress, `{"standby":true,"yielded_to":"u2"}`: SecurityDisabled} {
+		p := pod("source", "", `{"default/lan":{"mac_address":"7e:c9:bb:84:00:55","ip_addresses":["10.0.0.2/24"],"ipam_mode":"dhcp",
+			"dhcp":{"state":"bound"},"migration":`+migration+`}}`)
+		p.Labels = map[string]string{"vm.kubevirt.io/name": "db"}
+		if a := Of(p, served, Problems{})[0]; a.PortSecurity != want || a.Standby {
+			t.Errorf("%s: got %+v, want the port security %s", migration, a, want)
+		}
+	}
+}
+
 func TestVirtualIPOutlastsLease(t *testing.T) {
 	a := Attachment{Lease: podnet.StateLost, VirtualIPs: []string{"10.1.192.42"}}
 	if got := a.reachability(sitereport.Report{Verdict: sitereport.Reachable}); got != ReachabilityUnknown {

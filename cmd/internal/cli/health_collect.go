@@ -120,10 +120,10 @@ func (c *healthCollector) readAttachments(l *lister) {
 		for i := range pods {
 			pod := &pods[i]
 			for _, a := range l.attachments(pod, func(a status.Attachment) bool { return l.isOurs(pod, a) }) {
-				awaitsGuest := a.PortSecurity == status.SecurityDisabled
+				lacksGuest := a.PortSecurity == status.SecurityDisabled
 				c.facts.Attachments = append(c.facts.Attachments, healthrules.ListedAttachment{
 					Workload: resourceOfPod(pod).String(), NAD: podnet.NADName(a.Network), Node: a.Node, Server: a.Server, Works: a.Works(), Findings: a.Findings,
-					Pod: types.NamespacedName{Namespace: pod.Namespace, Name: pod.Name}, IsUnmeasured: a.Reachability == status.ReachabilityUnknown && !awaitsGuest,
+					Pod: types.NamespacedName{Namespace: pod.Namespace, Name: pod.Name}, IsUnmeasured: a.Reachability == status.ReachabilityUnknown && !lacksGuest,
 				})
 			}
 		}
