@@ -194,7 +194,8 @@ func (l *learning) lease(ctx context.Context, g benchGuest) (err error) {
 		if err := l.yardstick(ctx, g); err != nil {
 			return err
 		}
-		if err := dhcp.Release(ctx, link, lease); err != nil {
+		// The next lease does not depend on this RELEASE, which a busy machine may not confirm in time.
+		if err := dhcp.Release(ctx, link, lease); err != nil && !errors.Is(err, dhcp.ErrUnconfirmed) {
 			return err
 		}
 	}

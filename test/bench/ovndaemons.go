@@ -17,7 +17,7 @@ import (
 )
 
 // ovnEngines are the measured daemons, each with the node of its incremental engine that makes the logical flows.
-var ovnEngines = [2]struct{ daemon, node string }{{"ovn-northd", "lflow"}, {"ovn-controller", "logical_flow_output"}}
+var ovnEngines = [2]struct{ daemon, node string }{{"ovn-northd", "lflow"}, {"ovn-controller", "lflow_output"}}
 
 // ovnDaemons are the processes of ovnEngines in a lab.
 type ovnDaemons struct {

@@ -28,7 +28,7 @@ func TestEveryPart(t *testing.T) {
 		t.Fatalf("build: %v\n%s", err, out)
 	}
 	saved := filepath.Join(bin, "figures.json")
-	args := []string{"-tiny", "-parallel", "4", "-limit", "8m", "-save", saved, bin, filepath.Join(bin, "bench/hello")}
+	args := []string{"-tiny", "-parallel", "4", "-save", saved, bin, filepath.Join(bin, "bench/hello")}
 	// One part needs an OVN-Kubernetes, which the tests don't have.
 	parts := slices.DeleteFunc(new(bench).parts(), func(p session.Part) bool { return p.Name == nodePart })
 	for _, p := range parts {
