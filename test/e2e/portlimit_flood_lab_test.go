@@ -167,10 +167,11 @@ func (f *floodLab) plugAs(kind, network string, n int) {
 }
 
 // waitForFlows waits until the node has the flows for all rows. The change makes ovn-northd rebuild the flood group.
+// With hundreds of ports, that takes OVN 23.03 more than a minute on a busy machine.
 func (f *floodLab) waitForFlows() {
 	name := topology.Of(fmt.Sprint(f.lan.Config["topology"]), "lan").Switch
-	f.nbctl("--wait=hv", "set", "Logical_Switch", name, fmt.Sprint("external_ids:test=", time.Now().UnixNano()))
-	f.nbctl("--wait=hv", "sync")
+	f.nbctl("--timeout=600", "--wait=hv", "set", "Logical_Switch", name, fmt.Sprint("external_ids:test=", time.Now().UnixNano()))
+	f.nbctl("--timeout=600", "--wait=hv", "sync")
 }
 
 func (f *floodLab) appctl(args ...string) string {

@@ -22,8 +22,8 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
-// testTimeout limits the tests of one package.
-const testTimeout = 2 * time.Hour
+// testTimeout limits the tests of one package, including their wait for slots.
+const testTimeout = 4 * time.Hour
 
 // goCommand returns a command of the go tool in a module's folder. When ctx ends, the command and the test programs
 // that it has started are interrupted, as by Ctrl-C in a terminal.
