@@ -164,7 +164,15 @@ func (m *attachmentMonitor) check(ctx context.Context, a state.Attachment) (next
 	if delay := m.delayFor(ctx, a, found, recorded); delay > 0 {
 		return min(delay, next), nil // The metrics need the inspections meanwhile.
 	}
-	err = m.syncer.WriteProblems(ctx, a, found.problems, found.site)
+	update := func(inEntry []entryproblem.Problem) []entryproblem.Problem {
+		actual := findings{problems: inEntry}
+		if slices.Equal(actual.leaseProblems(), recorded.leaseProblems()) {
+			return found.problems
+		}
+		// The watch is behind, and may not show the problems that a migrated guest has brought along.
+		return entryproblem.Trim(slices.Concat(m.withLeases(a, problems, actual), found.measuredProblems()))
+	}
+	err = m.syncer.WriteProblems(ctx, a, update, found.site)
 	if err != nil {
 		m.cancelTurn(a)
 	}

@@ -147,6 +147,17 @@ func (u leaseUser) checkUnchangedBy(handOver func(leaseUser)) {
 	}
 }
 
+// TestMigrationWithLateWatchKeepsFinding lets the target write its own findings before its watch shows those that the guest has brought.
+func TestMigrationWithLateWatchKeepsFinding(t *testing.T) {
+	simulateGuestAndStation(t, "rebooted in an outage", func(u leaseUser) {
+		u.takeLongLease()
+		leaseStates["rebooted in an outage"](u)
+		u.awaitFinding(5*time.Minute, podevent.DHCPNoLease)
+		time.AfterFunc(time.Second/2, func() { u.api.WatchLag.Store(int64(20 * time.Second)) }) // The target has seen its pod by then.
+		u.checkUnchangedBy(handovers["migration"])
+	})
+}
+
 // TestHandoverRightAfterNAK comes before the node has asked whether the guest still uses its address.
 func TestHandoverRightAfterNAK(t *testing.T) {
 	for kind, handOver := range handovers {

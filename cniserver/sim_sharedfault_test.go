@@ -279,7 +279,8 @@ func TestSharedEventsTakeTurns(t *testing.T) {
 // plantProblem writes a problem into an entry, as if the monitor had found it earlier.
 func (s *simulation) plantProblem(w *simWorkload, p entryproblem.Problem) {
 	recorded, _ := s.daemon.monitor.recordedFor(w.record)
-	if err := s.daemon.pods.UpdateProblems(s.t.Context(), w.record, []entryproblem.Problem{p}, recorded.site, nil); err != nil {
+	replace := func([]entryproblem.Problem) []entryproblem.Problem { return []entryproblem.Problem{p} }
+	if err := s.daemon.pods.UpdateProblems(s.t.Context(), w.record, replace, recorded.site, nil); err != nil {
 		s.t.Fatal(err)
 	}
 }

@@ -156,9 +156,12 @@ func (w *Writer) entrySetter(a state.Attachment, e podnet.Entry, report siterepo
 	}
 }
 
+// ProblemUpdate returns the problems that replace those which an entry has at the time of a write.
+type ProblemUpdate func(inEntry []entryproblem.Problem) []entryproblem.Problem
+
 // UpdateProblems sets the problems and the reachability that the node daemon has found for an attachment in its entry, if there is one.
 // The same write first applies before, unless that is nil.
-func (w *Writer) UpdateProblems(ctx context.Context, a state.Attachment, problems []entryproblem.Problem, report sitereport.Report, before func(old string) (string, error)) error {
+func (w *Writer) UpdateProblems(ctx context.Context, a state.Attachment, update ProblemUpdate, report sitereport.Report, before func(old string) (string, error)) error {
 	return ignoreNotFound(w.Annotate(ctx, a, func(old string) (string, error) {
 		annotation, err := report.Write(old, a.NADKey)
 		if err == nil && before != nil {
@@ -167,6 +170,7 @@ func (w *Writer) UpdateProblems(ctx context.Context, a state.Attachment, problem
 		if err != nil {
 			return old, err
 		}
+		problems := update(entryproblem.Node.Read(old)[a.NADKey].Problems)
 		return entryproblem.Node.Write(annotation, a.NADKey, entryproblem.Report{Problems: problems})
 	}))
 }

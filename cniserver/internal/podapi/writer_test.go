@@ -60,7 +60,10 @@ var writes = map[string]struct {
 	}, map[entry.Occasion]bool{entry.Requesting: true, entry.Consuming: true}},
 	"result": {(*Writer).PublishAddress, map[entry.Occasion]bool{entry.Consuming: true}},
 	"problems": {write: func(w *Writer, ctx context.Context, a *state.Add) error {
-		return w.UpdateProblems(ctx, a.Attachment, []entryproblem.Problem{{Reason: "AttachmentBroken"}}, sitereport.Report{}, nil)
+		broken := func([]entryproblem.Problem) []entryproblem.Problem {
+			return []entryproblem.Problem{{Reason: "AttachmentBroken"}}
+		}
+		return w.UpdateProblems(ctx, a.Attachment, broken, sitereport.Report{}, nil)
 	}},
 }
 

@@ -7,6 +7,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
@@ -58,9 +59,9 @@ func (s *Syncer) HasPostponedRenewal(key string) bool {
 func (s *Syncer) ForgetRenewal(key string) { s.postponed.Delete(key) }
 
 // WriteProblems sets an entry's problems and reachability. It also writes a renewal that this daemon or an earlier one has postponed.
-func (s *Syncer) WriteProblems(ctx context.Context, a state.Attachment, problems []entryproblem.Problem, report sitereport.Report) error {
+func (s *Syncer) WriteProblems(ctx context.Context, a state.Attachment, update podapi.ProblemUpdate, report sitereport.Report) error {
 	_, isPostponed := s.postponed.LoadAndDelete(a.Key())
-	err := s.Pods.UpdateProblems(ctx, a, problems, report, func(old string) (string, error) {
+	err := s.Pods.UpdateProblems(ctx, a, update, report, func(old string) (string, error) {
 		if !isPostponed && !s.isRenewalAfterOutage(ctx, a, old) {
 			return old, nil
 		}

@@ -25,6 +25,8 @@ var errWriteLost = errors.New("the connection to the API server was lost")
 type API struct {
 	// Nodes is the result of CountNodes.
 	Nodes atomic.Int64
+	// WatchLag is a time.Duration by which watches get new versions later than the noise says.
+	WatchLag atomic.Int64
 
 	seed  uint64
 	noise Noise
@@ -63,7 +65,8 @@ func (a *API) Put(pod *corev1.Pod) {
 func (a *API) put(pod *corev1.Pod) {
 	others := slices.DeleteFunc(a.pods, func(other *corev1.Pod) bool { return other.Name == pod.Name })
 	a.pods = append(others, pod)
-	a.history = append(a.history, podVersion{pod, time.Now().Add(a.nextDelay(updateMessage, pod.Name))})
+	delay := a.nextDelay(updateMessage, pod.Name) + time.Duration(a.WatchLag.Load())
+	a.history = append(a.history, podVersion{pod, time.Now().Add(delay)})
 	a.changed.Broadcast()
 }
 
