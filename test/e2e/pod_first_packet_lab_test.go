@@ -27,6 +27,7 @@ func TestAddWaitsForOVN(t *testing.T) {
 	w := newWorld(t, site.Options{NodeArgs: []string{"--add-timeout", "3m", "--install-timeout", "1m"}})
 	w.must(w.Lab.DHCP.Stop())
 	pod, netns := w.newPod("web", 0)
+	discovers := worldNode{w, 0}.countAtSwitch("discovers", "udp dport 67")
 	added := make(chan error, 1)
 	go func() {
 		_, err := w.CNI(t.Context(), 0, w.Attach("ADD", pod, w.lan, netns))
@@ -35,6 +36,8 @@ func TestAddWaitsForOVN(t *testing.T) {
 	poll.Eventually(t, poll.True("OVN to install the port", func() bool {
 		return w.vsctl(0, "--bare", "--columns=name", "find", "Interface", "external_ids:sandbox="+netns, "external_ids:ovn-installed=true") != ""
 	}))
+	// OVN may install a network's first port before it has the flows of the patch port, without which no lease would come.
+	poll.Eventually(t, poll.True("a DISCOVER on the physical network", func() bool { return discovers() > 0 }))
 	link := w.openStationIn(w.Lab.NetnsPath(netns), "net1", nil, netip.Addr{})
 	thaw := sync.OnceFunc(w.freezeOVS("ovn-controller"))
 	defer thaw()
