@@ -21,6 +21,9 @@ func (b *bench) useCurrentOVN() (err error) {
 	if err != nil {
 		return err
 	}
+	if other := os.Getenv(lab.OVNEnv); other != "" && other != "26.03" && other != b.ovnFolder {
+		progress("ignoring %s=%s, because the benchmarks run on OVN 26.03", lab.OVNEnv, other)
+	}
 	return os.Setenv(lab.OVNEnv, b.ovnFolder)
 }
 

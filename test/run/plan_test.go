@@ -193,6 +193,7 @@ func TestSummaryOfCI(t *testing.T) {
 	const want = `Left to "make test-long":
   ./test/e2e TestChaos (further cases)
   ./test/e2e TestLimit
+Left to "make test-kernel": the further cases of the kernel datapath.
 
 Scenarios that passed, by version of OVN, form and datapath:
      2  kernel

@@ -77,5 +77,6 @@ func summarizeCI(logs string, packages []*testPackage) (string, error) {
 			}
 		}
 	}
+	text.WriteString("Left to \"make test-kernel\": the further cases of the kernel datapath.\n")
 	return text.String() + countScenarios(string(tables)), nil
 }
