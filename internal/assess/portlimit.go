@@ -56,7 +56,7 @@ func judgeBacklog(u evidence.PortUsage) Result {
 
 // judgePortCount warns from 90% of an enforced limit on. A limit that is not enforced is itself only a warning.
 func judgePortCount(u evidence.PortUsage) Result {
-	usage := fmt.Sprintf("%d of %d ports in use (%s)", u.Count, u.Limit, u.Origin)
+	usage := fmt.Sprintf("%d of %d ports in use, including any share of routers and uplinks (%s)", u.Count, u.Limit, u.Origin)
 	if !u.Enforced {
 		usage = fmt.Sprintf("%d in use, with no limit enforced (%s)", u.Count, u.Origin)
 	}
