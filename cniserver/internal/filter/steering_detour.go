@@ -69,7 +69,7 @@ func detourRules(owner, sibling state.Attachment, addrs portaddr.List) [][]expr.
 	for _, span := range addrspan.Of(addrs.Addrs()) {
 		rules = append(rules,
 			slices.Concat(isForOwner, isDiverted, ipv4Destination.isInSpan(span), deliver),
-			slices.Concat(isForOwner, isARP(arpRequest), arpTarget.isInSpan(span), deliver),
+			slices.Concat(isForOwner, isRequestOfNeighbor(), arpTarget.isInSpan(span), deliver),
 		)
 	}
 	return rules
@@ -95,6 +95,12 @@ func keepAnswersOnNode(a state.Attachment) []expr.Any {
 		isAnswerToNeighbor(), isToMAC(podif.HostMAC(a.ContainerID, a.IfName)),
 		overwrite(expr.PayloadBaseLLHeader, 0, a.HardwareAddr()),
 	)
+}
+
+// isRequestOfNeighbor returns nftables expressions that match an ARP request, unless it is a probe. A probe passes every reverse path
+// filter, and its answer shows on which NIC the guest has the address.
+func isRequestOfNeighbor() []expr.Any {
+	return append(isARP(arpRequest), load(arpSender.base, arpSender.offset, net.IPv4len), compare(expr.CmpOpNeq, 0, 0, 0, 0))
 }
 
 // isAnswerToNeighbor returns nftables expressions that match an ARP reply, unless it answers a probe. Linux answers those on
