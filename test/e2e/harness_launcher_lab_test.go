@@ -11,6 +11,7 @@ import (
 	"net/netip"
 	"strings"
 
+	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/status"
@@ -105,6 +106,32 @@ func (l *launcherPod) launchTarget(to worldNode, others ...site.Network) *launch
 // receive moves a NIC of the guest to the pod. A NIC with an IPv4 address announces itself by gratuitous ARP alone.
 func (l *launcherPod) receive(g *lab.Guest, name string) {
 	l.t.Helper()
+	l.receiveAll(map[string]*lab.Guest{name: g})
+}
+
+// receiveAll moves several NICs together, because a VM never runs with one NIC on each node.
+func (l *launcherPod) receiveAll(byName map[string]*lab.Guest) {
+	l.t.Helper()
+	var migrations []*lab.Migration
+	for name, g := range byName {
+		migrations = append(migrations, l.prepareFor(g, name))
+	}
+	var moves errgroup.Group
+	for _, migration := range migrations {
+		moves.Go(func() error {
+			announced, err := migration.Move()
+			if err == nil {
+				<-announced
+			}
+			return err
+		})
+	}
+	l.must(moves.Wait())
+}
+
+// prepareFor prepares the pod for a NIC of the guest.
+func (l *launcherPod) prepareFor(g *lab.Guest, name string) *lab.Migration {
+	l.t.Helper()
 	nic := l.nics[name]
 	if nic.mac.String() != g.MAC.String() {
 		l.t.Fatalf("%s has %s in the target, but %s in the guest", name, nic.mac, g.MAC)
@@ -114,9 +141,7 @@ func (l *launcherPod) receive(g *lab.Guest, name string) {
 	if nic.addr.Addr().Is4() {
 		migration.AnnounceByARP(nic.addr.Addr())
 	}
-	announced, err := migration.Move()
-	l.must(err)
-	<-announced
+	return migration
 }
 
 // handOver migrates the guest, whose NIC must keep its address and work in exactly one pod at a time.

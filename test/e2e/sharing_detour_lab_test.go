@@ -11,6 +11,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
@@ -58,8 +59,7 @@ func testStrictReversePathFilter(w *sharingWorld) {
 	waitForBoth("with a policy")
 
 	target := source.launchTarget(b)
-	target.receive(first, "nic1")
-	target.receive(second, "nic2")
+	target.receiveAll(map[string]*lab.Guest{"nic1": first, "nic2": second})
 	target.markMigrationCompleted(target.vm)
 	source.completeSource()
 	waitForBoth("after a migration")

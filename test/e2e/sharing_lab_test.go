@@ -226,8 +226,7 @@ func testGuestWithSeveralMACs(w *sharingWorld) {
 	}
 
 	target := source.launchTarget(b)
-	target.receive(first, "nic1")
-	target.receive(second, "nic2")
+	target.receiveAll(map[string]*lab.Guest{"nic1": first, "nic2": second})
 	target.markMigrationCompleted(target.vm)
 	source.completeSource()
 	w.waitForConnections(guest, addrs)
