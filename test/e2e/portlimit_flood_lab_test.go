@@ -45,8 +45,9 @@ type floodLab struct {
 }
 
 func newFloodLab(t *testing.T, setup floodSetup) *floodLab {
-	// On a busy machine, ovn-controller takes long for each change on a node with hundreds of ports.
-	args := append([]string{"--install-timeout", "60s", "--add-timeout", "150s"}, metricsArgs...)
+	// On a busy machine, ovn-controller takes long for each change on a node with hundreds of ports. If it loses its
+	// OpenFlow connection meanwhile, it binds no new network's port until ovs-vswitchd has read all flows again, which takes minutes.
+	args := append([]string{"--install-timeout", "5m", "--add-timeout", "10m"}, metricsArgs...)
 	f := &floodLab{world: newWorld(t, site.Options{NodeArgs: args}), setup: setup, ports: 2}
 	if setup.guests {
 		f.lan = f.lanWith(map[string]any{"learn": podnet.LearnAll, "ipam": map[string]any{"type": "dhcp", "ipv6": podnet.IPv6SLAAC}})
