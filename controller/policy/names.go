@@ -58,9 +58,10 @@ var purposes = map[string]string{
 	"unseenPortToOthers":  "guest on a VF: keep unchecked ARP from other hosts",
 	"unseenPortProbe":     "guest on a VF: deliver ARP probes",
 
-	"isolatedPortFrom": "migration: drop frames from the waiting port",
-	"isolatedPortTo":   "migration: drop frames to the waiting port",
-	"otherHostsGuard":  "migration: drop unicast that is for other hosts",
+	"isolatedPortFrom":  "migration: drop frames from the waiting port",
+	"isolatedPortTo":    "migration: drop frames to the waiting port",
+	"otherHostsGuard":   "migration: drop unicast that is for other hosts",
+	"announcementGuard": "migration: drop gratuitous ARP from the source",
 
 	"dhcpRequestUntracked": "policies: keep DHCP requests out of conntrack",
 	"dhcpReplyUntracked":   "policies: keep DHCP replies out of conntrack",

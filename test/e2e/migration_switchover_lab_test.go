@@ -105,7 +105,7 @@ func (w *switchoverWorld) assertConnectionsWork(when string, connections []tcpCo
 	w.t.Helper()
 	for i, c := range connections {
 		if err := c.exchange(stallTimeout); err != nil {
-			w.t.Fatalf("the connection of the %s, %s: %v", w.observers[i].name, when, err)
+			w.t.Fatalf("the connection of the %s, %s: %v; the physical network has the guest behind %q", w.observers[i].name, when, err, w.nodeOfMAC(w.vm.mac))
 		}
 	}
 }
@@ -227,16 +227,49 @@ func TestSwitchoverAfterNewLease(t *testing.T) {
 	target := to.attachTarget(source, "target")
 	from.waitForFlows(to.node)
 	from.must(from.StopController(0, syscall.SIGKILL))
-	g := from.bootGuestOnline(source)
-	m, err := g.PrepareMigration(t.Context(), to.Lab, target.netns, target.call.IfName)
-	to.must(err)
-	announced, err := m.Move()
-	to.must(err)
-	to.waitForMACLearned(source.mac)
-	assertNotDiverted := from.watchMACStaysAway(source.mac)
+	from.assertTrafficFollows(from.bootGuestOnline(source), target)
+}
+
+// TestSwitchoverSoonAfterArrival moves a guest again while OVN before 24.03.8 is still announcing its first arrival.
+func TestSwitchoverSoonAfterArrival(t *testing.T) {
+	testenv.Declare(t, testenv.OlderOVN)
+	t.Parallel()
+	home, away := startTwoNodes(t)
+	first := home.newVM("vm1", home.node)
+	g := home.bootGuestOnline(first)
+	home.waitForVMAddress(first, podnet.StateBound, first.addr)
+	second := away.attachTarget(first, "second")
+	<-away.moveGuestTo(g, second)
+	home.deleteLauncher(first, corev1.PodSucceeded)
+	away.markMigrationCompleted(second)
+	away.waitForVMAddress(second, podnet.StateBound, second.addr)
+	away.waitForFlows(away.node)
+
+	third := home.attachTarget(second, "third")
+	away.waitForFlows(away.node)
+	away.must(away.StopController(0, syscall.SIGKILL))
+	away.assertTrafficFollows(g, third)
+}
+
+// moveGuestTo moves a guest into a target pod. announced is closed after QEMU's last announcement.
+func (w *world) moveGuestTo(g *lab.Guest, target *vm) (announced <-chan struct{}) {
+	w.t.Helper()
+	m, err := g.PrepareMigration(w.t.Context(), w.Lab, target.netns, target.call.IfName)
+	w.must(err)
+	announced, err = m.Move()
+	w.must(err)
+	return announced
+}
+
+// assertTrafficFollows moves a guest away from this node, which must not attract its traffic afterwards.
+func (h worldNode) assertTrafficFollows(g *lab.Guest, target *vm) {
+	h.t.Helper()
+	announced := h.moveGuestTo(g, target)
+	worldNode{h.world, target.node}.waitForMACLearned(g.MAC)
+	assertNotDiverted := h.watchMACStaysAway(g.MAC)
 	<-announced
-	pings := to.startPings(g.Netns, to.Lab.Phys.Gateway)
-	to.waitForPingReplies("from the guest", pings, 400) // these outlast the delay of the announcement
-	to.must(pings.Stop())
+	pings := h.startPings(g.Netns, h.Lab.Phys.Gateway)
+	h.waitForPingReplies("from the guest", pings, 400) // These outlast the delay of an announcement.
+	h.must(pings.Stop())
 	assertNotDiverted()
 }

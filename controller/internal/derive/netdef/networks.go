@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"k8s.io/apimachinery/pkg/util/version"
+
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derivation"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/input"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
@@ -44,6 +46,8 @@ type Networks struct {
 	unsupported *derivation.Map[string, string]
 	// LacksARPOption has the topology on which OVN answers the physical network's ARP, if no option can stop that.
 	LacksARPOption *derivation.Map[string, bool]
+	// AlwaysAnnounces has the topology on which OVN announces each new port, if it ignores nbrows.OptionNoAnnouncement.
+	AlwaysAnnounces *derivation.Map[string, bool]
 	// routerMACs maps the uplink MAC address of a layer2 network's router, within its group, to that network.
 	routerMACs *derivation.Map[macGroup, map[string]string]
 	Disputes   *derivation.Map[string, Conflict] // by network
@@ -83,7 +87,8 @@ func New(in input.Facts, gateways *Gateways) *Networks {
 		Disputes:    facts.NewMap[string, Conflict](in.Derivations, derivation.DeepEqual),
 		routerMACs:  facts.NewMap[macGroup, map[string]string](in.Derivations, derivation.DeepEqual),
 
-		LacksARPOption: facts.NewMap[string, bool](in.Derivations, derivation.Equal),
+		AlwaysAnnounces: facts.NewMap[string, bool](in.Derivations, derivation.Equal),
+		LacksARPOption:  facts.NewMap[string, bool](in.Derivations, derivation.Equal),
 	}
 	nets.Transits = newTransits(nets)
 	if in.Objects.Plugin == plugintype.OVNKubernetes {
@@ -193,6 +198,12 @@ func (nets *Networks) NADStatusOfPort(k rowgroup.Key) NADStatus {
 // SetNorthdVersion records the version of ovn-northd, which is "" if it is not known.
 func (nets *Networks) SetNorthdVersion(version string) {
 	nets.LacksARPOption.Set(podnet.TopologyLocalnet, true, strings.HasPrefix(version, seriesWithoutARPOption+"."))
+	nets.AlwaysAnnounces.Set(podnet.TopologyLocalnet, true, lacksAnnouncementOption(version))
+}
+
+func lacksAnnouncementOption(northdVersion string) bool {
+	release, err := version.ParseGeneric(northdVersion)
+	return err == nil && release.LessThan(version.MajorMinor(24, 3).WithPatch(8))
 }
 
 // SetOtherOwner records which other program owns a network's rows. holder is a description for the problems of

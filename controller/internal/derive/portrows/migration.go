@@ -4,12 +4,16 @@
 package portrows
 
 import (
+	"net/netip"
+	"slices"
+
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derived"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/guests"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/input"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // withPortDisabled changes the rows of a port whose pod doesn't run the guest: it disables the port and removes its
@@ -37,6 +41,7 @@ func (pp *Ports) prepareSwitchover(out *derived.Outcome, port admittedPort, migr
 	}
 	if !migration.Disabled && (pp.migrations.HasStandbyTarget(port.pod, port.entry, port.layout) || pp.migrations.HasTargetWithoutNIC(port.pod, port.entry, port.layout)) {
 		pp.unlistAddresses(&out.Rows, port)
+		pp.dropLateAnnouncements(&out.Rows, port)
 		return
 	}
 	// A target in another namespace must not use the source's grants and its place in address sets under other policies.
@@ -44,6 +49,17 @@ func (pp *Ports) prepareSwitchover(out *derived.Outcome, port admittedPort, migr
 	if ok && source.Key.Namespace() == port.key.Namespace() && pp.migrations.MayStandBy(port.entry) {
 		pp.putOnStandby(out, port, source)
 	}
+}
+
+// dropLateAnnouncements keeps an older OVN from drawing a guest's traffic back to the source of a migration. It announces a new
+// port's first IPv4 address for 31 seconds, even if the port has stopped listing that address.
+func (pp *Ports) dropLateAnnouncements(rows *nbdb.Rows, source admittedPort) {
+	first := slices.IndexFunc(source.addrs, netip.Addr.Is4)
+	if first < 0 || !pp.networks.AlwaysAnnounces.Get(podnet.TopologyLocalnet) {
+		return
+	}
+	row := rows.Ports[0]
+	putACL(rows, pp.networks.PolicyNetwork(source.network).AnnouncementGuard(row.Switch, row.Name, source.addrs[first]))
 }
 
 // putOnStandby enables the disabled port of a target, for all that the source's port allows. It doesn't use the target's own
