@@ -246,11 +246,12 @@ docs: packages-docs ## build the manual as a site into bin/site/
 
 # The shim is started for every CNI call, so its size has a limit. The daemons' program grows by half when anything in it looks
 # methods up by reflection, as templates and net/rpc do, because the linker then keeps every exported method. With -dumpdep, the
-# linker prints why it keeps each symbol, and marks such functions.
+# linker prints why it keeps each symbol, and marks such functions. The harmless -e gives this build its own entry in Go's cache,
+# from which "make build" would otherwise print that list again.
 .PHONY: size
 size: build
 	@size=$$(stat -c %s "$(BIN)/ovn-k8s-cni-overlay"); echo "ovn-k8s-cni-overlay has $$size bytes; the limit is 12 MB"; test $$size -lt 12000000
-	@set -o pipefail; $(GO_BUILD) -ldflags '-s -w -dumpdep' -o /dev/null ./cmd/ovn-dhcp-ipam 2>&1 | awk ' \
+	@set -o pipefail; $(GO_BUILD) -gcflags=-e -ldflags '-s -w -dumpdep' -o /dev/null ./cmd/ovn-dhcp-ipam 2>&1 | awk ' \
 		/ -> main\.main/ { isListed = 1 } \
 		/ -> .*<ReflectMethod>/ && !keepsAll { print "the linker keeps the unused methods of ovn-dhcp-ipam because of: " $$0; keepsAll = 1 } \
 		END { if (!isListed) print "the linker has not listed the symbols of ovn-dhcp-ipam"; exit keepsAll || !isListed }'
