@@ -123,6 +123,9 @@ func (z *zones) changePolicy(ctx context.Context, name string, pods map[string]a
 	if err := apply(80); err != nil {
 		return apiLoad{}, err
 	}
+	if err := z.awaitLeases(ctx); err != nil {
+		return apiLoad{}, err
+	}
 	before, err := watchEvents(ctx, z.plane)
 	if err != nil {
 		return apiLoad{}, err

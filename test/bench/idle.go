@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/containernetworking/plugins/pkg/ns"
@@ -58,7 +59,10 @@ func (b *bench) idleNode(ctx context.Context) (err error) {
 		return row{figure: figure, got: fmt.Sprintf("%.1f a minute", rate)}.withGoal(judged(fmt.Sprint("≤ ", most), rate <= most))
 	}
 	t := table{title: fmt.Sprintf("An idle node with %d pods on one VLAN", ports)}
-	t.add(perMinute("probe frames", probes, 4), perMinute("API requests", len(requests), 0))
+	// A daemon resumes a watch that has been silent for a minute, to find out whether it still works.
+	others := slices.DeleteFunc(slices.Clone(requests), func(r kube.Request) bool { return r.Verb == "watch" })
+	resumed := row{figure: "resumed watches", got: fmt.Sprintf("%.1f a minute", float64(len(requests)-len(others))/period.Minutes())}
+	t.add(perMinute("probe frames", probes, 4), resumed, perMinute("other API requests", len(others), 0))
 	return t.print()
 }
 

@@ -114,6 +114,20 @@ func (z *zones) stop() error {
 	return z.running.Wait()
 }
 
+// awaitLeases returns when the collector and all zones have their Leases, which they create when they see their first policy.
+func (z *zones) awaitLeases(ctx context.Context) error {
+	return poll.Wait(ctx, func() error {
+		leases, err := z.plane.Client.CoordinationV1().Leases(namespace).List(ctx, metav1.ListOptions{LabelSelector: "ovn-dhcp-ipam/conditions"})
+		if err != nil {
+			return err
+		}
+		if len(leases.Items) <= z.nodes {
+			return fmt.Errorf("%d zones and their collector have only %d Leases", z.nodes, len(leases.Items))
+		}
+		return nil
+	})
+}
+
 // awaitConditions returns when each of the last selected zones has seen a true condition of its own for this generation of a policy, and all
 // have seen the same write.
 func (z *zones) awaitConditions(ctx context.Context, policy *unstructured.Unstructured, selected int) error {
