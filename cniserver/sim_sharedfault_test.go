@@ -35,7 +35,7 @@ const (
 // faultCost is what a node has caused after a change of the site.
 type faultCost struct {
 	writes, events, broadcasts int
-	// The peaks are those of a costWindow. peakWrites leaves out the node's first write.
+	// The peaks are those of a costWindow. peakWrites leaves out the first entry that shows the change, which takes no turn.
 	peakWrites, peakBroadcasts int
 	// firstEntry and allEntries are when entries have shown the change, and allMetrics is when the metric has for all guests.
 	firstEntry, allEntries, allMetrics time.Duration
@@ -93,13 +93,17 @@ func (s *simulation) costOfPausing(host *simnet.Host, isPaused bool, span time.D
 	host.SetPaused(isPaused)
 	for passed := costWindow; passed <= span; passed += costWindow {
 		time.Sleep(costWindow)
+		entries, metrics := s.countShowing(isPaused)
 		total := s.countWrites() - writes
-		c.peakWrites = max(c.peakWrites, total-max(c.writes, 1))
+		paced := total - c.writes
+		if entries > 0 && c.firstEntry == passed {
+			paced--
+		}
+		c.peakWrites = max(c.peakWrites, paced)
 		c.writes = total
 		broadcasts := s.takeBroadcasts()
 		c.peakBroadcasts = max(c.peakBroadcasts, broadcasts)
 		c.broadcasts += broadcasts
-		entries, metrics := s.countShowing(isPaused)
 		if entries == 0 {
 			c.firstEntry = passed + costWindow
 		}
