@@ -238,8 +238,7 @@ func TestSwitchoverSoonAfterArrival(t *testing.T) {
 	first := home.newVM("vm1", home.node)
 	g := home.bootGuestOnline(first)
 	home.waitForVMAddress(first, podnet.StateBound, first.addr)
-	second := away.attachTarget(first, "second")
-	<-away.moveGuestTo(g, second)
+	second := moveGuest(g, first, home, away, "second")
 	home.deleteLauncher(first, corev1.PodSucceeded)
 	away.markMigrationCompleted(second)
 	away.waitForVMAddress(second, podnet.StateBound, second.addr)
@@ -251,20 +250,13 @@ func TestSwitchoverSoonAfterArrival(t *testing.T) {
 	away.assertTrafficFollows(g, third)
 }
 
-// moveGuestTo moves a guest into a target pod. announced is closed after QEMU's last announcement.
-func (w *world) moveGuestTo(g *lab.Guest, target *vm) (announced <-chan struct{}) {
-	w.t.Helper()
-	m, err := g.PrepareMigration(w.t.Context(), w.Lab, target.netns, target.call.IfName)
-	w.must(err)
-	announced, err = m.Move()
-	w.must(err)
-	return announced
-}
-
 // assertTrafficFollows moves a guest away from this node, which must not attract its traffic afterwards.
 func (h worldNode) assertTrafficFollows(g *lab.Guest, target *vm) {
 	h.t.Helper()
-	announced := h.moveGuestTo(g, target)
+	m, err := g.PrepareMigration(h.t.Context(), h.Lab, target.netns, target.call.IfName)
+	h.must(err)
+	announced, err := m.Move()
+	h.must(err)
 	worldNode{h.world, target.node}.waitForMACLearned(g.MAC)
 	assertNotDiverted := h.watchMACStaysAway(g.MAC)
 	<-announced
