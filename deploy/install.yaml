@@ -487,7 +487,7 @@ spec:
               key: OVN_SB_DB
               name: ovn-databases
               optional: true
-        image: ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:v0.8.0-dev
+        image: ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:v0.9.0-dev
         livenessProbe:
           failureThreshold: 6
           httpGet:
@@ -816,7 +816,7 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: spec.nodeName
-        image: ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:v0.8.0-dev
+        image: ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:v0.9.0-dev
         name: node
         readinessProbe:
           httpGet:
@@ -880,7 +880,7 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: spec.nodeName
-        image: ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:v0.8.0-dev
+        image: ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:v0.9.0-dev
         name: install
         securityContext:
           allowPrivilegeEscalation: false

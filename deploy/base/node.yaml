@@ -24,7 +24,7 @@ spec:
       terminationGracePeriodSeconds: 40
       initContainers:
       - name: install
-        image: ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:v0.8.0-dev
+        image: ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:v0.9.0-dev
         args: [install, --cni-bin-dir=/host/opt/cni/bin]
         terminationMessagePolicy: FallbackToLogsOnError
         env:
@@ -44,7 +44,7 @@ spec:
         - {name: cni-bin, mountPath: /host/opt/cni/bin}
       containers:
       - name: node
-        image: ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:v0.8.0-dev
+        image: ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:v0.9.0-dev
         args:
         - node
         - --node-name=$(NODE_NAME)

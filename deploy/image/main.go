@@ -43,7 +43,7 @@ type options struct {
 
 func main() {
 	var o options
-	flag.StringVar(&o.name, "name", "ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:v0.8.0-dev", "`name` of the image, as REGISTRY/REPOSITORY:TAG")
+	flag.StringVar(&o.name, "name", "ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:v0.9.0-dev", "`name` of the image, as REGISTRY/REPOSITORY:TAG")
 	flag.StringVar(&o.arches, "arch", "amd64,arm64", "`architectures`, a comma list")
 	flag.StringVar(&o.out, "out", "../../bin/image", "`folder` to write to: the image as an OCI layout, the same in image.tar, and for each architecture the programs and their SBOM")
 	flag.BoolVar(&o.push, "push", false, "push the image, as REGISTRY_USERNAME with REGISTRY_PASSWORD or with the login of docker or podman")

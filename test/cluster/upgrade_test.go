@@ -18,8 +18,8 @@ import (
 	"time"
 )
 
-// lastRelease is the commit of v0.7.0.
-const lastRelease = "14b56ea7"
+// lastRelease is the commit of v0.8.0.
+const lastRelease = "5d86734f"
 
 // TestUpgradeUnderTraffic upgrades from the last release's chart and image, while a host outside pings each pod.
 func TestUpgradeUnderTraffic(t *testing.T) {

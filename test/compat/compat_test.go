@@ -12,11 +12,12 @@
 //   - stored-dhcp.txtar has the state directory of the dhcp command, since v0.3.0.
 //   - stored-conditions.txtar has the Leases and conditions of two zones, since v0.4.0.
 //   - stored-zones.txtar has two zones with NetworkGrants, published leases, nodes' addresses and migrations, since v0.5.0.
-//     Since v0.7.0, its Nodes have network resources.
+//     Since v0.7.0, its Nodes have network resources. Since v0.8.0, each has a Lease with its tests of these networks.
 //   - stored-layer2-zones.txtar has a layer2 network across two zones, since v0.6.0.
 //   - stored-guests.txtar has running guests with audit mode, a trunk and a lease that the node renews, since v0.6.0.
 //     Since v0.7.0, the audit has findings.
 //   - stored-overdue.txtar has guests whose leases have ended while the DHCP server is down, since v0.7.0.
+//   - stored-refused.txtar has a guest that still uses an address which the DHCP server has refused, since v0.8.0.
 package compat
 
 import (

@@ -40,7 +40,7 @@ func TestStoredOverdueLeases(t *testing.T) {
 		stored := s.facts(sandboxes)
 
 		s.upgradeWithoutServer()
-		s.awaitOverdueInStatus(len(sandboxes))
+		s.awaitRisksInStatus(overdueReason, len(sandboxes))
 		for _, box := range sandboxes {
 			poll.Eventually(t, func() error { return s.call("CHECK", box) })
 			s.awaitGuest(box)
@@ -52,7 +52,7 @@ func TestStoredOverdueLeases(t *testing.T) {
 		for _, box := range sandboxes {
 			poll.Eventually(t, poll.True("a new lease for pod "+box.Pod, func() bool { return kea.Holder(netip.MustParseAddr(box.Leased)) == box.MAC }))
 		}
-		s.awaitOverdueInStatus(0)
+		s.awaitRisksInStatus(overdueReason, 0)
 		for _, box := range sandboxes {
 			s.awaitGuest(box)
 			must(t, s.call("DEL", box))
@@ -106,12 +106,12 @@ func (s testSite) upgradeWithoutServer() {
 	time.Sleep(30 * time.Second)
 }
 
-// awaitOverdueInStatus waits until the current build's command status shows a number of overdue leases.
-func (s testSite) awaitOverdueInStatus(want int) {
+// awaitRisksInStatus waits until the current build's command status shows a number of risks with a reason.
+func (s testSite) awaitRisksInStatus(reason string, want int) {
 	poll.Eventually(s.t, func() error {
 		table := s.onNode(filepath.Join(commands(s.t, checkout), "ovn-dhcp-ipam"), "status", "--objects", s.Objects)
-		if got := bytes.Count(table, []byte("risk:"+overdueReason)); got != want {
-			return fmt.Errorf("status shows %d overdue leases, want %d:\n%s", got, want, table)
+		if got := bytes.Count(table, []byte("risk:"+reason)); got != want {
+			return fmt.Errorf("status shows %s %d times, want %d:\n%s", reason, got, want, table)
 		}
 		return nil
 	})

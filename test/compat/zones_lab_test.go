@@ -16,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/yaml"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/noderesource"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
@@ -106,6 +107,9 @@ func recordZones(t *testing.T, source string) []byte {
 		sandboxes = append(sandboxes, s.beginMigration(m)...)
 	}
 	s.addResources()
+	for _, node := range s.Lab.Nodes {
+		s.awaitAPIFact(apiLeases, "^Lease "+noderesource.LeasePrefix+node.Name+` \S+\.proof: `)
+	}
 	s.awaitAPIFact(apiNodes, nodeAddress+"/")
 	s.awaitAPIFact(apiPolicies, "Ready-In-Zone-node1 .*Ready-In-Zone-node2 ")
 	for _, grant := range []string{"static", "imported", "vrrp"} {

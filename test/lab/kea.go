@@ -60,8 +60,9 @@ func (l *Lab) StartKeaIn(ctx context.Context, netnsPath, name string) (*Kea, err
 func (l *Lab) keaSubnets(first, last byte) []any {
 	return []any{map[string]any{
 		"id": 1, "subnet": l.Phys.Subnet.String(),
-		"pools":       []any{map[string]any{"pool": fmt.Sprintf("%v - %v", l.Phys.Host(first), l.Phys.Host(last))}},
-		"option-data": []any{map[string]any{"name": "routers", "data": l.Phys.Gateway.String()}},
+		"pools":        []any{map[string]any{"pool": fmt.Sprintf("%v - %v", l.Phys.Host(first), l.Phys.Host(last))}},
+		"option-data":  []any{map[string]any{"name": "routers", "data": l.Phys.Gateway.String()}},
+		"reservations": []any{}, // Reserve replaces this list.
 	}}
 }
 
@@ -119,7 +120,7 @@ func (k *Kea) SetLeaseTime(ctx context.Context, lease time.Duration) error {
 	return k.restartWith(ctx, `"valid-lifetime":\d+`, fmt.Sprintf(`"valid-lifetime":%.0f`, lease.Seconds()))
 }
 
-// Reserve restarts the server of an Overlay with an address for a MAC address, in place of an earlier reservation.
+// Reserve restarts the DHCPv4 server with an address for a MAC address, in place of an earlier reservation.
 func (k *Kea) Reserve(ctx context.Context, mac net.HardwareAddr, addr netip.Addr) error {
 	return k.restartWith(ctx, `"reservations":\[.*?\]`, fmt.Sprintf(`"reservations":[{"hw-address":"%s","ip-address":"%s"}]`, mac, addr))
 }

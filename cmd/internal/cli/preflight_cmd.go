@@ -38,7 +38,7 @@ The exit status is 1 if no install command fits.`,
 $ preflight
 
 # Print only the install command, for an image in your registry
-$ preflight --image registry.example.com/ovn-dhcp-ipam:v0.8.0-dev -o command`),
+$ preflight --image registry.example.com/ovn-dhcp-ipam:v0.9.0-dev -o command`),
 		RunE: func(cmd *cobra.Command, args []string) error { return c.run(cmd.Context(), args) },
 	}
 	flags := cmd.Flags()

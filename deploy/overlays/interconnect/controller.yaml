@@ -19,7 +19,7 @@ spec:
       tolerations: [{operator: Exists}]
       containers:
       - name: controller
-        image: ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:v0.8.0-dev
+        image: ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:v0.9.0-dev
         args:
         - controller
         - --plugin-type=ovn-dhcp
