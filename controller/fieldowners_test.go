@@ -31,9 +31,10 @@ func checkOwners(t *testing.T, l *loop, m *memory) {
 				return now, err
 			}
 			isTarget := podnet.LauncherOf(pod, podnet.Networks{}).Target
-			paths := foreignChanges(old, now, isTarget)
+			isVM := podnet.VMName(pod) != ""
+			paths := foreignChanges(old, now, isVM, isTarget)
 			if len(paths) > 0 {
-				paths = foreignChanges(withoutRepeatedKeys(old), now, isTarget)
+				paths = foreignChanges(withoutRepeatedKeys(old), now, isVM, isTarget)
 			}
 			if len(paths) > 0 {
 				t.Errorf("the controller has changed %v of pod %s:\n%s\n%s", paths, name, old, now)
@@ -52,10 +53,11 @@ func withoutRepeatedKeys(annotation string) string {
 }
 
 // foreignChanges returns the fields that differ between two values of an annotation, and that the controller may not write.
-func foreignChanges(old, now string, isTarget bool) []string {
+func foreignChanges(old, now string, isVM, isTarget bool) []string {
 	return entrytest.ForeignChanges(entry.Controller, old, now, func(was, is entrytest.Values) map[entry.Occasion]bool {
+		isOVNKubeGuest := isVM && was["dhcp.state"] == nil && is["dhcp.state"] == nil && was["ip_address"] != nil
 		return map[entry.Occasion]bool{
-			entry.Learning:  was["dhcp.state"] != podnet.StateBound && is["dhcp.state"] == podnet.StateBound,
+			entry.Learning:  isOVNKubeGuest || was["dhcp.state"] != podnet.StateBound && is["dhcp.state"] == podnet.StateBound,
 			entry.Adopting:  !reflect.DeepEqual(was["adoption.granted"], is["adoption.granted"]),
 			entry.Migrating: isTarget,
 		}
@@ -76,7 +78,7 @@ func TestForeignChangesAreFound(t *testing.T) {
 		{`"open"`, `"lost"`, true, ""},
 		{`"dhcp"`, `"newer":1,"dhcp"`, false, "newer"},
 	} {
-		got := foreignChanges(old, strings.Replace(old, test.from, test.to, 1), test.isTarget)
+		got := foreignChanges(old, strings.Replace(old, test.from, test.to, 1), true, test.isTarget)
 		if strings.Join(got, " ") != test.want {
 			t.Errorf("%s in place of %s: got %v, want %q", test.to, test.from, got, test.want)
 		}

@@ -85,7 +85,13 @@ func (e Entry) MayBeFromOVNKubeNode() bool {
 	return e.Err == nil && e.vm == nil && !e.Server.IsValid() && e.Static == nil && e.Answer == nil && e.LeasesIPv4()
 }
 
+// IsOVNKubeGuest reports whether ovnkube-node has attached a VM's NIC. No node daemon watches such a guest, so its address is
+// never confirmed, and its port stays open.
+func (e Entry) IsOVNKubeGuest() bool {
+	return e.IsVM && e.State == "" && e.MayBeFromOVNKubeNode()
+}
+
 // IsOVNKubeTarget reports whether ovnkube-node has attached a pod that is, or was, the target of a migration.
 func (p *Pod) IsOVNKubeTarget(e Entry) bool {
-	return p.Launcher.Target && e.State == "" && e.MayBeFromOVNKubeNode()
+	return p.Launcher.Target && e.IsOVNKubeGuest()
 }

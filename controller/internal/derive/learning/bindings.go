@@ -76,6 +76,11 @@ func (l *Learner) EvaluateBindings(now time.Time, network, mac string, observed 
 		c.Useless = append(c.Useless, claimed...)
 		return c
 	}
+	if e.IsOVNKubeGuest() {
+		var outdated []sbdb.MACBinding
+		outdated, claimed = collections.Partition(claimed, func(b sbdb.MACBinding) bool { return isOutdated(b, e, observed) })
+		c.Useless = append(c.Useless, outdated...)
+	}
 	// A probe (RFC 5227) claims no address, and would hide an earlier claim.
 	_, claimed = collections.Partition(claimed, func(b sbdb.MACBinding) bool { return b.IP.IsUnspecified() })
 	if len(claimed) == 0 {
@@ -91,6 +96,15 @@ func (l *Learner) EvaluateBindings(now time.Time, network, mac string, observed 
 	}
 	c.Rejected = reason
 	return c
+}
+
+// isOutdated reports whether a guest of ovnkube-node has used the address in its entry since it made a claim. While the
+// entry has no address, the ADD is running, so the claim is from an earlier run of the guest.
+func isOutdated(claim sbdb.MACBinding, e input.Entry, observed []sbdb.MACBinding) bool {
+	if len(e.Addrs) == 0 {
+		return true
+	}
+	return slices.ContainsFunc(observed, func(b sbdb.MACBinding) bool { return e.HasAddr(b.IP) && b.Time.After(claim.Time) })
 }
 
 // portWithMAC returns the port that has a MAC address on a network, if exactly one has it. Ports that only want the
@@ -160,11 +174,17 @@ func (l *Learner) RecordAddressChange(now time.Time, k rowgroup.Key) {
 }
 
 // Edit writes the accepted address into the pod's annotation as confirmed, which limits the port to that address.
+// An entry of ovnkube-node has no state, and gets none: no node daemon would open the port again for the guest's next lease.
 func (c BindingDecision) Edit(e *podnet.Entry) {
 	if e.DHCP.State == podnet.StateBound {
 		return // a lease has confirmed an address meanwhile
 	}
-	e.DHCP.State = podnet.StateBound
+	if e.DHCP.State == "" && len(e.Addrs) == 0 {
+		return // the ADD of a new sandbox has begun meanwhile
+	}
+	if e.DHCP.State != "" {
+		e.DHCP.State = podnet.StateBound
+	}
 	e.DHCP.Expires = time.Time{} // the DHCP server's address stays in the annotation, so that no guest can claim it
 	e.SetLeased(c.Accept)
 }

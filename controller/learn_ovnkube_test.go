@@ -1,0 +1,61 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package controller
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+const openPort = mac1 + " 0.0.0.0/0"
+
+// ovnkubeVM returns the pod of a virtual machine as ovnkube-node annotates it, which is without a DHCP status.
+func ovnkubeVM(name, mac, address string) string {
+	pod := strings.Replace(fixture.Pod(name, mac, address), `,"dhcp":{"broadcast":true}`, "", 1)
+	return strings.Replace(pod, "  annotations:", "  labels: {vm.kubevirt.io/name: "+name+"}\n  annotations:", 1)
+}
+
+// TestLearnUnderOVNKubeNode checks that the port follows every change, although no node daemon opens it again.
+func TestLearnUnderOVNKubeNode(t *testing.T) {
+	startWithSouthbound(t, func(b *bench, s *southboundFake) {
+		for n, ip := range []string{"192.0.2.7", "192.0.2.8", "192.0.2.1"} {
+			s.observe(b, fixture.MACBinding(n, ip))
+			b.wantPort("after "+ip, mac1+" "+ip, openPort)
+			b.wantProblem("after "+ip, "")
+		}
+	}, fixture.LearningNAD, ovnkubeVM("p1", mac1, "192.0.2.1/24"))
+}
+
+// TestOutdatedBindingUnderOVNKubeNode has a controller stop after it has written a learned address, and before it has
+// removed the binding of the former one.
+func TestOutdatedBindingUnderOVNKubeNode(t *testing.T) {
+	startWithSouthbound(t, func(b *bench, s *southboundFake) {
+		synctest.Wait()
+		b.stop()
+		s.hear(podnet.LearnerPortName("net"), fixture.MACBinding(1, "192.0.2.1"))
+		s.hear(podnet.LearnerPortName("net"), fixture.MACBinding(2, "192.0.2.7"))
+		b.start()
+		b.wantPort("after the restart", mac1+" 192.0.2.7", openPort)
+		if len(s.observed) != 1 {
+			t.Errorf("the learner knows %v", s.observed)
+		}
+	}, fixture.LearningNAD, ovnkubeVM("p1", mac1, "192.0.2.7/24"))
+}
+
+// TestNothingIsLearnedDuringOVNKubeADD has a binding of the machine's previous run. ovnkube-node waits for an entry without
+// an address, so its ADD would time out if the controller wrote one.
+func TestNothingIsLearnedDuringOVNKubeADD(t *testing.T) {
+	startWithSouthbound(t, func(b *bench, s *southboundFake) {
+		s.observe(b, fixture.MACBinding(1, "192.0.2.7"))
+		b.wantPort("during the ADD", mac1, openPort)
+		b.m.set(t, ovnkubeVM("p1", mac1, "192.0.2.1/24"))
+		time.Sleep(recallAfter)
+		b.wantPort("after the ADD", mac1+" 192.0.2.1", openPort)
+	}, fixture.LearningNAD, ovnkubeVM("p1", mac1, ""), fixture.Pod("p2", mac2, "192.0.2.2/24"))
+}
