@@ -4,12 +4,14 @@
 package controller
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -58,4 +60,29 @@ func TestNothingIsLearnedDuringOVNKubeADD(t *testing.T) {
 		time.Sleep(recallAfter)
 		b.wantPort("after the ADD", mac1+" 192.0.2.1", openPort)
 	}, fixture.LearningNAD, ovnkubeVM("p1", mac1, ""), fixture.Pod("p2", mac2, "192.0.2.2/24"))
+}
+
+// TestGuestsAreGuardedUnderOVNKubeNode checks that only its own port may send from a guest's address, although nothing
+// ever confirms that address.
+func TestGuestsAreGuardedUnderOVNKubeNode(t *testing.T) {
+	startWithSouthbound(t, func(b *bench, s *southboundFake) {
+		check := func(ip string, want bool) {
+			t.Helper()
+			rows := b.db.All()
+			forbidden := slices.ContainsFunc(rows.AddressSets, func(set nbdb.AddressSet) bool {
+				return set.ExternalIDs["k8s.ovn.org/name"] == "pinnedAddresses" && set.Addresses.Has(ip)
+			})
+			allowed := slices.ContainsFunc(rows.ACLs, func(acl nbdb.ACL) bool {
+				return strings.Contains(acl.Match, port1) && strings.Contains(acl.Match, "{"+ip+"}")
+			})
+			if forbidden != want || allowed != want {
+				t.Errorf("%s is forbidden to guests: %v, and allowed to its port: %v; want %v for both", ip, forbidden, allowed, want)
+			}
+		}
+		synctest.Wait()
+		check("192.0.2.1", true)
+		s.observe(b, fixture.MACBinding(1, "192.0.2.7"))
+		check("192.0.2.7", true)
+		check("192.0.2.1", false)
+	}, fixture.LearningNAD, ovnkubeVM("p1", mac1, "192.0.2.1/24"))
 }

@@ -129,7 +129,11 @@ func (pp *Ports) portRows(k rowgroup.Key, p *input.Pod, e input.Entry, addrs, vi
 		rows.ACLs = pp.networks.PolicyNetwork(network).AskingPort(on.Switch, name)
 	}
 	if e.GuestSetsIPv4() {
-		rows.ACLs = pp.sharingGuestACLs(name, network, slices.Concat(virtual, adoptedForClients(e, addrs)))
+		reserved := slices.Concat(virtual, adoptedForClients(e, addrs))
+		if e.IsOVNKubeGuest() && pp.learner.LetsGuestsChoose(network) {
+			reserved = addrs // the network's guard forbids them to all guests
+		}
+		rows.ACLs = pp.sharingGuestACLs(name, network, reserved)
 	}
 	return rows
 }

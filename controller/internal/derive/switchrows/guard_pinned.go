@@ -71,15 +71,20 @@ func (g *Guards) mayRoute(k rowgroup.Key, e input.Entry) bool {
 // address may not send from. The set holds the addresses of all ports except those of such guests, in all zones, as
 // well as virtual IPs and the addresses of gateways and DHCP servers. known is false if the port's annotation entry,
 // network or node is unknown. If its row is kept unchanged for that reason, the addresses are taken from the row.
+//
+// The address of a guest of ovnkube-node is never confirmed. Where guests may choose their addresses, the set holds it all
+// the same, and an ACL of the guest's own port allows it.
 func (g *Guards) ReservedAddressMembers(k rowgroup.Key, p *input.Pod, e input.Entry, network string, known bool) []nbrows.Membership {
 	guarded := g.GuardedNetworks(network)
 	if len(guarded) == 0 {
 		return nil
 	}
-	var taken []netip.Addr
+	var taken, ofOVNKubeGuest []netip.Addr
 	if known {
 		for _, a := range g.arbiter.AllowedOnPort(p, e, network) {
-			if a.IsOwn() && !e.ClientWithMAC(a.MAC).HasUnconfirmedGuestAddress() {
+			if e.IsOVNKubeGuest() {
+				ofOVNKubeGuest = append(ofOVNKubeGuest, a.Addr())
+			} else if a.IsOwn() && !e.ClientWithMAC(a.MAC).HasUnconfirmedGuestAddress() {
 				taken = append(taken, a.Addr())
 			}
 		}
@@ -98,7 +103,11 @@ func (g *Guards) ReservedAddressMembers(k rowgroup.Key, p *input.Pod, e input.En
 	var out []nbrows.Membership
 	for _, on := range guarded {
 		pinned := g.networks.PolicyNetwork(on).PinnedAddresses().Name
-		for _, a := range taken {
+		forbidden := taken
+		if len(ofOVNKubeGuest) > 0 && g.learner.LetsGuestsChoose(on) {
+			forbidden = slices.Concat(taken, ofOVNKubeGuest)
+		}
+		for _, a := range forbidden {
 			if a.Is4() {
 				out = append(out, nbrows.Membership{Group: rowgroup.Network(on), Row: pinned, Element: a.String()})
 			}
