@@ -86,3 +86,29 @@ func TestGuestsAreGuardedUnderOVNKubeNode(t *testing.T) {
 		check("192.0.2.1", false)
 	}, fixture.LearningNAD, ovnkubeVM("p1", mac1, "192.0.2.1/24"))
 }
+
+// TestLearnAnnotationOfRenderedNAD has the NAD that OVN-Kubernetes renders from a ClusterUserDefinedNetwork. It has the
+// network's annotations, but no key learn.
+func TestLearnAnnotationOfRenderedNAD(t *testing.T) {
+	rendered := func(learn string) string {
+		return strings.Replace(fixture.NAD, "name: net}", `name: net, annotations: {ovn-dhcp-ipam/learn: "`+learn+`"},
+  ownerReferences: [{apiVersion: k8s.ovn.org/v1, kind: ClusterUserDefinedNetwork, name: net, uid: u, controller: true}]}`, 1)
+	}
+	startWithSouthbound(t, func(b *bench, s *southboundFake) {
+		wantLearners := func(when string, want int) {
+			t.Helper()
+			synctest.Wait()
+			if got := len(b.db.All().Routers); got != want {
+				t.Errorf("%s: %d learners, want %d", when, got, want)
+			}
+		}
+		wantLearners("with auto", 0)
+		b.m.set(t, rendered("all"))
+		wantLearners("with all", 1)
+		b.wantProblem("with all", "")
+		b.m.set(t, rendered("al"))
+		wantLearners("with a misspelled value", 0)
+		b.wantProblem("with a misspelled value", `annotation ovn-dhcp-ipam/learn: Invalid value: "al"`)
+		b.wantPort("with a misspelled value", mac1+" 192.0.2.1", openPort)
+	}, rendered("auto"), ovnkubeVM("p1", mac1, "192.0.2.1/24"))
+}

@@ -5,6 +5,7 @@ package input
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"strings"
 	"time"
@@ -74,6 +75,9 @@ func parseNAD(u *unstructured.Unstructured, pluginType string, ceded map[string]
 		if n.Conf != nil && pluginType != plugintype.OVNKubernetes {
 			warnings = append(warnings, cudn.LabelledNADWarnings(u)...)
 		}
+		if n.Conf != nil && pluginType == plugintype.OVNKubernetes && n.isGenerated() {
+			warnings = append(warnings, n.applyLearnAnnotation()...)
+		}
 		n.misplaced = strings.Join(warnings, "; ")
 	}
 	n.OtherPlugins = read.OtherPlugins
@@ -81,6 +85,22 @@ func parseNAD(u *unstructured.Unstructured, pluginType string, ceded map[string]
 	n.wrongResource = read.ResourceMistake(nadconfig.NamedResource(u.GetAnnotations()))
 	return n
 }
+
+// applyLearnAnnotation takes the setting learn from the annotation of a generated NAD, and returns a warning if the value
+// is invalid. OVN-Kubernetes copies a network's annotations to its NADs, but reverts any edit of their configuration.
+func (n *NAD) applyLearnAnnotation() (warnings []string) {
+	learn := n.learnAnnotation()
+	if learn == "" || n.Conf.Learn != "" {
+		return nil
+	}
+	if !podnet.ValidLearn(learn) {
+		return []string{fmt.Sprintf("annotation %s: Invalid value: %q: must be off, auto or all", cudn.AnnotationLearn, learn)}
+	}
+	n.Conf.Learn = learn
+	return nil
+}
+
+func (n *NAD) learnAnnotation() string { return n.Source.GetAnnotations()[cudn.AnnotationLearn] }
 
 // HasInvalidJSONKey reports whether an otherwise valid NAD has a misspelled, misplaced or unsupported key. Such a NAD keeps its
 // existing attachments, but accepts no new ones.
@@ -108,7 +128,7 @@ func (n *NAD) CompareAge(other *NAD) int {
 
 func (n *NAD) same(other *NAD) bool {
 	return n.config == other.config && n.Ours == other.Ours && n.created.Equal(other.created) && n.HasDevices == other.HasDevices && n.misplaced == other.misplaced &&
-		n.wrongResource == other.wrongResource && maps.Equal(n.Source.GetLabels(), other.Source.GetLabels()) &&
+		n.wrongResource == other.wrongResource && n.learnAnnotation() == other.learnAnnotation() && maps.Equal(n.Source.GetLabels(), other.Source.GetLabels()) &&
 		equality.Semantic.DeepEqual(n.Source.GetOwnerReferences(), other.Source.GetOwnerReferences())
 }
 
