@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -34,6 +35,8 @@ type cluster struct {
 	t   *testing.T
 	lab *lab.Lab
 	api *kube.ControlPlane
+	// reservations is the file with the DHCP server's fixed addresses. Of two zones, only the first has it.
+	reservations string
 
 	mu       sync.Mutex
 	requests map[string]int // the program's, by "METHOD path"
@@ -56,7 +59,11 @@ func newZones(t *testing.T, ovn string) (a, b *cluster) {
 
 // newEmptyCluster returns a cluster that has no Node yet, and in which the program doesn't run.
 func newEmptyCluster(t *testing.T, o lab.Options) *cluster {
-	c := &cluster{t: t, lab: lab.New(t, o), api: kube.New(t, kube.Options{}), requests: map[string]int{}}
+	c := &cluster{t: t, reservations: filepath.Join(t.TempDir(), "reservations"), requests: map[string]int{}}
+	c.must(os.WriteFile(c.reservations, nil, 0o644))
+	o.DNSMasqArgs = []string{"--dhcp-hostsfile=" + c.reservations}
+	c.lab = lab.New(t, o)
+	c.api = kube.New(t, kube.Options{})
 	c.must(c.api.InstallCRDs(t.Context()))
 	role, err := os.ReadFile("rbac.yaml")
 	c.must(err)
@@ -76,7 +83,7 @@ func (c *cluster) startZone(zone string) {
 	c.must(err)
 	config.Wrap(func(next http.RoundTripper) http.RoundTripper { return countingTransport{c, next} })
 	ended := make(chan error, 1)
-	go func() { ended <- run(t.Context(), config, c.lab.NB, zone) }()
+	go func() { ended <- run(t.Context(), config, c.lab.NB, c.lab.SB, zone) }()
 	t.Cleanup(func() {
 		if err := <-ended; !errors.Is(err, context.Canceled) {
 			t.Errorf("run() = %v, want context.Canceled", err)

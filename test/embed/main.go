@@ -31,13 +31,14 @@ import (
 func main() {
 	kubeconfig := flag.String("kubeconfig", "", "kubeconfig `file`")
 	nb := flag.String("nb", "unix:/var/run/ovn/ovnnb_db.sock", "`endpoint` of OVN's northbound database")
+	sb := flag.String("sb", "unix:/var/run/ovn/ovnsb_db.sock", "`endpoint` of OVN's southbound database")
 	zone := flag.String("zone", "", "`name` of the database's zone, if the cluster has several")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
 	config, err := clientcmd.BuildConfigFromFlags("", *kubeconfig)
 	if err == nil {
-		err = run(ctx, config, *nb, *zone)
+		err = run(ctx, config, *nb, *sb, *zone)
 	}
 	if err != nil && ctx.Err() == nil {
 		fmt.Fprintln(os.Stderr, "embed:", err)
@@ -46,7 +47,7 @@ func main() {
 }
 
 // run is the program. It has the same typed informers as ovnkube-controller with NetworkQoS turned off.
-func run(ctx context.Context, config *rest.Config, nb, zone string) error {
+func run(ctx context.Context, config *rest.Config, nb, sb, zone string) error {
 	ctx, stopInformers := context.WithCancel(ctx)
 	defer stopInformers()
 	client, err := kubernetes.NewForConfig(config)
@@ -62,7 +63,7 @@ func run(ctx context.Context, config *rest.Config, nb, zone string) error {
 	}
 	defer nbClient.Close()
 
-	cfg := controller.Config{NBClient: ovnkube.New(nbClient), Zone: zone, Log: slog.Default()}
+	cfg := controller.Config{NBClient: ovnkube.New(nbClient), SB: sb, Zone: zone, Log: slog.Default()}
 	err = informersource.Configure(&cfg, informersource.Host{
 		Client:                       client,
 		Pods:                         core.Core().V1().Pods().Informer(),

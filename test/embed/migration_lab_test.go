@@ -46,6 +46,7 @@ func TestMigrationUnderOVNKubeNode(t *testing.T) {
 
 	t.Log("with macAddress")
 	v.migrate(b, "second", v.startPings(a.lab, ""), v.startPings(b.lab, neighbor.id))
+	v.checkNoSpoofingOn(sandbox{id: v.guest.Netns}, "eth0")
 
 	t.Log("without macAddress, under a policy that denies egress")
 	v.machine.NICs[0].MAC = ""
@@ -81,16 +82,28 @@ func startVM(n *ovnkubeNode) *vm {
 	v := &vm{cluster: n.cluster, machine: kubevirt.New("default", "db", "lan"), on: n}
 	v.machine.OrdinalNames = true
 	v.machine.NICs[0].MAC = guestMAC
-	v.launcher = sandbox{n.createPod(v.machine.Start(n.node.Name).ObjectMeta), "first"}
-	n.plug(v.launcher)
-	v.addr, _ = n.discover(v.launcher)
+	v.boot("first")
+	return v
+}
+
+// boot starts the machine in a new pod, and waits until its guest answers at the address that the ADD has found.
+func (v *vm) boot(id string) {
+	v.launcher = sandbox{v.createPod(v.machine.Start(v.on.node.Name).ObjectMeta), id}
+	v.on.plug(v.launcher)
+	v.addr, _ = v.on.discover(v.launcher)
 	mac, err := net.ParseMAC(guestMAC)
 	v.must(err)
 	v.guest, err = v.lab.AddGuest(v.t.Context(), v.launcher.id, "net1", mac, "db")
 	v.must(err)
 	v.must(v.guest.Start(v.t.Context()))
 	v.awaitReachable(v.lab, "")
-	return v
+}
+
+// deleteLauncher deletes the machine's pod, and waits until its port is gone.
+func (v *vm) deleteLauncher() {
+	v.on.del(v.launcher)
+	v.must(v.api.Client.CoreV1().Pods("default").Delete(v.t.Context(), v.launcher.pod.Name, *metav1.NewDeleteOptions(0)))
+	await(v.t, "the deleted pod's port", "", func() string { return v.on.portColumn(v.launcher, "name") })
 }
 
 // migrate moves the guest to a new sandbox. None of the pings may be lost before the guest leaves its node.
@@ -125,11 +138,8 @@ func (v *vm) migrate(to *ovnkubeNode, id string, pings ...*lab.Pings) {
 	v.changePod(target.pod, kubevirt.MarkTargetReady)
 	await(v.t, "the guest's port on the physical switch", to.node.Name, v.switchPort)
 	v.awaitReachable(v.lab, "")
-	v.checkNoSpoofingOn(sandbox{id: v.guest.Netns}, "eth0")
 
-	v.on.del(v.launcher)
-	v.must(v.api.Client.CoreV1().Pods("default").Delete(v.t.Context(), v.launcher.pod.Name, *metav1.NewDeleteOptions(0)))
-	await(v.t, "the source's port", "", func() string { return v.on.portColumn(v.launcher, "name") })
+	v.deleteLauncher()
 	v.awaitReachable(v.lab, "")
 	v.on, v.launcher = to, target
 }
