@@ -4,21 +4,19 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"time"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
-
-// machine is the name of a virtual machine and of its pod.
-const machine = "vm"
 
 // policyFile is the file of the policy that closes the pod db. It is in the directory of objects.
 const policyFile = "closed.yaml"
@@ -34,82 +32,84 @@ spec:
   policyTypes: [Ingress]
 `
 
-// server has the files of the DHCP server's configuration that change.
-type server struct{ hosts, options string }
-
-func newServer(f folder) server { return server{f.hosts(), f.options()} }
-
-// args returns dnsmasq's arguments. At first clients renew every three seconds, so that they soon notice a change.
-func (s server) args() ([]string, error) {
-	err := errors.Join(os.WriteFile(s.hosts, nil, 0o644), os.WriteFile(s.options, []byte("option:T1,3\noption:T2,4\n"), 0o644))
-	return []string{"--dhcp-hostsfile=" + s.hosts, "--dhcp-optsfile=" + s.options}, err
+// serverArgs returns dnsmasq's arguments. The pod web renews its lease every three seconds, so that it soon notices a
+// change. That ends when it has a reservation, for which dnsmasq sets the tag "known".
+func serverArgs(f folder) ([]string, error) {
+	web := podnet.DeriveMAC("site", "default", "web", "default/lan")
+	args := []string{
+		"--dhcp-hostsfile=" + f.hosts(),
+		"--dhcp-mac=set:web," + web.String(),
+		"--dhcp-option=tag:web,tag:!known,option:T1,3",
+		"--dhcp-option=tag:web,tag:!known,option:T2,4",
+	}
+	return args, os.WriteFile(f.hosts(), nil, 0o644)
 }
 
-// give reserves an address for a client. From now on, clients renew their leases at the usual time.
-func (s server) give(ctx context.Context, l *lab.Lab, mac, addr string) error {
-	if err := l.DHCP.Stop(); err != nil {
-		return err
-	}
-	return errors.Join(os.WriteFile(s.hosts, []byte(mac+","+addr+"\n"), 0o644), os.WriteFile(s.options, nil, 0o644), l.DHCP.Start(ctx))
-}
-
-// tell prints what has happened, and what to try next.
-func tell(what, happened, try string, args ...any) {
-	fmt.Printf("\n%-11s %s\n%-11s try:  %s\n", what, happened, "", fmt.Sprintf(try, args...))
-}
-
-// boot attaches a virtual machine's pod and starts the guest, which takes a while.
-func boot(ctx context.Context, s *site.Site) (attached, *lab.Guest, error) {
-	m := kubevirt.New("default", machine, "lan")
-	pod := m.Start(s.Lab.Nodes[0].Name)
-	pod.Name = machine // for the user to type
-	vm, err := attach(ctx, s, pod, 0)
-	if err != nil {
-		return vm, nil, err
-	}
-	mac, err := net.ParseMAC(vm.mac())
-	if err != nil {
-		return vm, nil, err
-	}
-	guest, err := s.Lab.AddMachine(ctx, machine, m.Interface("nic1"), mac, machine)
-	if err != nil {
-		return vm, nil, err
-	}
-	return vm, guest, guest.Start(ctx)
-}
-
-// changes shows what happens after pods have their addresses.
-func changes(ctx context.Context, s *site.Site, dhcp server, pods []attached, vm attached, guest *lab.Guest) error {
-	web, db := pods[0], pods[1]
+// showGuest waits until the emulated machine has booted, and OVN has its address.
+func showGuest(ctx context.Context, s *site.Site, vm attached, guest *lab.Guest) error {
+	heading("2. A virtual machine (VM) gets its address with its own DHCP client")
 	bound, err := guest.Await(ctx, "bound", 1)
 	if err != nil {
 		return err
 	}
+	vm.address = bound.Addr.Addr().String()
 	if _, err := pinned(ctx, s, vm, "port_security"); err != nil {
-		return fmt.Errorf("port of the guest: %w", err)
+		return fmt.Errorf("port of vm: %w", err)
 	}
-	tell("a guest", fmt.Sprintf("A virtual machine has booted, and its own DHCP client got %s. OVN restricts its port to that address.", bound.Addr.Addr()),
-		"pod web ping -c 3 %s", bound.Addr.Addr())
-
-	if err := os.WriteFile(filepath.Join(s.Objects, policyFile), []byte(policy), 0o644); err != nil {
+	if err := awaitReachable(ctx, s, vm); err != nil {
 		return err
 	}
-	for {
-		if _, err := pingWithin(ctx, s, web, db.address, "3"); err != nil {
-			break
-		}
-	}
-	tell("a policy", "A MultiNetworkPolicy isolates db: web can no longer reach it.", "trace db;  rm %s", relative(filepath.Join(s.Objects, policyFile)))
+	tell("QEMU has booted Linux in the VM named vm. This guest got %s from the DHCP server.", vm.address)
+	tell("Its OVN port is restricted to that address. The guest answered a ping from the physical network.")
+	suggest("site ping -c 3 %s; trace vm", vm.address)
+	return nil
+}
 
-	before, began := web.address, time.Now()
+// showPolicy isolates the pod db.
+func showPolicy(ctx context.Context, s *site.Site, web, db attached) error {
+	heading("3. A network policy isolates a pod")
+	path := filepath.Join(s.Objects, policyFile)
+	if err := os.WriteFile(path, []byte(policy), 0o644); err != nil {
+		return err
+	}
+	err := poll.Wait(ctx, func() error {
+		if _, err := ping(s.Lab.InNetns(ctx, web.name, "ping", "-c", "1", "-w", "2", db.address)); err == nil {
+			return errors.New("web still reaches db in spite of the policy")
+		}
+		if _, err := ping(s.Lab.InPhys(ctx, "ping", "-c", "1", "-w", "1", db.address)); err == nil {
+			return errors.New("the physical network still reaches db in spite of the policy")
+		}
+		return nil
+	})
+	// A ping also fails if the context has ended.
+	if err := cmp.Or(err, ctx.Err()); err != nil {
+		return err
+	}
+	tell("The demo added a MultiNetworkPolicy. Now db answers no ping from web or from the physical network.")
+	suggest("trace db; rm %s; site ping -c 3 %s", relative(path), db.address)
+	return nil
+}
+
+// showAddressChange reserves another address for the pod web. From then on, web renews its lease at the usual time.
+func showAddressChange(ctx context.Context, s *site.Site, f folder, web attached) error {
+	heading("4. The DHCP server changes a pod's address")
+	before := web.address
 	web.address = s.Lab.Phys.Host(77).String()
-	if err := dhcp.give(ctx, s.Lab, web.mac(), web.address); err != nil {
+	if err := os.WriteFile(f.hosts(), []byte(web.mac()+","+web.address+"\n"), 0o644); err != nil {
+		return err
+	}
+	began := time.Now()
+	if err := s.Lab.DHCP.Reload(); err != nil {
 		return err
 	}
 	if _, err := pinned(ctx, s, web, "port_security"); err != nil {
 		return fmt.Errorf("port of web after its address has changed: %w", err)
 	}
-	tell("an address", fmt.Sprintf("The DHCP server gave web %s instead of %s. The pod and OVN were updated %v later.", web.address, before, time.Since(began).Round(time.Second/10)),
-		"pod web ip addr show net1;  trace web")
-	return ctx.Err()
+	if err := awaitReachable(ctx, s, web); err != nil {
+		return err
+	}
+	tell("The demo reserved %s for web, which had %s and renewed its lease every 3 seconds.", web.address, before)
+	tell("After %.1f seconds, the pod and its port had the new address, and the physical network reached it.", time.Since(began).Seconds())
+	suggest("pod web ip addr show net1; trace web")
+	return nil
 }

@@ -26,9 +26,11 @@ func (f folder) log() string { return filepath.Join(string(f), "log") }
 // control is the socket of serveControl.
 func (f folder) control() string { return filepath.Join(f.run(), "demo.sock") }
 
-// hosts and options are the files that dnsmasq reads.
-func (f folder) hosts() string   { return filepath.Join(string(f), "hosts") }
-func (f folder) options() string { return filepath.Join(string(f), "options") }
+// siteNetns is a link to the network namespace of the physical network. It is valid among the lab's processes.
+func (f folder) siteNetns() string { return filepath.Join(f.run(), "site.netns") }
+
+// hosts is the file of the DHCP server's reservations.
+func (f folder) hosts() string { return filepath.Join(string(f), "hosts") }
 
 // process returns the pid of the running demo; 0 if there is none. The pid file also has the
 // process's start time, since another process may have the pid by now.

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Command demo runs a site that stays up: a two-node lab with a DHCP server, the
-// product's daemons, two pods and a virtual machine.
+// product's daemons, two pods and three virtual machines.
 package main
 
 import (

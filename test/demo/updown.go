@@ -18,6 +18,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 )
 
@@ -103,10 +104,15 @@ export OVN_SB_DB='unix:%[1]s/central/ovnsb_db.sock'
 lab() { nsenter --target %[2]d --mount --pid --net -- "$@"; }
 node() { _node=$1; shift; lab nsenter --target "$(cat '%[1]s'/"$_node"/ovs-vswitchd.pid)" --mount --net -- "$@"; }
 # "site COMMAND" runs a command on the physical network's gateway.
-site() { lab nsenter --target "$(cat '%[1]s'/phys/dnsmasq.pid)" --net -- "$@"; }
+site() { lab nsenter --net='%[5]s' -- "$@"; }
 pod() {
 	_pod=$(lab ip netns list | awk '{print $1}' | grep -e "-$1\$") || { echo "no pod $1 in the lab" >&2; return 1; }
 	shift; lab ip netns exec "$_pod" "$@"
+}
+# "guest NAME COMMAND" runs a command in the guest of vm2 or vm3.
+guest() {
+	case $1 in vm2 | vm3) _vm=$1 ;; *) echo "guest takes vm2 or vm3, and a command" >&2; return 1 ;; esac
+	shift; pod "%[6]s" "$@"
 }
 trace() {
 	[ -f '%[1]s'/objects/pod.default."$1".json ] || { echo "no pod $1 in the lab" >&2; return 1; }
@@ -117,16 +123,15 @@ status() { lab '%[3]s'/ovn-dhcp-ipam status --objects '%[1]s'/objects "$@"; }
 # These take stop, start or restart.
 dhcp() { '%[3]s'/demo dhcp '%[4]s' "$*"; }
 vm() { '%[3]s'/demo vm '%[4]s' "$*"; }
-`, run, pid, bin, f)
+`, run, pid, bin, f, f.siteNetns(), lab.GuestNetns("$_vm", kubevirt.HashedInterface("nic1")))
 	if err := os.WriteFile(f.env(), []byte(env), 0o644); err != nil {
 		return err
 	}
 	fmt.Printf(`
-The lab stays up until "make demo-down". To look around:
-  . %s
-  status; trace web; dhcp restart; vm restart
-  ovn-nbctl show; ovn-sbctl show; node node1 ovs-vsctl show
-  ls %s   # the pods and the network, as files
+The demo keeps running until "make demo-down". To type the commands above, first load its settings:
+   . %s
+Then "status" lists all addresses, and "ovn-nbctl show" lists OVN's switches and ports.
+The demo has no Kubernetes, so its pods, networks and policy are files in %s.
 `, relative(f.env()), relative(filepath.Join(run, "objects")))
 	return nil
 }
@@ -153,9 +158,9 @@ func down(f folder) error {
 		if err := end(pid); err != nil {
 			return err
 		}
-		fmt.Println("The demo's lab has ended.")
+		fmt.Println("The demo has ended.")
 	}
-	for _, path := range []string{f.run(), f.pid(), f.env(), f.log(), f.hosts(), f.options()} {
+	for _, path := range []string{f.run(), f.pid(), f.env(), f.log(), f.hosts()} {
 		if err := os.RemoveAll(path); err != nil {
 			return err
 		}
