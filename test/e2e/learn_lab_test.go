@@ -162,6 +162,50 @@ func TestStaticGuest(t *testing.T) {
 	w.waitForGuestReachable(g, again)
 }
 
+// TestAddressFromMACBinding follows a guest's address from its ARP to the southbound table MAC_Binding, and from there
+// through the controller to its port. The node daemon is stopped, so that it can't have reported the address.
+func TestAddressFromMACBinding(t *testing.T) {
+	testenv.Declare(t, testenv.MainJob)
+	t.Parallel()
+	w := newWorld(t, site.Options{})
+	w.lan = w.lanWith(map[string]any{"learn": podnet.LearnAll})
+	w.must(w.PutNetwork(w.lan))
+	v := w.newVM("vm1", 0)
+	g := w.addGuest(v)
+	w.waitForVMAddress(v, podnet.StateOpen, v.addr)
+	w.must(w.StopNode(0, syscall.SIGTERM))
+	w.must(w.StopController(0, syscall.SIGTERM))
+
+	chosen := w.hostPrefix(50)
+	silence := w.startStaticAddress(g, chosen)
+	w.eventually(func() string {
+		mac, err := w.Lab.Sbctl(t.Context(), "--bare", "--columns=mac", "find", "MAC_Binding",
+			"logical_port="+podnet.LearnerPortName("lan"), "ip="+chosen.Addr().String())
+		if err != nil || strings.TrimSpace(mac) != v.mac.String() {
+			return fmt.Sprintf("MAC_Binding has %q for %s, want %s: %v", mac, chosen.Addr(), v.mac, err)
+		}
+		return ""
+	})
+	silence()
+	if diff := w.vmAddressMismatch(v, podnet.StateOpen, v.addr); diff != "" {
+		t.Fatalf("the port has changed without the controller (-want +got):\n%s", diff)
+	}
+
+	w.must(w.StartController())
+	w.eventually(func() string {
+		if got, want := w.nbctl("lsp-get-port-security", v.port()), v.mac.String()+" "+chosen.Addr().String(); got != want {
+			return fmt.Sprintf("port security %q, want %q", got, want)
+		}
+		return ""
+	})
+	w.waitForGuestReachable(g, chosen)
+
+	w.must(w.StartNode(t.Context(), 0))
+	w.waitForVMAddress(v, podnet.StateBound, chosen)
+	w.waitForAddressGone(v.addr)
+	w.waitForGuestReachable(g, chosen)
+}
+
 // waitForAnnouncements waits until a restarted ovn-controller has announced a VM's address. If this OVN
 // announces no guests, it waits only for the flows.
 func (w *world) waitForAnnouncements(v *vm) {

@@ -230,7 +230,8 @@ func (w *answeringWorld) restartClient(meanwhile func()) {
 	}
 }
 
-// testOutage restarts all daemons and the guest while the site's server is down. The guest must get its address.
+// testOutage restarts all daemons and the guest while the site's server is down. The guest must get its address,
+// and be reachable from the physical network.
 func (w *answeringWorld) testOutage() {
 	w.must(w.Lab.DHCP.Stop())
 	w.must(w.guest.Stop(w.t.Context()))
@@ -239,6 +240,7 @@ func (w *answeringWorld) testOutage() {
 	w.must(w.StartNode(w.t.Context(), 1))
 	w.must(w.guest.Start(w.t.Context()))
 	w.waitForGuestEvent("bound")
+	w.waitForPing(physicalNetwork, w.vm.addr.Addr().String())
 }
 
 // testChangedLease has the server give out another DNS server, and then another address. OVN's answers must follow. The
