@@ -5,9 +5,57 @@ package main
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/internal/cli"
 )
+
+// rootHelp returns what --help prints under one of the program's names, and the commands that it lists, in their order.
+func rootHelp(t *testing.T, name string) (help string, commands []string) {
+	t.Helper()
+	help, err := printed(t, func() error { return cli.Run(t.Context(), name, []string{"--help"}, daemons()...) })
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, match := range regexp.MustCompile(`(?m)^  ([a-z][a-z-]*) +[A-Z]`).FindAllStringSubmatch(help, -1) {
+		commands = append(commands, match[1])
+	}
+	return help, commands
+}
+
+func TestHelpBeginsWithDaemons(t *testing.T) {
+	help, commands := rootHelp(t, cli.Program)
+	beforeDaemons, _, _ := strings.Cut(help, "\nDaemons")
+	if !strings.HasPrefix(help, "Run the daemons") || strings.Contains(beforeDaemons, "status") {
+		t.Errorf("the help doesn't begin with the daemons:\n%s", help)
+	}
+	for _, daemon := range daemons() {
+		if i := slices.Index(commands, daemon.Name()); i < 0 || i >= len(daemons()) {
+			t.Errorf("%s is not among the first commands of %q", daemon.Name(), commands)
+		}
+	}
+	if !slices.Contains(commands, "status") {
+		t.Errorf("status is not among the commands %q", commands)
+	}
+}
+
+// TestPluginHelpHasNoDaemons runs the daemons' program under the plugin's name, as a link to it does.
+func TestPluginHelpHasNoDaemons(t *testing.T) {
+	help, commands := rootHelp(t, cli.Plugin)
+	if !strings.HasPrefix(help, "Show the DHCP addresses") || !strings.Contains(help, "kubectl ovn-dhcp -n shop trace pod/web") {
+		t.Errorf("the help is not about the plugin:\n%s", help)
+	}
+	if strings.Contains(help, "Daemons") || !slices.Contains(commands, "status") {
+		t.Errorf("the help has a group of daemons, or lacks status:\n%s", help)
+	}
+	for _, daemon := range daemons() {
+		if slices.Contains(commands, daemon.Name()) {
+			t.Errorf("the plugin's help lists the daemon %s", daemon.Name())
+		}
+	}
+}
 
 func TestHelpHasTwoDashes(t *testing.T) {
 	oneDash := regexp.MustCompile(`(?m)(^|\s)-[a-z][a-z-]+`)

@@ -32,7 +32,7 @@ func daemons() []*cobra.Command {
 		daemon("dhcp", "Run a daemon for the CNI dhcp plugin, for networks of other plugins", runDHCP),
 		daemon("controller", "Run the controller, which syncs OVN's northbound database with the pods", runController),
 		daemon("services", "Run the writer of EndpointSlices, for Services on DHCP networks", runServices),
-		daemon("crd", "Install the CRD of NetworkGrant, for controllers that may not", runCRD),
+		daemon("crd", "Install the CRD of NetworkGrant, where the controllers lack the right to do so", runCRD),
 		daemon("install", "Install the CNI plugin on this node", runInstall),
 		daemon("standalone", "Run the node daemon and the controller without Kubernetes", runStandalone),
 	}

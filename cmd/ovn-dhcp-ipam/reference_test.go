@@ -69,8 +69,8 @@ You can write a flag with one dash or two. An invalid value is rejected with an 
 func cliPage(t *testing.T) string {
 	var page strings.Builder
 	page.WriteString(withBackticks(cliIntroduction))
-	writeUserCommands(t, &page)
 	writeDaemons(t, &page)
+	writeUserCommands(t, &page)
 	return page.String()
 }
 

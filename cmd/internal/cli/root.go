@@ -78,21 +78,6 @@ func newRoot(plugin bool, daemons []*cobra.Command) *cobra.Command {
 		root = newPlugin(source)
 	}
 	program := root.DisplayName()
-	root.Example = examples(program, `
-# Check the whole cluster
-$ health
-
-# List the pods of all namespaces with their addresses
-$ status -A
-
-# Find out why a pod has no address
-$ -n shop trace pod/web
-
-# Check a network on every node
-$ trace network shop/lan
-
-# Check a cluster before you install
-$ preflight`)
 	root.Args = rejectUnknownCommand
 	root.SuggestionsMinimumDistance = 2
 	root.SilenceErrors = true
@@ -108,6 +93,9 @@ $ preflight`)
 	root.AddCommand(newCapture(program, source))
 	root.AddCommand(newAudit(program, source), newAdopted(program, source), newRelease(program, source), newConvertRanges(program, source))
 	root.AddCommand(newBundle(program, source))
+	if !plugin {
+		groupCommands(root, daemons)
+	}
 	for _, cmd := range append([]*cobra.Command{newAsk(), newDump()}, daemons...) {
 		cmd.Hidden = plugin
 		root.AddCommand(cmd)
@@ -116,10 +104,26 @@ $ preflight`)
 	return root
 }
 
+// groupCommands makes the help list the daemons first, and then the commands that root has so far.
+func groupCommands(root *cobra.Command, daemons []*cobra.Command) {
+	forDaemons := &cobra.Group{ID: "daemons", Title: "Daemons, and commands that install them:"}
+	forUsers := &cobra.Group{ID: "users", Title: fmt.Sprintf("Commands for users, also available as %q:", pluginCommand+" COMMAND")}
+	root.AddGroup(forDaemons, forUsers)
+	for _, cmd := range daemons {
+		cmd.GroupID = forDaemons.ID
+	}
+	for _, cmd := range root.Commands() {
+		cmd.GroupID = forUsers.ID
+	}
+}
+
 func newProgram() *cobra.Command {
 	return &cobra.Command{
-		Use:  Program,
-		Long: "Give pods and virtual machines on OVN localnet and layer2 networks addresses from your site's DHCP server.",
+		Use: Program,
+		Long: `Run the daemons that give pods and virtual machines on OVN networks addresses from your site's DHCP server.
+Each node needs "node", and each OVN northbound database needs "controller".
+
+The flags at the end apply to the commands for users. For a daemon's flags, see "` + Program + ` DAEMON --help".`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return errors.Join(cmd.Usage(), errors.New("no command given"))
 		},
@@ -133,6 +137,21 @@ func newPlugin(source *sourceFlags) *cobra.Command {
 	root.Annotations = map[string]string{cobra.CommandDisplayNameAnnotation: pluginCommand}
 	root.Long = `Show the DHCP addresses of pods and virtual machines on OVN localnet and layer2 networks, and trace
 why an address is missing. If you don't specify a command, the plugin runs status.`
+	root.Example = examples(pluginCommand, `
+# Check the whole cluster
+$ health
+
+# List the pods of all namespaces with their addresses
+$ status -A
+
+# Find out why a pod has no address
+$ -n shop trace pod/web
+
+# Check a network on every node
+$ trace network shop/lan
+
+# Check a cluster before you install
+$ preflight`)
 	root.ValidArgsFunction = nil
 	root.CompletionOptions.DisableDefaultCmd = true // kubectl's own script completes plugins
 	return root

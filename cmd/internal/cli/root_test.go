@@ -106,8 +106,8 @@ func TestCommandLines(t *testing.T) {
 	for _, test := range []struct{ line, out, err string }{
 		{"--version", "ovn-dhcp-ipam ", ""},
 		{"version --client", "ovn-dhcp-ipam ", ""},
-		{"-h", " -n shop trace pod/web", ""},
-		{"help", " -n shop trace pod/web", ""},
+		{"-h", "  trace  ", ""},
+		{"help", "  trace  ", ""},
 		{"status -help", "use trace", ""},
 		{"-n shop trace pod/web DIR SOCKETS", "pod shop/web,", "failed at"},
 		{"-n shop trace web DIR SOCKETS", "pod shop/web,", "failed at"},
