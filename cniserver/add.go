@@ -4,6 +4,7 @@
 package cniserver
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -39,7 +40,7 @@ func (s *Server) handleAdd(ctx context.Context, c cniCall, deliver func(json.Raw
 
 // add is handleAdd for a call of the runtime, or for a tagged VLAN.
 func (s *Server) add(ctx context.Context, c cniCall, config nadconfig.Config, deliver func(json.RawMessage) error) error {
-	callNotesOf(ctx).network = config.Conf.NADName
+	defer func() { callNotesOf(ctx).network = cmp.Or(callNotesOf(ctx).network, config.Conf.NADName) }() // The preparation may fill it in.
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.AddTimeout)
 	defer cancel()
 	unlock, err := s.attachments.Lock(ctx, c.key(), func(error) { cancel() })

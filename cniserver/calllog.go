@@ -12,6 +12,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cniresult"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // callNotes collects what a CNI call's line in the log says about its work. Each VLAN of a trunk has its own.
@@ -39,6 +40,7 @@ func callNotesOf(ctx context.Context) *callNotes {
 }
 
 func (n *callNotes) setAttachment(a state.Attachment, lease dhcp.Lease) {
+	n.network = podnet.NADName(a.NADKey)
 	n.mac = a.MAC
 	n.addresses = cniresult.Addresses(a, lease)
 }

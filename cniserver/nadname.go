@@ -4,7 +4,9 @@
 package cniserver
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -17,6 +19,72 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
+// completeNADName finds the NAD of an ADD whose configuration has no netAttachDefName, and puts its name into config.
+//
+// The element that fits the interface directly takes precedence. If Multus has shifted the positions, and the pod selects several
+// NADs of one network, that can be the wrong one. But then the call for the last of them fails, so the pod never starts with
+// its NADs mixed up.
+func (p *addPreparer) completeNADName(ctx context.Context, pod *corev1.Pod, c cniCall, config nadconfig.Config) error {
+	selections := selection.Parse(pod.Annotations, pod.Namespace)
+	direct, earlier := selections.Candidates(c.ifname)
+	if err := p.checkNADCanBeFound(direct); err != nil {
+		return invalidRequest(pod, err)
+	}
+	found, err := p.elementsWithNetwork(ctx, direct, config.Conf.Name)
+	isShifted := err == nil && len(found) == 0
+	if isShifted {
+		found, err = p.elementsWithNetwork(ctx, earlier, config.Conf.Name)
+	}
+	switch {
+	case err != nil:
+		return fmt.Errorf("the configuration has no netAttachDefName, so its NAD must be looked up: %w", err)
+	case len(found) == 0 && selections.Err() != nil:
+		return invalidRequest(pod, selection.Blame(selections.Err()))
+	case len(found) > 1:
+		// Remedy: Set `interface` in these elements of the pod's network selection, or `netAttachDefName` in their NADs.
+		return invalidRequest(pod, fmt.Errorf(`netAttachDefName: Required value: the pod selects the network %s several times, and interface %q could belong to any of these elements; set the field "interface" in each of them`,
+			config.Conf.Name, c.ifname))
+	// If the element has an interface already, one of the two is for a default network with the same configuration.
+	case len(found) == 0 || isShifted && p.attachments.FreeNADKey(c.containerID, c.ifname, found[0].NADKey) != found[0].NADKey:
+		// Remedy: Set `netAttachDefName` in a configuration that Multus or the runtime attaches without the pod's selection,
+		// such as one of Multus' `defaultNetworks`.
+		return invalidRequest(pod, fmt.Errorf("netAttachDefName: Required value: the pod selects no NetworkAttachmentDefinition with the network %s for interface %q",
+			config.Conf.Name, c.ifname))
+	}
+	config.SetNADName(found[0].Namespace + "/" + found[0].Name)
+	return nil
+}
+
+// checkNADCanBeFound returns an error if there is no way to read the NADs of the elements that fit an interface directly.
+func (p *addPreparer) checkNADCanBeFound(direct []selection.Element) error {
+	if p.cfg.GetNAD == nil {
+		return errors.New("netAttachDefName: Required value: this node's daemon can't read NetworkAttachmentDefinitions")
+	}
+	if len(direct) > 0 && direct[0].Namespace == "" { // Multus takes it from its own configuration, which we can't see.
+		// Remedy: Write the NAD's namespace into that annotation, or set `netAttachDefName` in the NAD.
+		return selection.Blame(fmt.Errorf("netAttachDefName: Required value: annotation %s doesn't say in which namespace %q is",
+			selection.DefaultNetworkAnnotation, direct[0].Name))
+	}
+	return nil
+}
+
+// elementsWithNetwork returns the elements whose NADs define a network for this plugin, and have no netAttachDefName.
+func (p *addPreparer) elementsWithNetwork(ctx context.Context, elements []selection.Element, network string) ([]selection.Element, error) {
+	var found []selection.Element
+	for _, e := range elements {
+		stored, err := p.readStoredConfig(ctx, e.Namespace+"/"+e.Name)
+		if err != nil {
+			return nil, err
+		}
+		hasNADName := stored.Conf != nil && stored.Conf.NADName != ""
+		// Multus gives a configuration without a name that of its NAD. The controller then reports the missing field.
+		if stored.Ours && !hasNADName && cmp.Or(stored.Declared.Network, e.Name) == network {
+			found = append(found, e)
+		}
+	}
+	return found, nil
+}
+
 // checkNADName returns a mistake if an ADD's configuration doesn't come from the NAD that it names. The controller would put
 // the port on the network of the named NAD, with that one's policies. err is for a failure to find out.
 func (p *addPreparer) checkNADName(ctx context.Context, pod *corev1.Pod, ifname string, conf *podnet.NetConf) (mistake, err error) {
@@ -25,9 +93,9 @@ func (p *addPreparer) checkNADName(ctx context.Context, pod *corev1.Pod, ifname 
 		return mistake, nil
 	}
 	for _, nad := range suspects {
-		stored, err := p.readStoredConf(ctx, nad)
-		switch {
-		case err != nil:
+		config, err := p.readStoredConfig(ctx, nad)
+		switch stored := config.Conf; {
+		case err != nil && !apierrors.IsForbidden(err):
 			return nil, err
 		case stored == nil:
 			continue
@@ -42,17 +110,17 @@ func (p *addPreparer) checkNADName(ctx context.Context, pod *corev1.Pod, ifname 
 	return nil, nil
 }
 
-// readStoredConf returns the configuration in the NAD "namespace/name", whichever NAD that names. It returns nil if there is no
-// valid one for this plugin, or if the daemon may not read NADs.
-func (p *addPreparer) readStoredConf(ctx context.Context, key string) (*podnet.NetConf, error) {
+// readStoredConfig returns the configuration in the NAD "namespace/name", whichever NAD that names. It is the zero value if the
+// NAD doesn't exist.
+func (p *addPreparer) readStoredConfig(ctx context.Context, key string) (nadconfig.Config, error) {
 	namespace, name, _ := strings.Cut(key, "/")
 	nad, err := p.cfg.GetNAD(ctx, namespace, name)
-	if apierrors.IsNotFound(err) || apierrors.IsForbidden(err) {
-		return nil, nil
+	if apierrors.IsNotFound(err) {
+		return nadconfig.Config{}, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read NetworkAttachmentDefinition %s: %w", key, err)
+		return nadconfig.Config{}, fmt.Errorf("read NetworkAttachmentDefinition %s: %w", key, err)
 	}
 	text, _, _ := unstructured.NestedString(nad.Object, "spec", "config")
-	return nadconfig.Read("", text, p.cfg.PluginType).Conf, nil
+	return nadconfig.Read("", text, p.cfg.PluginType), nil
 }

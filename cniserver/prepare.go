@@ -86,7 +86,11 @@ func (p *addPreparer) readInput(ctx context.Context, c cniCall, config nadconfig
 	if err != nil {
 		return in, err
 	}
-	in.wrongNADName, err = p.checkNADName(ctx, in.pod, c.ifname, config.Conf)
+	if config.Conf.NADName == "" {
+		err = p.completeNADName(ctx, in.pod, c, config)
+	} else {
+		in.wrongNADName, err = p.checkNADName(ctx, in.pod, c.ifname, config.Conf)
+	}
 	if err != nil {
 		return in, err
 	}

@@ -120,7 +120,8 @@ type Config struct {
 	// FollowNodes calls changed for each Node, then synced, and then changed for each change until ctx ends. node is nil if it
 	// was deleted. Only audit mode needs it, and no port enters that mode if it is nil.
 	FollowNodes func(ctx context.Context, changed func(name string, node *corev1.Node), synced func()) error
-	// GetNAD reads a NetworkAttachmentDefinition, and returns the API server's errors. If it is nil, no VM can have a trunk.
+	// GetNAD reads a NetworkAttachmentDefinition, and returns the API server's errors. If it is nil, no VM can have a trunk,
+	// and each configuration needs netAttachDefName.
 	GetNAD func(ctx context.Context, namespace, name string) (*unstructured.Unstructured, error)
 	// TrunkNamespaces are the namespaces whose NADs a VM's trunk may name besides those of its own. "*" stands for all.
 	TrunkNamespaces []string

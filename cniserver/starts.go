@@ -4,6 +4,7 @@
 package cniserver
 
 import (
+	"cmp"
 	"errors"
 	"time"
 
@@ -33,8 +34,8 @@ type noBridgeError struct{ error }
 
 func (e *noBridgeError) Unwrap() error { return e.error }
 
-// recordStart notes the outcome of the runtime's ADD.
-func (s *Server) recordStart(c cniCall, began time.Time, result error) {
+// recordStart notes the outcome of the runtime's ADD. nad is empty if the ADD has failed before it knew its NAD.
+func (s *Server) recordStart(c cniCall, nad string, began time.Time, result error) {
 	pod, uid, err := c.podName()
 	if err != nil {
 		return
@@ -52,7 +53,7 @@ func (s *Server) recordStart(c cniCall, began time.Time, result error) {
 	}
 	subject := finding.Subject{Kind: finding.Workload, Namespace: pod.Namespace, Name: pod.Name, Node: s.cfg.NodeName}
 	if conf := s.failedNetwork(c, result); conf != nil {
-		subject.Network = conf.NADName
+		subject.Network = cmp.Or(conf.NADName, nad)
 		subject.Segment = bynetwork.SegmentName(state.SegmentOf(conf.Link()))
 	}
 	add := starts.Add{Subject: subject, UID: uid, IfName: c.ifname, Began: began, IgnoredBy: leases.IgnoringServer(result)}

@@ -28,7 +28,7 @@ func TestFailedStartOfTrunk(t *testing.T) {
 		cnierr.WithCode(types.ErrInvalidNetworkConfig, errors.New("not granted")):                true,
 		cnierr.Taken(errors.New("in use")):                                                       true,
 	} {
-		s.recordStart(call, time.Now(), fmt.Errorf("attach: %w", &vlanError{cause, conf}))
+		s.recordStart(call, "shop/lan", time.Now(), fmt.Errorf("attach: %w", &vlanError{cause, conf}))
 		got := s.starts.List()[0]
 		if got.Subject.Network != "shop/dmz" || got.Subject.Segment != "physnet VLAN 20" || got.InvalidRequest != isInvalid {
 			t.Errorf("%v: got %+v", cause, got)

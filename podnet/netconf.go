@@ -45,7 +45,8 @@ const maxVLAN = 4094
 type NetConf struct {
 	types.NetConf
 
-	// NADName is the "namespace/name" of the NAD that contains this configuration.
+	// NADName is the "namespace/name" of the NAD that contains this configuration. It is empty if the configuration
+	// leaves it out.
 	NADName  string `json:"netAttachDefName"`
 	Topology string `json:"topology"`
 	Role     string `json:"role,omitempty"`
@@ -191,6 +192,7 @@ const whyNoSubnets = "must be empty with ipam.type dhcp: addresses come from the
 
 func (c *NetConf) validate() field.ErrorList {
 	namespace, nad, _ := strings.Cut(c.NADName, "/")
+	isQualified := namespace != "" && nad != "" && !strings.Contains(nad, "/")
 	errs := c.validateTopology()
 	for _, f := range []struct {
 		name  string
@@ -198,7 +200,7 @@ func (c *NetConf) validate() field.ErrorList {
 		valid bool
 		why   string
 	}{
-		{"netAttachDefName", c.NADName, namespace != "" && nad != "" && !strings.Contains(nad, "/"), "must be namespace/name of the NetworkAttachmentDefinition"},
+		{"netAttachDefName", c.NADName, c.NADName == "" || isQualified, "must be namespace/name of the NetworkAttachmentDefinition, or left out"},
 		{"role", c.Role, c.Role == "" || c.Role == RoleSecondary, "ipam.type dhcp is for role secondary only"},
 		{"ipam.type", c.DHCP.Type, c.DHCP.Type == IPAMTypeDHCP, "this plugin serves ipam.type dhcp only"},
 		{"excludeSubnets", c.ExcludeSubnets, c.ExcludeSubnets == "", whyNoSubnets},

@@ -6,5 +6,5 @@ metadata:
   namespace: default
 spec:
   config: |
-    {"cniVersion": "1.0.0", "name": "lan", "type": "ovn-dhcp", "netAttachDefName": "default/lan",
+    {"cniVersion": "1.0.0", "name": "lan", "type": "ovn-dhcp",
      "topology": "localnet", "role": "secondary", "physicalNetworkName": "physnet", "ipam": {"type": "dhcp"}}

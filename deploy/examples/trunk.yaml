@@ -5,7 +5,7 @@ kind: NetworkAttachmentDefinition
 metadata: {name: dmz, namespace: default}
 spec:
   config: |
-    {"cniVersion": "1.0.0", "name": "dmz", "type": "ovn-dhcp", "netAttachDefName": "default/dmz",
+    {"cniVersion": "1.0.0", "name": "dmz", "type": "ovn-dhcp",
      "topology": "localnet", "physicalNetworkName": "physnet", "vlanID": 200, "ipam": {"type": "dhcp"}}
 ---
 apiVersion: kubevirt.io/v1

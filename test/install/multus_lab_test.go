@@ -69,4 +69,32 @@ func TestMultusDefaultNetworks(t *testing.T) {
 			t.Errorf("ADD of a pod that selects %q: got the error %v, want %q", selection, err, want)
 		}
 	}
+
+	// Without netAttachDefName, the node finds the NADs although the default network shifts their positions.
+	for _, name := range []string{"left", "right"} {
+		network := s.LAN()
+		network.Name = name
+		network.Config["netAttachDefName"] = nil
+		must(t, s.PutNetwork(network))
+	}
+	for name, selection := range map[string]string{"shifted": "right", "mixed": "lan, right", "both": "left@lan1, right@lan2"} {
+		must(t, add(name, selection))
+		pod, err := s.GetPod("default", name)
+		must(t, err)
+		if e, _, _ := podnet.EntryIn(pod.Annotations[s.Annotation()], "default/right"); !e.Leased().IsValid() {
+			t.Errorf("a pod that selects %q has no address on default/right: %s", selection, pod.Annotations[s.Annotation()])
+		}
+	}
+	const required = "netAttachDefName: Required value"
+	if err := add("ambiguous", "left, right"); err == nil || !strings.Contains(err.Error(), required) {
+		t.Errorf("ADD of a pod that selects two NADs of one network: got the error %v, want %q", err, required)
+	}
+	multus, err = api.NewMultus(s.Lab.Nodes[0], kubeconfig, bin)
+	must(t, err)
+	must(t, multus.SetDefaultNetworks("default", "left"))
+	for name, selection := range map[string]string{"unselected": "", "twin": "right"} {
+		if err := add(name, selection); err == nil || !strings.Contains(err.Error(), required) {
+			t.Errorf("ADD of a pod that selects %q, with a default network that lacks the field: got the error %v, want %q", selection, err, required)
+		}
+	}
 }

@@ -42,7 +42,7 @@ func nadObject(namespace, name, config string) *unstructured.Unstructured {
 type Network struct {
 	Namespace, Name string
 	// Config has the fields of its CNI configuration. Conf adds cniVersion, type and
-	// netAttachDefName if they are missing.
+	// netAttachDefName if they are missing. It leaves out a field whose value is nil.
 	Config map[string]any
 }
 
@@ -51,6 +51,9 @@ func (n Network) Conf() []byte {
 	conf := map[string]any{"cniVersion": "1.0.0", "type": "ovn-k8s-cni-overlay", "netAttachDefName": n.Namespace + "/" + n.Name}
 	for k, v := range n.Config {
 		conf[k] = v
+		if v == nil {
+			delete(conf, k)
+		}
 	}
 	data, err := json.Marshal(conf)
 	if err != nil {

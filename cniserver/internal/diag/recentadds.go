@@ -40,7 +40,8 @@ type RecentAdds struct {
 // recentAdd is the last ADD for an interface of a pod.
 type recentAdd struct {
 	namespace, pod, ifname string
-	nad                    string // namespace/name
+	// nad is "namespace/name". It is empty if the ADD has failed before it knew its NAD, and may then concern any of the pod's.
+	nad string
 	// nadKey is set by the first step, so it stays empty for an ADD that failed during its preparation.
 	nadKey string
 	evidence.Add
@@ -49,7 +50,7 @@ type recentAdd struct {
 // matchesQuestion reports whether the ADD was for the attachment that the trace command asks about. A pod can have
 // several on one NAD.
 func (add recentAdd) matchesQuestion(q evidence.Question) bool {
-	if add.namespace != q.Namespace || add.pod != q.Pod || add.nad != podnet.NADName(q.NADKey) {
+	if add.namespace != q.Namespace || add.pod != q.Pod || add.nad != "" && add.nad != podnet.NADName(q.NADKey) {
 		return false
 	}
 	if q.Interface != "" {

@@ -55,8 +55,8 @@ type Config struct {
 	Legacy *podnet.NetConf
 }
 
-// Read reads the spec.config of the NAD "namespace/name". An empty name stands for the NAD that the configuration
-// names. daemonType is the daemons' plugin type, or "" for that of any installation.
+// Read reads the spec.config of the NAD "namespace/name". With an empty name, Conf.NADName is only what the
+// configuration says, which may be nothing. daemonType is the daemons' plugin type, or "" for that of any installation.
 func Read(name, config, daemonType string) Config {
 	c := Config{Declared: readDeclaredNetwork(config)}
 	pluginType := writtenType(config, c.Declared, daemonType)
@@ -105,7 +105,8 @@ func parsePlugin(name string, plugin jsonobject.Object, pluginType string) (*pod
 	return parseNetConf(name, plugin.Encode(), pluginType)
 }
 
-// parseNetConf is podnet.ParseNetConf, but also checks the plugin type and, unless name is empty, the NAD's name.
+// parseNetConf is podnet.ParseNetConf, but also checks the plugin type. Unless name is empty, it checks the NAD's name or
+// fills it in.
 func parseNetConf(name string, plugin json.RawMessage, pluginType string) (*podnet.NetConf, error) {
 	conf, err := podnet.ParseNetConf(plugin)
 	if err != nil {
@@ -115,10 +116,20 @@ func parseNetConf(name string, plugin json.RawMessage, pluginType string) (*podn
 		// Remedy: Make the NAD's `type` match the node daemon's `--plugin-type`.
 		return nil, fmt.Errorf("network configuration: type: Invalid value: %q: this node serves type %q", conf.Type, pluginType)
 	}
+	conf.NADName = cmp.Or(conf.NADName, name)
 	if name != "" && conf.NADName != name {
-		return nil, fmt.Errorf("network configuration: netAttachDefName: Invalid value: %q: must be the name of this NetworkAttachmentDefinition, %s", conf.NADName, name)
+		return nil, fmt.Errorf("network configuration: netAttachDefName: Invalid value: %q: must be the name of this NetworkAttachmentDefinition, %s, or left out", conf.NADName, name)
 	}
 	return conf, nil
+}
+
+// SetNADName completes the configuration of a CNI call that has no netAttachDefName.
+func (c Config) SetNADName(name string) {
+	for _, conf := range []*podnet.NetConf{c.Conf, c.Meant, c.Legacy} {
+		if conf != nil {
+			conf.NADName = name
+		}
+	}
 }
 
 // Refusal returns why new attachments are rejected, or nil if they are not. It reports mistakes in keys first,

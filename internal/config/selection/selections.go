@@ -67,6 +67,9 @@ func parseElements(annotation, namespace string, isDefault bool) ([]Element, err
 	return elements, nil
 }
 
+// Err returns why the annotation of the secondary networks is invalid, or nil.
+func (s Selections) Err() error { return s.err }
+
 // Elements returns all elements: that of the default network first, and then the others.
 func (s Selections) Elements() []Element { return slices.Concat(s.defaults, s.secondary) }
 
