@@ -1,0 +1,42 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build lab
+
+package v1
+
+import (
+	"strings"
+	"testing"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
+)
+
+// TestOKEPValidationRules checks the three rules of OKEP-6224 for ipam.mode DHCP.
+func TestOKEPValidationRules(t *testing.T) {
+	server := kube.New(t, kube.Options{})
+	if err := server.InstallCRDs(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	const localnet = `"topology": "Localnet", "localnet": {"ipam": {"mode": "DHCP"}, "physicalNetworkName": "physnet", `
+	const layer2 = `"topology": "Layer2", "layer2": {"ipam": {"mode": "DHCP"}, `
+	for network, refusal := range map[string]string{
+		localnet + `"role": "Secondary"}`:                              "",
+		localnet + `"role": "Primary"}`:                                `role: Unsupported value: "Primary"`,
+		localnet + `"role": "Secondary", "subnets": ["192.0.2.0/24"]}`: "subnets is required when ipam.mode is Enabled or unset, and forbidden otherwise",
+		layer2 + `"role": "Secondary"}`:                                "ipam.mode DHCP is for topology Localnet only",
+	} {
+		object := &unstructured.Unstructured{}
+		err := object.UnmarshalJSON([]byte(`{"apiVersion": "k8s.ovn.org/v1", "kind": "ClusterUserDefinedNetwork", "metadata": {"name": "lan"},
+			"spec": {"namespaceSelector": {}, "network": {` + network + `}}}`))
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = verdict{object: object}.send(t.Context(), server.Dynamic)
+		if (err == nil) != (refusal == "") || err != nil && !strings.Contains(err.Error(), refusal) {
+			t.Errorf("%s: got %v, want %q", network, err, refusal)
+		}
+	}
+}
