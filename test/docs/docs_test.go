@@ -1,7 +1,8 @@
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package docs checks the links of the manual as GitHub shows it. "make docs" checks those of the site.
+// Package docs checks the links of the manual as GitHub shows it, and the names of tests in all pages. "make docs" checks
+// the links of the site.
 package docs
 
 import (
@@ -176,19 +177,35 @@ func anchors(page string) (all []string) {
 	return all
 }
 
-// sourceFiles returns the checkout's code, scripts and manifests, without tests and without what make has written.
+// sourceFiles returns the checkout's code, scripts and manifests, without tests.
 func sourceFiles(t *testing.T) (files []string) {
 	t.Helper()
-	skipped := []string{".git", ".lab", ".cluster", "bin", "docs", "testdata"}
 	extensions := []string{".go", ".sh", ".yaml", ".yml", ".json", ".tpl", ".txt"}
-	err := fs.WalkDir(checkout, ".", func(file string, entry fs.DirEntry, err error) error {
+	for _, file := range allFiles(t, checkout, "docs", "testdata") {
+		if file == "Makefile" || slices.Contains(extensions, path.Ext(file)) && !strings.HasSuffix(file, "_test.go") {
+			files = append(files, file)
+		}
+	}
+	return files
+}
+
+func filesWithSuffix(t *testing.T, root fs.FS, suffix string) []string {
+	t.Helper()
+	return slices.DeleteFunc(allFiles(t, root), func(file string) bool { return !strings.HasSuffix(file, suffix) })
+}
+
+// allFiles returns a checkout's files, without the folders of the given names and without what git and make have written.
+func allFiles(t *testing.T, root fs.FS, skipped ...string) (files []string) {
+	t.Helper()
+	skipped = append(skipped, ".git", ".lab", ".cluster", "bin")
+	err := fs.WalkDir(root, ".", func(file string, entry fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
 			return err
-		case entry.IsDir() && slices.Contains(skipped, entry.Name()):
-			return fs.SkipDir
-		case file == "Makefile", slices.Contains(extensions, path.Ext(file)) && !strings.HasSuffix(file, "_test.go"):
+		case !entry.IsDir():
 			files = append(files, file)
+		case slices.Contains(skipped, entry.Name()):
+			return fs.SkipDir
 		}
 		return nil
 	})
