@@ -4,8 +4,16 @@ SHELL := /bin/bash
 export GOTOOLCHAIN := auto
 export PATH := $(PATH):/usr/sbin:/sbin
 
+include test/container/container.mk
+# The rest of this file applies unless the targets run in a container, where another make reads it.
+ifeq ($(engine),)
+
 BIN := bin
-LAB := .lab
+# The demo and the cluster keep their files in the checkout. In a container they keep them in a volume, to which the checkout gets links.
+LAB_STATE ?= $(CURDIR)
+LAB := $(LAB_STATE)/.lab
+CLUSTER := $(LAB_STATE)/.cluster
+link = test "$(LAB_STATE)" = "$(CURDIR)" || ln -sfT "$(LAB_STATE)/$(1)" $(1)
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 ACTIONLINT := github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
 GOVULNCHECK := golang.org/x/vuln/cmd/govulncheck@v1.11.0
@@ -29,17 +37,24 @@ BUILD_IMAGE = GOFLAGS= go run -C deploy/image . $(if $(IMAGE),--name '$(IMAGE)')
 # took, at the end of a line, prints how long the line has taken: each has a shell of its own.
 took = && awk -v seconds=$$SECONDS '{ printf "== $(1) took %d seconds, and %d of processor time\n", seconds, ($$16 + $$17) / 100 }' /proc/$$$$/stat
 
-# The help shows these targets first. Each other one is under the last "##@" heading before it.
-FIRST_TARGETS := build demo test-unit test check
+# "make help" shows these targets. "make help-all" shows each target under the last "##@" heading before it.
+FIRST_TARGETS := demo shell demo-down test test-unit check build plugin push kustomization clean help-all
+DESCRIBE := awk -F ':.*\#\# ' '/^\#\#@ / { printf "%s%s\n", headings++ ? "\n" : "", substr($$0, 5) } \
+	/^[a-z0-9-]+:.*\#\# / { \
+		line = sprintf("  %-14s", $$1); count = split($$2, words, " "); \
+		for (i = 1; i <= count; i++) { \
+			if (length(line " " words[i]) > 79) { print line; line = sprintf("%16s", "") } \
+			line = line " " words[i] \
+		} \
+		print line \
+	}'
 
 .PHONY: help
 help:
-	@echo "Start here"
-	@for target in $(FIRST_TARGETS); do \
-		awk -F ':.*## ' -v target=$$target '$$1 == target { printf "  %-19s %s\n", $$1, $$2 }' $(MAKEFILE_LIST); \
-	done
-	@awk -F ':.*## ' '/^##@ / { printf "\n%s\n", substr($$0, 5) } \
-		/^[a-z0-9-]+:.*## / && !index(" $(FIRST_TARGETS) ", " " $$1 " ") { printf "  %-19s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@for target in $(FIRST_TARGETS); do grep "^$$target:" Makefile; done | $(DESCRIBE)
+	@echo
+	@echo "The demo and the tests run natively as root on Debian, and elsewhere in a"
+	@echo "privileged container. CONTAINER=podman, docker or none overrides that."
 
 ##@ Try it
 
@@ -54,20 +69,26 @@ plugin: ## build the kubectl plugin, "kubectl ovn-dhcp", and its completion into
 	exe=$$(go env GOEXE) && ln -f "$(BIN)/kubectl-ovn_dhcp$$exe" "$(BIN)/kubectl_complete-ovn_dhcp$$exe"
 
 .PHONY: demo
-demo: root packages-demo qemu ## start a two-node lab with pods and a virtual machine that stays up
+demo: root packages-demo qemu ## start a lab that stays up, with two nodes, pods and a VM
 	@echo "building the commands, which takes minutes the first time ..."
 	@$(STATIC) $(LESS_GC) go build -ldflags '-s -w' -o $(BIN)/lab/ ./cmd/ovn-... ./test/demo
-	@$(BIN)/lab/demo up "$(CURDIR)/$(LAB)" "$(CURDIR)/$(BIN)/lab"
+	@$(call link,.lab)
+	@$(BIN)/lab/demo up "$(LAB)" "$(CURDIR)/$(BIN)/lab"
+
+.PHONY: shell
+shell: ## open a shell with the commands of the demo
+	@unset MAKEFLAGS MAKELEVEL; set -a; for env in "$(LAB)/env" "$(CLUSTER)/env"; do test ! -f "$$env" || . "$$env"; done; bash || test -t 0
 
 .PHONY: demo-down
 demo-down: ## end what "make demo" started
-	@test ! -x $(BIN)/lab/demo || $(BIN)/lab/demo down "$(CURDIR)/$(LAB)" "$(CURDIR)/$(BIN)/lab"
+	@test ! -d "$(LAB)" || test ! -x $(BIN)/lab/demo || $(BIN)/lab/demo down "$(LAB)" "$(CURDIR)/$(BIN)/lab"
+	@test/container/container.sh down $@ .lab
 
-CLUSTER := $(CURDIR)/.cluster
 .PHONY: cluster
 cluster: override IMAGE =
 cluster: IMAGE_ARGS = --arch $(shell go env GOARCH)
 cluster: root packages tools build image ## start a Kubernetes cluster of two real nodes, with pods on a network, that stays up
+	@$(call link,.cluster)
 	@VLANS=yes test/cluster/cluster.sh up "$(CLUSTER)" $(BIN)/image/image.tar
 	@ln -s "$(CURDIR)/$(BIN)/ovn-dhcp-ipam" "$(CLUSTER)/bin/kubectl-ovn_dhcp"
 	@ln -s kubectl-ovn_dhcp "$(CLUSTER)/bin/kubectl_complete-ovn_dhcp"
@@ -82,7 +103,8 @@ cluster: root packages tools build image ## start a Kubernetes cluster of two re
 
 .PHONY: cluster-down
 cluster-down: ## end what "make cluster" started
-	@test/cluster/cluster.sh down "$(CLUSTER)"
+	@test ! -d "$(CLUSTER)" || test/cluster/cluster.sh down "$(CLUSTER)"
+	@test/container/container.sh down $@ .cluster
 
 ##@ Test on real nodes, and beside other projects
 
@@ -156,7 +178,7 @@ unexport RUN
 .PHONY: test check test-scenarios test-system test-long needs-kube needs-system
 needs-kube: root packages-lab ovn25 ovn26 kube-tools
 needs-system: needs-kube packages qemu tools
-test: root packages-test ## run all unit tests, and the main scenarios on the distribution's OVN and dnsmasq; needs root (PKG=./FOLDER, RUN=PATTERN)
+test: root packages-test ## run all unit tests, and the main scenarios on real OVN and dnsmasq (PKG=./FOLDER, RUN=PATTERN)
 test-scenarios: needs-kube ## run CI's second stage: the tests with real parts on the current OVN that check leaves out (PKG, RUN)
 test-system: needs-system $(if $(narrowed),,size) ## run CI's third stage: the race detector, older versions of OVN, upgrades, a cluster and emulators (PKG, RUN)
 test test-scenarios test-system:
@@ -334,6 +356,7 @@ generate: ## generate models/ from the schemas beside them, CRDs from the types 
 .PHONY: root
 root:
 	@test "$$(id -u)" = 0 || { echo "this needs root, to install packages and create network namespaces; of the tests, \"make test-unit\" needs none"; exit 1; }
+	@unshare --net --mount true 2>/dev/null || { echo "this needs to create network and mount namespaces, which root can't do here; a container has to be privileged"; exit 1; }
 
 # What the tests run beside the distribution's packages is kept outside of the
 # checkout: a newer OVN, an emulator and a kernel, and the programs of test/tools.
@@ -359,5 +382,15 @@ packages-demo packages-test packages-lab packages-race packages-docs packages-sh
 	@test/packages.sh $(@:packages-%=%)
 
 .PHONY: clean
-clean: demo-down cluster-down ## remove what the targets made
+clean: demo-down cluster-down ## end the demo and the cluster, and remove bin/
 	rm -rf $(BIN)
+
+.PHONY: clean-container
+clean-container: clean ## also remove the container's images, and the volume with its caches
+	@test/container/container.sh clean
+
+.PHONY: help-all
+help-all: ## list all targets
+	@$(DESCRIBE) Makefile
+
+endif

@@ -1,5 +1,5 @@
 name: make
-description: Runs a make target as root, with the caches of earlier runs, and uploads the logs of failed tests.
+description: Runs a make target in its container, with the caches of earlier runs, and uploads the logs of failed tests.
 inputs:
   target:
     description: The target.
@@ -13,8 +13,6 @@ inputs:
 runs:
   using: composite
   steps:
-  - uses: actions/setup-go@v5
-    with: {go-version-file: .go-version, cache: false}
   - uses: actions/cache@v4
     with:
       path: ${{ runner.temp }}/cache
@@ -26,24 +24,18 @@ runs:
     run: |
       sudo sysctl -w fs.inotify.max_user_instances=1024 net.core.netdev_max_backlog=16384 net.core.{r,w}mem_max=4194304 \
         net.ipv{4,6}.neigh.default.gc_thresh{2=131072,3=262144} net.core.devconf_inherit_init_net=2
-  # The hosted runners are Ubuntu, but the tests fetch Debian's packages. So make runs in a Debian container. It is
-  # privileged because the labs create namespaces and mounts, and the cluster's nodes create cgroups.
+  # The hosted runners are Ubuntu, but the tests fetch Debian's packages. The caches are in a folder that actions/cache can save.
   - shell: bash
     env:
       TARGET: ${{ inputs.target }}
       VARIABLES: ${{ inputs.variables }}
+      CONTAINER: docker
+      CONTAINER_CACHE: ${{ runner.temp }}/cache
     run: |
-      mkdir -p "$RUNNER_TEMP/cache"
-      trap 'sudo chown -R "$(id -u)" "$RUNNER_TEMP/cache" .' EXIT
-      docker run --rm --init --privileged --cgroupns=host \
-        --volume "$PWD:/src" --workdir /src --volume "$RUNNER_TEMP/cache:/root/.cache" --volume /tmp \
-        --volume "$(go env GOROOT):/usr/local/go:ro" --volume /lib/modules:/lib/modules:ro \
-        --env GOMODCACHE=/root/.cache/go-mod --env TARGET --env VARIABLES --env DEBIAN_ARCHIVE --env DEBIAN_SNAPSHOTS \
-        debian:12 bash -ec '
-          apt-get -qq update
-          apt-get -qq install --no-install-recommends ca-certificates git make >/dev/null
-          git config --global safe.directory "*"
-          PATH=/usr/local/go/bin:$PATH make $TARGET $VARIABLES'
+      mkdir -p "$CONTAINER_CACHE"
+      trap 'make demo-down; sudo chown -R "$(id -u)" "$CONTAINER_CACHE"' EXIT
+      read -ra variables <<<"$VARIABLES"
+      make "$TARGET" "${variables[@]}"
   - if: failure()
     uses: actions/upload-artifact@v4
     with:
