@@ -191,6 +191,15 @@ stay_up() {
 	say "This is all in the container $lasting, so run \"make shell\" before these commands."
 }
 
+# run_once TARGET runs a target in a container of its own. Podman's client can end on a signal without passing it on, so
+# this script stops the container.
+run_once() {
+	local name=$lasting-$$
+	trap 'trap "" HUP INT TERM; "$engine" stop "$name" >/dev/null 2>&1; exit 130' HUP INT TERM
+	"$engine" run --name "$name" "${options[@]}" "$image" tini -g -- test/container/inside.sh make "$1" "${variables[@]}" &
+	wait $!
+}
+
 run() {
 	local target=$2 terminal=()
 	engine=$1
@@ -213,7 +222,8 @@ run() {
 	set_variables "$@"
 	case $target in
 	demo | cluster) stay_up "$target" ;;
-	*) exec "$engine" run "${terminal[@]}" "${options[@]}" "$image" tini -g -- test/container/inside.sh make "$target" "${variables[@]}" ;;
+	shell) exec "$engine" run "${terminal[@]}" "${options[@]}" "$image" tini -- test/container/inside.sh make shell "${variables[@]}" ;;
+	*) run_once "$target" ;;
 	esac
 }
 

@@ -183,6 +183,17 @@ func TestFailureInTheContainerFailsMake(t *testing.T) {
 	}
 }
 
+func TestSignalStopsTheContainer(t *testing.T) {
+	// This client doesn't pass a signal on. It sends one to the script, as make would.
+	h := newHost(t, "fedora", programs{"podman": `case $1 in run) kill $PPID ;; stop) echo "$@" >"$HOME/calls" ;; esac`})
+	if out, err := h.make("test"); err == nil {
+		t.Errorf("make succeeded:\n%s", out)
+	}
+	if calls := h.calls(); !strings.HasPrefix(calls, "stop ovn-dhcp-ipam-") {
+		t.Errorf("the engine got %q, want it to stop the container", calls)
+	}
+}
+
 func TestRootlessEngine(t *testing.T) {
 	const warning = `run "sudo make check"`
 	for info, warns := range map[string]bool{"    rootless: true": true, "  rootless": true, "    rootless: false": false} {
