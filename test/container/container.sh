@@ -188,7 +188,7 @@ stay_up() {
 	}
 	trap remove_if_idle EXIT
 	"$engine" exec "$lasting" test/container/inside.sh make "$1" "${variables[@]}"
-	say "This is all in the container $lasting, so run \"make shell\" before these commands."
+	say "The $1 and its files are in the container $lasting, which \"make shell\" enters."
 }
 
 # run_once TARGET runs a target in a container of its own. Podman's client can end on a signal without passing it on, so

@@ -128,11 +128,11 @@ vm() { '%[3]s'/demo vm '%[4]s' "$*"; }
 		return err
 	}
 	fmt.Printf(`
-The demo keeps running until "make demo-down". To type the commands above, first load its settings:
-   . %s
+The demo keeps running until "make demo-down". To type the commands above, first open a shell that has them:
+   make shell
 Then "status" lists all addresses, and "ovn-nbctl show" lists OVN's switches and ports.
 The demo has no Kubernetes, so its pods, networks and policy are files in %s.
-`, relative(f.env()), relative(filepath.Join(run, "objects")))
+`, relative(filepath.Join(run, "objects")))
 	return nil
 }
 
