@@ -121,7 +121,7 @@ is_basic() {
 
 warn_if_rootless() { # TARGET
 	case $1 in
-	docs | shellcheck | test-fuzz) return ;;
+	docs | shellcheck | test-fuzz) return 0 ;;
 	esac
 	"$engine" info 2>/dev/null | grep -E '^ *rootless(: true)?$' >/dev/null || return 0
 	say "WARNING: $engine is rootless, so tests that load BPF programs or start a cluster will fail. For those, run \"sudo make $1\"."

@@ -231,6 +231,16 @@ func TestNoTargetInstallsOnAnotherHost(t *testing.T) {
 	}
 }
 
+func TestEachKindOfTargetReachesTheEngine(t *testing.T) {
+	h := newHost(t, "fedora", programs{"podman": engine})
+	for _, target := range []string{"demo", "cluster", "shell", "test-unit", "check", "docs", "shellcheck", "test-fuzz"} {
+		h.mustMake(target, "CONTAINER=podman")
+		if !strings.Contains(h.calls(), "\nmake\n"+target+"\n") {
+			t.Errorf("the container didn't run make %s", target)
+		}
+	}
+}
+
 func TestHelpFitsATerminal(t *testing.T) {
 	lines := slices.Collect(strings.Lines(newHost(t, "fedora", nil).mustMake("help")))
 	// The command and the next prompt take two of the 24 lines.
