@@ -54,10 +54,29 @@ func (s *Server) recordStart(c cniCall, nad string, began time.Time, result erro
 	subject := finding.Subject{Kind: finding.Workload, Namespace: pod.Namespace, Name: pod.Name, Node: s.cfg.NodeName}
 	if conf := s.failedNetwork(c, result); conf != nil {
 		subject.Network = cmp.Or(conf.NADName, nad)
+		if subject.Network == "" {
+			subject.Network = s.likelyNAD(pod.Namespace, conf.Name)
+		}
 		subject.Segment = bynetwork.SegmentName(state.SegmentOf(conf.Link()))
 	}
 	add := starts.Add{Subject: subject, UID: uid, IfName: c.ifname, Began: began, IgnoredBy: leases.IgnoringServer(result)}
 	s.starts.Failed(add, result, isInvalidRequest(result))
+}
+
+// likelyNAD returns the NAD by which a namespace's other pods on this node use a network, or "" if there are none or they use
+// several. An ADD that gives up in its queue hasn't looked its own NAD up, but has waited behind such pods.
+func (s *Server) likelyNAD(namespace, network string) string {
+	nad := ""
+	for _, a := range s.attachments.All() {
+		if a.Namespace != namespace || a.Network != network {
+			continue
+		}
+		if nad != "" && nad != podnet.NADName(a.NADKey) {
+			return ""
+		}
+		nad = podnet.NADName(a.NADKey)
+	}
+	return nad
 }
 
 // recordLease notes that an attachment's network works, if it has a lease from a DHCP server.

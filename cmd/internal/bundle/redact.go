@@ -137,7 +137,8 @@ func withoutOtherPlugins(config string) string {
 // redactPlugin redacts the configuration of one plugin, or of a list of them.
 func redactPlugin(config map[string]any) map[string]any {
 	ipam, _, _ := unstructured.NestedString(config, "ipam", "type")
-	isOVN := config["type"] == wire.OVNKubernetes || config["type"] == installation.BesidePluginType || config["netAttachDefName"] != nil
+	isOVN := config["type"] == wire.OVNKubernetes || config["type"] == installation.BesidePluginType ||
+		config["netAttachDefName"] != nil || config["topology"] != nil && ipam == "dhcp"
 	plugins, isList := config["plugins"].([]any)
 	if isOVN && !isList && (ipam == "dhcp" || config["ipam"] == nil) {
 		if arguments, ok := config["args"]; ok { // Multus merges cni-args with these.

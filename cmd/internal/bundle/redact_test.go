@@ -47,6 +47,8 @@ spec:
 	},
 	"network-attachment-definitions": {
 		`{kind: NetworkAttachmentDefinition, spec: {config: '{"type": "ovn-dhcp", "topology": "kept", "ipam": {"type": "dhcp", "ipv6": "kept"}}'}}`,
+		`{kind: NetworkAttachmentDefinition, spec: {config: '{"type": "own-type", "topology": "kept", "vlanID": "kept", "ipam": {"type": "dhcp"}}'}}`,
+		`{kind: NetworkAttachmentDefinition, spec: {config: '{"type": "macvlan", "key": "hush", "ipam": {"type": "dhcp"}}'}}`,
 		`{kind: NetworkAttachmentDefinition, spec: {config: '{"type": "ovn-dhcp", "ipam": {"type": "kept", "etcd_password": "hush"}}'}}`,
 		`{kind: NetworkAttachmentDefinition, spec: {config: '{"plugins": [{"type": "ovn-dhcp", "mtu": "kept"}, {"type": "kept", "key": "hush"}, "hush"]}'}}`,
 		`{kind: NetworkAttachmentDefinition, spec: {config: '{"type": "ovn-dhcp", "apiToken": "hush", "args": {"cni": {"pin": "hush", "ips": ["kept"]}}}'}}`,
