@@ -65,7 +65,7 @@ type learningState struct {
 }
 
 // recall says when to look again at what was heard of a MAC address, because it was
-// refused or couldn't be written.
+// refused, was put off or couldn't be written.
 type recall struct {
 	at time.Time
 	// port had the MAC address then; the zero key if no port had.
@@ -154,6 +154,7 @@ func (l *loop) forget(guests []learning.GuestUpdate) {
 		return
 	}
 	for _, guest := range guests {
+		l.state.Learner().RecordUpdate(time.Now(), guest)
 		h := observedMAC{podnet.LearnerPortName(guest.Network), guest.MAC}
 		useless, others := collections.Partition(l.learning.sb.MACBindings(h.routerPort, h.mac), guest.Outdates)
 		if len(useless) > 0 {
@@ -173,9 +174,12 @@ func observedOf(k rowgroup.Key) string { return "observed/" + k.String() }
 func (l *loop) act(now time.Time, h observedMAC, c learning.BindingDecision) {
 	from := observedOf(c.Port)
 	l.state.Learner().RecordLearned(now, c.Port, c.Learned)
-	if c.Rejected != "" {
+	if c.Rejected != "" || c.Waits {
 		l.learning.recalls[h] = recall{now.Add(recallAfter), c.Port}
-		l.setProblems(c.Port, from, []problem.Problem{problem.New(object.Pod(c.Port.PodName()), ReasonAddressRefused, fmt.Sprintf("attachment %s: %s", c.Port.NADKey(), c.Rejected))})
+	}
+	if c.Rejected != "" {
+		refusal := problem.New(object.Pod(c.Port.PodName()), ReasonAddressRefused, fmt.Sprintf("attachment %s: %s", c.Port.NADKey(), c.Rejected))
+		l.setProblems(c.Port, from, []problem.Problem{refusal.With(c.Conflict)})
 		return
 	}
 	l.setProblems(c.Port, from, nil)

@@ -109,3 +109,9 @@ func (n Network) guard(on, name, kind string, priority int, match, action string
 	ids := n.externalIDs(ownerCluster, id{idName, name}, id{idDirection, string(Egress)}, id{idType, kind})
 	return acl(on, Egress, priority, match, action, ids)
 }
+
+// ingressGuard is like guard, but for frames that leave the switch.
+func (n Network) ingressGuard(on, name, kind string, priority int, match, action string) nbdb.ACL {
+	ids := n.externalIDs(ownerCluster, id{idName, name}, id{idDirection, string(Ingress)}, id{idType, kind})
+	return acl(on, Ingress, priority, match, action, ids)
+}

@@ -58,6 +58,12 @@ var purposes = map[string]string{
 	"unseenPortToOthers":  "guest on a VF: keep unchecked ARP from other hosts",
 	"unseenPortProbe":     "guest on a VF: deliver ARP probes",
 
+	"takenARPAllow":     "guest of ovnkube-node: admit ARP from another's address",
+	"takenARPToLearner": "guest of ovnkube-node: deliver ARP to the learner",
+	"takenARPPhysical":  "guest of ovnkube-node: deliver ARP from other nodes",
+	"takenARPToOthers":  "guest of ovnkube-node: drop ARP from another's address",
+	"ownARP":            "guest of ovnkube-node: deliver ARP from its own address",
+
 	"isolatedPortFrom":  "migration: drop frames from the waiting port",
 	"isolatedPortTo":    "migration: drop frames to the waiting port",
 	"otherHostsGuard":   "migration: drop unicast that is for other hosts",

@@ -22,16 +22,13 @@ func (n Network) NodeGuard(switchName string, learner LearnerPort) nbdb.Rows {
 	from := func(field string) string {
 		return fmt.Sprintf("eth.src == {$%s} && %s == {$%s}", n.ChoosingGuests().Name, field, nodes.Name)
 	}
-	ids := func(kind string) map[string]string {
-		return n.externalIDs(ownerCluster, id{idName, name}, id{idDirection, string(Ingress)}, id{idType, kind})
-	}
 	acls := []nbdb.ACL{
 		n.guard(switchName, name, "nodeGuard", priorityTaken, from("ip4.src"), actionDrop),
-		acl(switchName, Ingress, learner.Priority-1, from("arp.spa"), actionDrop, ids("nodeGuardARP")),
+		n.ingressGuard(switchName, name, "nodeGuardARP", learner.Priority-1, from("arp.spa"), actionDrop),
 	}
 	if learner.Name != "" {
 		match := fmt.Sprintf("outport == %q && arp", learner.Name)
-		acls = append(acls, acl(switchName, Ingress, learner.Priority, match, actionAllow, ids("nodeGuardToLearner")))
+		acls = append(acls, n.ingressGuard(switchName, name, "nodeGuardToLearner", learner.Priority, match, actionAllow))
 	}
 	return nbdb.Rows{AddressSets: []nbdb.AddressSet{nodes}, ACLs: acls}
 }

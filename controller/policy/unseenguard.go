@@ -35,16 +35,13 @@ func (n Network) UnseenGuestGuard(switchName string, learner LearnerPort, ranges
 		match = and(of, fmt.Sprintf("arp.spa == {%s}", strings.Join(podnet.Texts(ranges), ", ")))
 	}
 	name := unseen.ExternalIDs[idName]
-	ids := func(kind string) map[string]string {
-		return n.externalIDs(ownerCluster, id{idName, name}, id{idDirection, string(Ingress)}, id{idType, kind})
-	}
 	acls := []nbdb.ACL{
 		n.guard(switchName, name, "unseenPortAllowARP", priorityAsking, match, actionAllow),
-		acl(switchName, Ingress, learner.Priority, fmt.Sprintf("outport == %q && %s", learner.Name, match), actionAllow, ids("unseenPortToLearner")),
-		acl(switchName, Ingress, learner.Priority-1, match, actionDrop, ids("unseenPortToOthers")),
+		n.ingressGuard(switchName, name, "unseenPortToLearner", learner.Priority, fmt.Sprintf("outport == %q && %s", learner.Name, match), actionAllow),
+		n.ingressGuard(switchName, name, "unseenPortToOthers", learner.Priority-1, match, actionDrop),
 	}
 	if len(ranges) == 0 {
-		acls = append(acls, acl(switchName, Ingress, learner.Priority, and(of, matchProbe), actionAllow, ids("unseenPortProbe")))
+		acls = append(acls, n.ingressGuard(switchName, name, "unseenPortProbe", learner.Priority, and(of, matchProbe), actionAllow))
 	}
 	return nbdb.Rows{AddressSets: []nbdb.AddressSet{unseen}, ACLs: acls}
 }

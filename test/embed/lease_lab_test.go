@@ -89,6 +89,7 @@ func TestChangedLeaseCutsGuestOff(t *testing.T) {
 
 // TestChangedLeaseAcrossZones changes a guest's lease before and after a migration, with the policy's pod in the zone to
 // which the guest moves. The NAD comes from a ClusterUserDefinedNetwork with the annotation ovn-dhcp-ipam/learn.
+// At the end the guest swaps addresses with one in the other zone.
 func TestChangedLeaseAcrossZones(t *testing.T) {
 	t.Parallel()
 	zoneA, zoneB := newZones(t, ovnForMigration(t))
@@ -104,6 +105,64 @@ func TestChangedLeaseAcrossZones(t *testing.T) {
 	s.changeLease(s.lab.Phys.Host(52))
 	s.checkFollowed()
 	s.checkForgotten(s.lab.Phys.Host(51))
+
+	s.checkSwap(startNamedVM(a, "other", "02:11:22:33:44:77", "other"))
+}
+
+// checkSwap has the DHCP server lose its leases, and give each of two guests the address of the other.
+func (s *leaseScene) checkSwap(other *vm) {
+	ours, theirs := s.addr.Addr(), other.addr.Addr()
+	s.must(s.lab.DHCP.Stop())
+	s.must(s.lab.DHCP.ForgetLeases())
+	s.must(os.WriteFile(s.reservations, fmt.Appendf(nil, "%s,%s\n%s,%s\n", s.guest.MAC, theirs, other.guest.MAC, ours), 0o644))
+	s.must(s.lab.DHCP.Start(s.t.Context()))
+
+	s.renewTo(theirs)
+	await(s.t, "an Event of the guest's pod names the holder", true, func() bool {
+		s.guestReaches(s.lab.Phys.Gateway)
+		selector := "reason=AddressRefused,involvedObject.name=" + s.launcher.pod.Name
+		events, err := s.api.Client.CoreV1().Events("default").List(s.t.Context(), metav1.ListOptions{FieldSelector: selector})
+		s.must(err)
+		return len(events.Items) > 0 && strings.Contains(events.Items[0].Message, other.launcher.pod.Name)
+	})
+	other.awaitAnswersAlone()
+	s.run(s.guest.Command(s.t.Context(), "ip", "neigh", "flush", "all"))
+	if s.guestReaches(s.lab.Phys.Gateway) {
+		s.t.Errorf("the guest can use %s, which the other one still has", theirs)
+	}
+	if got := s.macAtGateway(theirs); got != other.guest.MAC.String() {
+		s.t.Errorf("the gateway has the MAC address %q for %s, want the holder's", got, theirs)
+	}
+
+	if got := s.portAddress(); got != ours.String() {
+		s.t.Fatalf("the port has the address %q before the swap, want %s", got, ours)
+	}
+
+	other.renewTo(ours)
+	await(s.t, "both guests reach the gateway", true, func() bool {
+		reaches := other.guestReaches(s.lab.Phys.Gateway)
+		return s.guestReaches(s.lab.Phys.Gateway) && reaches
+	})
+	s.awaitAnswersAlone()
+	other.awaitAnswersAlone()
+	s.checkFollowed()
+}
+
+// awaitAnswersAlone waits until a ping from the physical network to the guest's address is answered by this guest.
+func (v *vm) awaitAnswersAlone() {
+	v.t.Helper()
+	v.run(v.lab.InPhys(v.t.Context(), "ip", "neigh", "flush", "all"))
+	v.awaitReachable(v.lab, "")
+	if got := v.macAtGateway(v.addr.Addr()); got != v.guest.MAC.String() {
+		v.t.Errorf("%q answers at %s, want %s", got, v.addr.Addr(), v.guest.MAC)
+	}
+}
+
+// macAtGateway returns the MAC address that the gateway's ARP cache has for an address.
+func (c *cluster) macAtGateway(addr netip.Addr) string {
+	_, rest, _ := strings.Cut(string(c.run(c.lab.InPhys(c.t.Context(), "ip", "neigh", "show", addr.String()))), "lladdr ")
+	mac, _, _ := strings.Cut(rest, " ")
+	return mac
 }
 
 // renderedWithAnnotations gives a NAD the metadata that RenderNetAttachDefManifest of OVN-Kubernetes gives it. That
@@ -162,11 +221,16 @@ func (s *leaseScene) changeLease(next netip.Addr) {
 	s.must(os.WriteFile(s.reservations, fmt.Appendf(nil, "%s,%s\n", guestMAC, next), 0o644))
 	s.must(s.lab.DHCP.Reload())
 	await(s.t, "the server has read the reservation", true, func() bool { return reads() > before })
-	s.must(s.guest.Renew())
-	s.addr = netip.PrefixFrom(next, s.addr.Bits())
-	await(s.t, "the guest's last DHCP event", lab.GuestEvent{Kind: "bound", Addr: s.addr, Server: s.lab.Phys.Gateway}, func() lab.GuestEvent {
-		events, err := s.guest.Events()
-		s.must(err)
+	s.renewTo(next)
+}
+
+// renewTo has the guest renew its lease, and waits until it has another address.
+func (v *vm) renewTo(next netip.Addr) {
+	v.must(v.guest.Renew())
+	v.addr = netip.PrefixFrom(next, v.addr.Bits())
+	await(v.t, "the guest's last DHCP event", lab.GuestEvent{Kind: "bound", Addr: v.addr, Server: v.lab.Phys.Gateway}, func() lab.GuestEvent {
+		events, err := v.guest.Events()
+		v.must(err)
 		return events[len(events)-1]
 	})
 }
@@ -242,8 +306,8 @@ func (c *cluster) setsWith(addr netip.Addr) string {
 	return c.nbctl("--bare", "--columns=name", "find", "Address_Set", fmt.Sprintf(`addresses{>=}"%s"`, addr))
 }
 
-func (s *leaseScene) guestReaches(to netip.Addr) bool {
-	return s.guest.Command(s.t.Context(), "ping", "-c1", "-W1", to.String()).Run() == nil
+func (v *vm) guestReaches(to netip.Addr) bool {
+	return v.guest.Command(v.t.Context(), "ping", "-c1", "-W1", to.String()).Run() == nil
 }
 
 func (c *cluster) outsideReaches(from, to netip.Addr) bool {

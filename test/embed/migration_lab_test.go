@@ -78,11 +78,13 @@ type vm struct {
 	launcher sandbox
 }
 
-func startVM(n *ovnkubeNode) *vm {
-	v := &vm{cluster: n.cluster, machine: kubevirt.New("default", "db", "lan"), on: n}
+func startVM(n *ovnkubeNode) *vm { return startNamedVM(n, "db", guestMAC, "first") }
+
+func startNamedVM(n *ovnkubeNode, name, mac, sandboxID string) *vm {
+	v := &vm{cluster: n.cluster, machine: kubevirt.New("default", name, "lan"), on: n}
 	v.machine.OrdinalNames = true
-	v.machine.NICs[0].MAC = guestMAC
-	v.boot("first")
+	v.machine.NICs[0].MAC = mac
+	v.boot(sandboxID)
 	return v
 }
 
@@ -91,9 +93,9 @@ func (v *vm) boot(id string) {
 	v.launcher = sandbox{v.createPod(v.machine.Start(v.on.node.Name).ObjectMeta), id}
 	v.on.plug(v.launcher)
 	v.addr, _ = v.on.discover(v.launcher)
-	mac, err := net.ParseMAC(guestMAC)
+	mac, err := net.ParseMAC(v.machine.NICs[0].MAC)
 	v.must(err)
-	v.guest, err = v.lab.AddGuest(v.t.Context(), v.launcher.id, "net1", mac, "db")
+	v.guest, err = v.lab.AddGuest(v.t.Context(), v.launcher.id, "net1", mac, v.machine.Name)
 	v.must(err)
 	v.must(v.guest.Start(v.t.Context()))
 	v.awaitReachable(v.lab, "")

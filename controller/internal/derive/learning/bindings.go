@@ -5,16 +5,19 @@ package learning
 
 import (
 	"cmp"
+	"errors"
 	"maps"
 	"net/netip"
 	"slices"
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/collections"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/arbiter"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/grants"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/input"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/sbdb"
 )
@@ -35,6 +38,10 @@ type BindingDecision struct {
 	Accept netip.Prefix
 	// Rejected says why a learned address is not accepted. It is "" if no address was rejected.
 	Rejected string
+	// Conflict names the rejected address of a guest of ovnkube-node and the port that has it, if that is the reason.
+	Conflict podevent.Fact
+	// Waits means that a claim is put off, so the bindings have to be evaluated again later.
+	Waits bool
 	// Learned are addresses that the port's unseen guest has used, and would have to adopt. They go to RecordLearned.
 	Learned []netip.Addr
 	// Flood means that the MAC address has more than FloodLimit bindings.
@@ -70,16 +77,21 @@ func (l *Learner) EvaluateBindings(now time.Time, network, mac string, observed 
 		}
 		return c
 	}
-	_, claimed := collections.Partition(observed, func(b sbdb.MACBinding) bool { return e.UsesAddr(b.IP) })
+	own, claimed := collections.Partition(observed, func(b sbdb.MACBinding) bool { return e.UsesAddr(b.IP) })
 	if c.Flood || !e.HasUnconfirmedGuestAddress() {
 		// A port that is limited to its confirmed address can have used these addresses only before it was limited.
 		c.Useless = append(c.Useless, claimed...)
 		return c
 	}
 	if e.IsOVNKubeGuest() {
-		var outdated []sbdb.MACBinding
-		outdated, claimed = collections.Partition(claimed, func(b sbdb.MACBinding) bool { return isOutdated(b, e, observed) })
+		var outdated, waiting []sbdb.MACBinding
+		outdated, claimed = collections.Partition(claimed, func(b sbdb.MACBinding) bool { return l.isOutdated(b, e, observed) })
 		c.Useless = append(c.Useless, outdated...)
+		waiting, claimed = collections.Partition(claimed, func(b sbdb.MACBinding) bool { return l.mustWait(now, e, b) })
+		c.Waits = len(waiting) > 0
+	}
+	if c.Waits {
+		c.Useless = append(c.Useless, own...) // OVN then reports the guest's next ARP from its own address, which outdates the claim
 	}
 	// A probe (RFC 5227) claims no address, and would hide an earlier claim.
 	_, claimed = collections.Partition(claimed, func(b sbdb.MACBinding) bool { return b.IP.IsUnspecified() })
@@ -89,22 +101,23 @@ func (l *Learner) EvaluateBindings(now time.Time, network, mac string, observed 
 	slices.SortFunc(claimed, func(a, b sbdb.MACBinding) int { return cmp.Or(b.Time.Compare(a.Time), a.IP.Compare(b.IP)) })
 	latest := claimed[0]
 	s := l.newAddressCheck(k, e, network, latest.IP)
+	inUse, isInUse := errors.AsType[arbiter.InUseError](s.admissionErr)
+	contests := isInUse && e.IsOVNKubeGuest()
+	if contests && l.waitsFor(inUse.Holder, k) {
+		// The entry then frees this guest's old address for the others. The holder's port keeps the new one until it has moved too.
+		s.admissionErr = nil
+	}
 	accept, reason := s.check(now, latest.IP)
 	if accept {
 		c.Accept = netip.PrefixFrom(latest.IP, s.subnet.Bits())
 		c.Superseded = slices.DeleteFunc(slices.Clone(observed), func(b sbdb.MACBinding) bool { return b == latest })
 	}
 	c.Rejected = reason
-	return c
-}
-
-// isOutdated reports whether a guest of ovnkube-node has used the address in its entry since it made a claim. While the
-// entry has no address, the ADD is running, so the claim is from an earlier run of the guest.
-func isOutdated(claim sbdb.MACBinding, e input.Entry, observed []sbdb.MACBinding) bool {
-	if len(e.Addrs) == 0 {
-		return true
+	if contests && !accept {
+		c.Conflict = podevent.Fact{Attachment: k.NADKey(), Address: latest.IP, Holder: arbiter.AsHolder(inUse.Holder)}
+		c.Useless = append(c.Useless, own...) // as for a claim that waits
 	}
-	return slices.ContainsFunc(observed, func(b sbdb.MACBinding) bool { return e.HasAddr(b.IP) && b.Time.After(claim.Time) })
+	return c
 }
 
 // portWithMAC returns the port that has a MAC address on a network, if exactly one has it. Ports that only want the
@@ -195,6 +208,7 @@ type GuestUpdate struct {
 	Network, MAC string
 
 	before, after input.Entry
+	arrived       bool // the guest has just migrated to the pod
 }
 
 // Outdates reports whether the change makes a binding of u.MAC stale, because the guest no longer has the address or is
@@ -218,6 +232,7 @@ func (l *Learner) GuestUpdates(old, now *input.Pod) []GuestUpdate {
 		u := GuestUpdate{Network: l.networks.NetworkOfPort(e.Key), MAC: e.MAC, before: e}
 		if now != nil && now.UID == old.UID {
 			u.after, _ = now.Entry(e.Key)
+			u.arrived = old.Launcher.Awaited() && now.Launcher.Arrived
 		}
 		updates = append(updates, u)
 	}

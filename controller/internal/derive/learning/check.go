@@ -55,7 +55,7 @@ func (s addressCheck) check(now time.Time, ip netip.Addr) (accept bool, reason s
 	case s.subnet.Bits() < 31 && (ip == s.subnet.Masked().Addr() || !s.subnet.Contains(ip.Next())):
 		return reject("it is the network or broadcast address of %s", s.subnet.Masked())
 	case isInUse:
-		return reject("pod %s has it", inUse.Holder.PodName())
+		return reject("pod %s has it. If the DHCP server has leased it to this guest, restart that pod or its VM", inUse.Holder.PodName())
 	case errors.Is(s.admissionErr, arbiter.ErrInStaticRange):
 		return reject("it is in a static range: ask for it with the annotation %s or %s", selection.StaticAnnotation, selection.VirtualAnnotation)
 	case s.admissionErr != nil:

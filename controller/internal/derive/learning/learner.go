@@ -59,6 +59,7 @@ type Learner struct {
 	flooding *derivation.Map[rowgroup.Key, time.Time]     // maps a port that uses too many addresses to the time until which it is ignored
 	changes  map[rowgroup.Key][]time.Time                 // the recent times at which each port changed its address
 	learned  *derivation.Map[rowgroup.Key, []learnedAddr] // the addresses that unseen guests have used
+	history  map[rowgroup.Key]guestHistory                // the past of each guest of ovnkube-node that has migrated or changed its address
 }
 
 // New returns a Learner. defaultMode applies to networks that set no learn mode, and disabled means that there is no
@@ -79,6 +80,7 @@ func New(in input.Facts, nets *netdef.Networks, ranges *grants.Ranges, arb *arbi
 		flooding:    facts.NewMap[rowgroup.Key, time.Time](in.Derivations, nil),
 		learned:     facts.NewMap[rowgroup.Key, []learnedAddr](in.Derivations, nil),
 		changes:     map[rowgroup.Key][]time.Time{},
+		history:     map[rowgroup.Key]guestHistory{},
 	}
 }
 

@@ -72,6 +72,10 @@ func (pp *Ports) addExtensions(out *derived.Outcome, port admittedPort) []netip.
 		addrs = append(addrs, extension.shared...)
 	}
 	pp.shareAddresses(&out.Rows, port)
+	if pp.learner.FollowsOVNKubeGuest(port.entry) {
+		allowed := slices.Concat(port.addrs, pp.addressesOfSiblings(port).Addrs())
+		out.Rows.ACLs = append(out.Rows.ACLs, pp.learner.OwnARPACLs(port.entry, port.network, allowed)...)
+	}
 	return addrs
 }
 

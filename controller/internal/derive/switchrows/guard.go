@@ -77,9 +77,10 @@ func (g *Guards) antiSpoofingRows(n *input.NAD) nbdb.Rows {
 		} else {
 			rows = guard.LeasingGuestGuard(on, physical)
 		}
-		nodes := g.learner.NodeGuardRows(n.Conf.Name)
-		rows.AddressSets = append(rows.AddressSets, nodes.AddressSets...)
-		rows.ACLs = append(rows.ACLs, nodes.ACLs...)
+		for _, more := range []nbdb.Rows{g.learner.NodeGuardRows(n.Conf.Name), g.learner.OVNKubeGuardRows(n.Conf.Name)} {
+			rows.AddressSets = append(rows.AddressSets, more.AddressSets...)
+			rows.ACLs = append(rows.ACLs, more.ACLs...)
+		}
 	}
 	if group := guard.AnsweredPorts(); g.members.HasMembers(group.Name) {
 		rows.PortGroups = append(rows.PortGroups, group)
@@ -139,6 +140,9 @@ func (g *Guards) AddressSetsOfGuestPort(k rowgroup.Key, e input.Entry, network s
 		out = append(out, nbrows.Membership{Group: group, Row: open, Element: client.MAC})
 		if client.MAC == next.MAC && g.learner.LearnsAddressOf(k) { // a station never chooses its address
 			out = append(out, nbrows.Membership{Group: group, Row: guard.ChoosingGuests().Name, Element: client.MAC})
+			if g.learner.FollowsOVNKubeGuest(e) {
+				out = append(out, nbrows.Membership{Group: group, Row: guard.OVNKubeGuests().Name, Element: client.MAC})
+			}
 			continue
 		}
 		if !next.Audited {
