@@ -157,15 +157,12 @@ func migrateMachine(ctx context.Context, control, to string) error {
 
 // machineImage returns the initial RAM disk of an emulated machine. The machine has no other disk.
 func machineImage(qemu, hostName string) (*image.Image, error) {
-	busybox, err := exec.LookPath("busybox")
-	if err != nil {
-		return nil, err
-	}
+	const busybox = "/bin/busybox"
 	m := image.New()
 	for _, applet := range machineApplets {
 		m.Link("/bin/"+applet, busybox)
 	}
 	m.Add("/init", fmt.Appendf(nil, machineInit, hostName))
 	m.Add("/script", []byte(guestScript))
-	return m, errors.Join(m.Programs(busybox), m.Modules(filepath.Join(qemu, "modules"), "virtio_net"))
+	return m, errors.Join(m.File(busybox, filepath.Join(qemu, "busybox")), m.Modules(filepath.Join(qemu, "modules"), "virtio_net"))
 }
