@@ -49,7 +49,12 @@ func (w *world) openStationIn(path, ifname string, mac net.HardwareAddr, addr ne
 		}
 		// The default buffer holds some 200 frames, and a test may not read for a while.
 		var set error
-		err = raw.Control(func(fd uintptr) { set = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, 16<<20) })
+		err = raw.Control(func(fd uintptr) {
+			set = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, 16<<20)
+			if errors.Is(set, unix.EPERM) { // In a rootless container, net.core.rmem_max is the limit.
+				set = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_RCVBUF, 16<<20)
+			}
+		})
 		return errors.Join(err, set)
 	}))
 	w.t.Cleanup(func() { s.conn.Close() })
