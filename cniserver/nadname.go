@@ -42,14 +42,14 @@ func (p *addPreparer) completeNADName(ctx context.Context, pod *corev1.Pod, c cn
 		return invalidRequest(pod, selection.Blame(selections.Err()))
 	case len(found) > 1:
 		// Remedy: Set `interface` in these elements of the pod's network selection, or `netAttachDefName` in their NADs.
-		return invalidRequest(pod, fmt.Errorf(`netAttachDefName: Required value: the pod selects the network %s several times, and interface %q could belong to any of these elements; set the field "interface" in each of them`,
+		return invalidRequest(pod, fmt.Errorf(`the pod selects the network %s several times, and interface %q could belong to any of these elements: set the field "interface" in each of them, or set netAttachDefName in the NADs`,
 			config.Conf.Name, c.ifname))
 	// If the element has an interface already, one of the two is for a default network with the same configuration.
 	case len(found) == 0 || isShifted && p.attachments.FreeNADKey(c.containerID, c.ifname, found[0].NADKey) != found[0].NADKey:
-		// Remedy: Set `netAttachDefName` in a configuration that Multus or the runtime attaches without the pod's selection,
-		// such as one of Multus' `defaultNetworks`.
-		return invalidRequest(pod, fmt.Errorf("netAttachDefName: Required value: the pod selects no NetworkAttachmentDefinition with the network %s for interface %q",
-			config.Conf.Name, c.ifname))
+		// Remedy: Select the NAD in that annotation. If pods get the network without selecting it, as with Multus'
+		// `defaultNetworks`, set `netAttachDefName` in its configuration.
+		return invalidRequest(pod, fmt.Errorf("annotation %s selects no NetworkAttachmentDefinition with the network %s for interface %q: select one there, or set netAttachDefName in the configuration",
+			podnet.SelectionAnnotation, config.Conf.Name, c.ifname))
 	}
 	config.SetNADName(found[0].Namespace + "/" + found[0].Name)
 	return nil
@@ -62,7 +62,7 @@ func (p *addPreparer) checkNADCanBeFound(direct []selection.Element) error {
 	}
 	if len(direct) > 0 && direct[0].Namespace == "" { // Multus takes it from its own configuration, which we can't see.
 		// Remedy: Write the NAD's namespace into that annotation, or set `netAttachDefName` in the NAD.
-		return selection.Blame(fmt.Errorf("netAttachDefName: Required value: annotation %s doesn't say in which namespace %q is",
+		return selection.Blame(fmt.Errorf("annotation %s doesn't say in which namespace %q is: add the namespace there, or set netAttachDefName in the NAD",
 			selection.DefaultNetworkAnnotation, direct[0].Name))
 	}
 	return nil

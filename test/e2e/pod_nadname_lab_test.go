@@ -36,7 +36,7 @@ func TestNADsWithoutOwnName(t *testing.T) {
 		pod.Annotations = map[string]string{podnet.SelectionAnnotation: "lan"}
 		add := w.preparePod(pod)
 		add.Config = w.lanWith(map[string]any{"name": "management"}).Conf()
-		const want = "netAttachDefName: Required value"
+		const want = "or set netAttachDefName"
 		if _, err := w.CNI(w.t.Context(), 0, add); err == nil || !strings.Contains(err.Error(), want) {
 			w.t.Errorf("ADD: got the error %v, want %q", err, want)
 		}

@@ -85,7 +85,7 @@ func TestMultusDefaultNetworks(t *testing.T) {
 			t.Errorf("a pod that selects %q has no address on default/right: %s", selection, pod.Annotations[s.Annotation()])
 		}
 	}
-	const required = "netAttachDefName: Required value"
+	const required = "or set netAttachDefName"
 	if err := add("ambiguous", "left, right"); err == nil || !strings.Contains(err.Error(), required) {
 		t.Errorf("ADD of a pod that selects two NADs of one network: got the error %v, want %q", err, required)
 	}
