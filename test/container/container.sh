@@ -30,7 +30,7 @@ has() { command -v "$1" >/dev/null; }
 
 has_go() { has go && ! GOTOOLCHAIN=local go version | grep -qE ' go1\.(1?[0-9]|20)[. ]'; }
 
-is_root_on_debian() { [ "$(id -u)" = 0 ] && has apt-get && grep -qsx ID=debian "${OS_RELEASE:-/etc/os-release}"; }
+is_root_on_debian() { [ "$(id -u)" = 0 ] && grep -qsx ID=debian "${OS_RELEASE:-/etc/os-release}"; }
 
 # needs_no_root TARGET succeeds if the target has nothing to install, and creates no namespace.
 needs_no_root() {
@@ -47,6 +47,8 @@ needs_no_root() {
 host_lacks() {
 	if ! needs_no_root "$1" && ! is_root_on_debian; then
 		echo "root on Debian"
+	elif ! needs_no_root "$1" && ! has apt-get; then
+		echo "apt-get in PATH"
 	elif [ "$(uname -s)" != Linux ]; then
 		echo "Linux"
 	elif ! has_go; then
