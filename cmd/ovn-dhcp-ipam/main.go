@@ -29,7 +29,7 @@ func main() {
 func daemons() []*cobra.Command {
 	return []*cobra.Command{
 		daemon("node", "Run the node daemon, which handles the CNI plugin's calls", runNode),
-		daemon("dhcp", "Run a daemon for the CNI dhcp plugin, for networks of other plugins", runDHCP),
+		daemon("dhcp", "Replace the CNI dhcp plugin's daemon, as for macvlan networks", runDHCP),
 		daemon("controller", "Run the controller, which syncs OVN's northbound database with the pods", runController),
 		daemon("services", "Run the writer of EndpointSlices, for Services on DHCP networks", runServices),
 		daemon("crd", "Install the CRD of NetworkGrant, where the controllers lack the right to do so", runCRD),

@@ -86,7 +86,7 @@ func showPolicy(ctx context.Context, s *site.Site, web, db attached) error {
 		return err
 	}
 	tell("The demo added a MultiNetworkPolicy. Now db answers no ping from web or from the physical network.")
-	suggest("trace db; rm %s; site ping -c 3 %s", relative(path), db.address)
+	suggest("trace db; rm %s; sleep 1; site ping -c 3 %s", relative(path), db.address)
 	return nil
 }
 

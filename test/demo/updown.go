@@ -99,8 +99,8 @@ func writeEnv(f folder, bin string, pid int) error {
 export OVN_NB_DB='unix:%[1]s/central/ovnnb_db.sock'
 export OVN_SB_DB='unix:%[1]s/central/ovnsb_db.sock'
 # "lab COMMAND" runs a command where the lab's processes and network namespaces
-# are, "node NAME COMMAND" on a node, and "pod NAME COMMAND" in a pod. "trace NAME" says
-# how a pod stands.
+# are, "node NAME COMMAND" on a node, and "pod NAME COMMAND" in a pod. "trace [NAMESPACE/]NAME"
+# diagnoses a pod.
 lab() { nsenter --target %[2]d --mount --pid --net -- "$@"; }
 node() { _node=$1; shift; lab nsenter --target "$(cat '%[1]s'/"$_node"/ovs-vswitchd.pid)" --mount --net -- "$@"; }
 # "site COMMAND" runs a command on the physical network's gateway.
@@ -115,9 +115,13 @@ guest() {
 	shift; pod "%[6]s" "$@"
 }
 trace() {
-	[ -f '%[1]s'/objects/pod.default."$1".json ] || { echo "no pod $1 in the lab" >&2; return 1; }
-	_node=$(sed -n 's/.*"nodeName": "\(.*\)".*/\1/p' '%[1]s'/objects/pod.default."$1".json)
-	node "$_node" '%[3]s'/ovn-dhcp-ipam trace pod "$@" --objects '%[1]s'/objects --controller-socket '%[1]s'/controller0.sock
+	_name=${1#pod/} _namespace=default
+	case $_name in */*) _namespace=${_name%%%%/*} _name=${_name#*/} ;; esac
+	_file='%[1]s'/objects/pod.$_namespace.$_name.json
+	[ -f "$_file" ] || { echo "trace takes [NAMESPACE/]POD and then its flags, but $_file doesn't exist" >&2; return 1; }
+	_node=$(sed -n 's/.*"nodeName": "\(.*\)".*/\1/p' "$_file")
+	shift
+	node "$_node" '%[3]s'/ovn-dhcp-ipam trace pod "$_name" --namespace "$_namespace" "$@" --objects '%[1]s'/objects --controller-socket '%[1]s'/controller0.sock
 }
 status() { lab '%[3]s'/ovn-dhcp-ipam status --objects '%[1]s'/objects "$@"; }
 # These take stop, start or restart.

@@ -34,7 +34,7 @@ func newConvertRanges(program string, source *sourceFlags) *cobra.Command {
 	c := &convertCommand{source: source}
 	cmd := &cobra.Command{
 		Use:   "convert-ranges",
-		Short: "Print the static ranges of the controllers' flag and of annotations as NetworkGrants",
+		Short: "Convert static address ranges from flags and annotations to NetworkGrants",
 		Long: `Print a NetworkGrant for each item in the controllers' flag --static-ranges, which is the Helm value
 staticRanges, and in the annotations of ClusterUserDefinedNetworks. The command changes nothing. If an item
 can't become a valid grant, it prints the others and then fails.`,
