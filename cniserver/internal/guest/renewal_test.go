@@ -176,10 +176,23 @@ func TestUnusedLeaseKeepsIdentityInMigration(t *testing.T) {
 	}
 }
 
-func TestFailedQuestionEndsNoUse(t *testing.T) {
-	if step, why := decideLease(leaseFacts{standing: expired, needsReply: true, isLastCall: true, guest: guestUnasked}); step != askServer {
-		t.Errorf("got step %d with the ending %q, want a request to the server", step, why)
-	}
+// slowServer lets each renewal time out after five seconds.
+type slowServer struct{ *followed }
+
+func (slowServer) renewLease(context.Context, state.Attachment, leases.GuestRequest) (dhcp.Lease, error) {
+	time.Sleep(5 * time.Second)
+	return dhcp.Lease{}, context.DeadlineExceeded
+}
+
+func TestCheckDoesNotOverrideLaterRelease(t *testing.T) {
+	runPorts(t, withGuestLease, func(f *followed) {
+		f.update("vm", func(*guestPort, time.Time) { f.runner = slowServer{f} })
+		f.stateAfter(time.Hour + time.Second)
+		f.handleSighting(watcher.Release{Addr: netip.MustParseAddr("192.0.2.10")})
+		if s := f.stateAfter(6 * time.Second); s.Confirmed || !s.Void {
+			t.Errorf("a check that began before the RELEASE has left the port with %+v", s.Publication())
+		}
+	})
 }
 
 func TestRefusedAddressIsRequestedRarelyUntilDecline(t *testing.T) {
