@@ -61,6 +61,8 @@ type KeeperConfig struct {
 	// CheckOverdue, if set, lets a client with Guest set keep its address after the lease has expired. It is called at growing
 	// intervals until its call of renew succeeds, or it returns why the address is lost. The error of renew wraps ErrRefused if
 	// the server won't give the client that address. The Keeper then also asks again for the address after a NAK.
+	//
+	// Deprecated: Use CheckGuest.
 	CheckOverdue func(ctx context.Context, key string, lease Lease, renew func(context.Context) error) (lossCause string)
 	// CheckGuest, if set, takes the place of CheckOverdue, and is also called for each renewal before the expiry. Only its Verdict
 	// ends the lease, even after a refusal. If it doesn't call renew, Keeper.Renewals counts an unanswered attempt.

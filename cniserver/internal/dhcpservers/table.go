@@ -4,7 +4,7 @@
 // Package dhcpservers keeps one record for each segment and DHCP server, which says whether that server answers this node.
 //
 // The replies to all of the node's clients feed the record. One client's unanswered requests prove nothing, since the server may
-// ignore just that client. So only a failed test makes a server count as silent (test.go), and its clients then take turns (turns.go).
+// ignore just that client. So only a failed test makes a server count as silent (probing.go), and its clients then take turns (turns.go).
 //
 // The record is about broadcasts, because new clients and the node depend on those. While a relay is down, its server still answers unicasts.
 package dhcpservers

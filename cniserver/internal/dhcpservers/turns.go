@@ -17,7 +17,7 @@ const (
 	headStart = 2 * time.Second
 )
 
-// Turn says whether a client may send a request.
+// Turn says whether a client may send a request. While a server is silent, its clients take turns: only one asks at a time.
 type Turn int
 
 const (
