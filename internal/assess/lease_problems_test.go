@@ -12,6 +12,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/standing"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/leaserules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
@@ -31,25 +32,25 @@ func TestLeaseProblems(t *testing.T) {
 		client leaserules.DHCPClient
 		want   string
 	}{
-		"server answers":                   {leaserules.DHCPClient{Standing: leaserules.Leased, History: answers, Renewals: often}, "note:" + unanswered},
-		"server is silent":                 {leaserules.DHCPClient{Standing: leaserules.Leased, History: silent, Renewals: often}, unanswered},
-		"server ignores the client":        {leaserules.DHCPClient{Standing: leaserules.Leased, History: answers, Rebindings: often, IsIgnored: true}, podevent.DHCPRenewalEnded},
-		"always rebinds":                   {leaserules.DHCPClient{Standing: leaserules.Leased, History: answers, Renewals: often, WasRebound: true, Rebindings: leaserules.Series{Count: 1}}, ""},
-		"always rebinds, server stops":     {leaserules.DHCPClient{Standing: leaserules.Leased, History: entryproblem.DHCPHistory{ServerTest: entryproblem.ServerFellSilent}, Renewals: often, WasRebound: true}, unanswered},
-		"DHCPv6":                           {leaserules.DHCPClient{Standing: leaserules.Leased, History: ipv6, Renewals: often}, unanswered},
-		"refused":                          {leaserules.DHCPClient{Standing: leaserules.Leased, IsRefused: true}, podevent.DHCPRenewalEnded},
-		"reboots during an outage":         {leaserules.DHCPClient{Standing: leaserules.Leased, HasUsedLease: true, Requests: often}, noLease},
-		"monitors the server":              {leaserules.DHCPClient{Standing: leaserules.Leased, HasUsedLease: true, Requests: often, LastUse: now}, ""},
+		"server answers":                   {leaserules.DHCPClient{Standing: standing.InForce, History: answers, Renewals: often}, "note:" + unanswered},
+		"server is silent":                 {leaserules.DHCPClient{Standing: standing.InForce, History: silent, Renewals: often}, unanswered},
+		"server ignores the client":        {leaserules.DHCPClient{Standing: standing.InForce, History: answers, Rebindings: often, IsIgnored: true}, podevent.DHCPRenewalEnded},
+		"always rebinds":                   {leaserules.DHCPClient{Standing: standing.InForce, History: answers, Renewals: often, WasRebound: true, Rebindings: leaserules.Series{Count: 1}}, ""},
+		"always rebinds, server stops":     {leaserules.DHCPClient{Standing: standing.InForce, History: entryproblem.DHCPHistory{ServerTest: entryproblem.ServerFellSilent}, Renewals: often, WasRebound: true}, unanswered},
+		"DHCPv6":                           {leaserules.DHCPClient{Standing: standing.InForce, History: ipv6, Renewals: often}, unanswered},
+		"refused":                          {leaserules.DHCPClient{Standing: standing.InForce, IsRefused: true}, podevent.DHCPRenewalEnded},
+		"reboots during an outage":         {leaserules.DHCPClient{Standing: standing.InForce, HasUsedLease: true, Requests: often}, noLease},
+		"monitors the server":              {leaserules.DHCPClient{Standing: standing.InForce, HasUsedLease: true, Requests: often, LastUse: now}, ""},
 		"firmware has given up":            {leaserules.DHCPClient{Requests: longAgo}, "note:" + noLease},
 		"uses only IPv6":                   {leaserules.DHCPClient{Requests: often, OtherUse: leaserules.UseOfIPv6}, "note:" + noLease},
-		"has only IPv6 left":               {leaserules.DHCPClient{Standing: leaserules.Lost, History: silent, Requests: longAgo, IsAbandoned: true, OtherUse: leaserules.UseOfIPv6}, leaseLost},
-		"has become static":                {leaserules.DHCPClient{Standing: leaserules.Lost, History: silent, IsAbandoned: true, Claims: often}, "note:" + leaseLost + " " + podevent.PortSecurityDropped},
+		"has only IPv6 left":               {leaserules.DHCPClient{Standing: standing.Lapsed, History: silent, Requests: longAgo, IsAbandoned: true, OtherUse: leaserules.UseOfIPv6}, leaseLost},
+		"has become static":                {leaserules.DHCPClient{Standing: standing.Lapsed, History: silent, IsAbandoned: true, Claims: often}, "note:" + leaseLost + " " + podevent.PortSecurityDropped},
 		"dhclient rests":                   {leaserules.DHCPClient{Requests: leaserules.Series{Count: 4, Since: longAgo.Since, Last: now.Add(-450 * time.Second)}}, noLease},
 		"had a lease before its restart":   {leaserules.DHCPClient{Requests: longAgo, HasUsedLease: true, OtherUse: leaserules.UseOfIPv6}, noLease},
-		"has moved to a VLAN":              {leaserules.DHCPClient{Standing: leaserules.Lost, History: silent, Renewals: longAgo, OtherUse: tagged}, "note:" + leaseLost},
-		"has a VLAN, and still asks":       {leaserules.DHCPClient{Standing: leaserules.Lost, History: silent, Requests: often, OtherUse: tagged}, leaseLost},
-		"has a VLAN, and uses the address": {leaserules.DHCPClient{Standing: leaserules.Lost, History: silent, LastUse: often.Last, OtherUse: tagged}, leaseLost},
-		"has a VLAN, and a new loss":       {leaserules.DHCPClient{Standing: leaserules.Lost, History: silent, LastHeld: often.Last, OtherUse: tagged}, leaseLost},
+		"has moved to a VLAN":              {leaserules.DHCPClient{Standing: standing.Lapsed, History: silent, Renewals: longAgo, OtherUse: tagged}, "note:" + leaseLost},
+		"has a VLAN, and still asks":       {leaserules.DHCPClient{Standing: standing.Lapsed, History: silent, Requests: often, OtherUse: tagged}, leaseLost},
+		"has a VLAN, and uses the address": {leaserules.DHCPClient{Standing: standing.Lapsed, History: silent, LastUse: often.Last, OtherUse: tagged}, leaseLost},
+		"has a VLAN, and a new loss":       {leaserules.DHCPClient{Standing: standing.Lapsed, History: silent, LastHeld: often.Last, OtherUse: tagged}, leaseLost},
 		"has moved after its restart":      {leaserules.DHCPClient{Requests: longAgo, HasUsedLease: true, OtherUse: tagged}, "note:" + noLease},
 		"asks after its restart":           {leaserules.DHCPClient{Requests: often, HasUsedLease: true, OtherUse: tagged}, noLease},
 		"one stray ARP":                    {leaserules.DHCPClient{Claims: leaserules.Series{}.With(often.Since)}, "note:" + podevent.PortSecurityDropped},

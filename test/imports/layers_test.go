@@ -43,6 +43,7 @@ var layers = []layer{
 	{node + "filter", node + "probe"},
 	{node + "dhcpservers", node + "portsync"},
 	{node + "leases"},
+	{node + "guestlease"},
 	{node + "announce", node + "auditing", node + "capturing", node + "ipv6", node + "leasewatch", node + "offering", node + "reachability", node + "static"},
 	{node + "diag", node + "guest"},
 	{"cniserver"},

@@ -12,6 +12,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/duetime"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -47,7 +48,7 @@ func (g *guestPorts) advanceKeptLease(p *guestPort, now time.Time) time.Time {
 		return time.Time{}
 	}
 	l := &p.adoption.lease
-	if at := latest(l.due, p.adoption.Settled()); now.Before(at) {
+	if at := duetime.Latest(l.due, p.adoption.Settled()); now.Before(at) {
 		return at
 	}
 	l.due = time.Time{}

@@ -20,6 +20,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/duetime"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/panics"
@@ -60,7 +61,7 @@ func (g *guestPorts) advanceAnnouncement(p *guestPort, now time.Time) time.Time 
 	if p.announcing == nil {
 		return time.Time{}
 	}
-	if !isDue(now, p.announcing.due) {
+	if !duetime.IsDue(now, p.announcing.due) {
 		return p.announcing.due
 	}
 	p.announcing.due = time.Time{}

@@ -8,10 +8,12 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/guestlease"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/duetime"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -21,7 +23,7 @@ import (
 
 // settleTime is how long after an ACK or an ARP probe a guest may still be checking its address (RFC 5227). Meanwhile
 // it wouldn't answer, and would mistake an ARP probe for a conflict.
-const settleTime = 3 * time.Second
+const settleTime = guestlease.SettleTime
 
 const (
 	// checkInterval is the minimum time between two ARP checks of which address the guest on one port has.
@@ -131,19 +133,19 @@ func (p *guestPort) deferAddressClaim(now time.Time, c *addressClaim) {
 
 // advanceClaimCheck starts the check of a new address or of a second lease, if one is due.
 func (g *guestPorts) advanceClaimCheck(p *guestPort, now time.Time) time.Time {
-	claimTime := latest(now, p.settled, p.nextCheck)
+	claimTime := duetime.Latest(now, p.settled, p.nextCheck)
 	secondTime := p.secondLeaseCheckTime()
 	var c addressClaim
 	switch {
 	case p.checking, p.enabling:
 		return time.Time{}
-	case p.claim != nil && isDue(now, claimTime):
+	case p.claim != nil && duetime.IsDue(now, claimTime):
 		c = *p.claim
 		p.checked = c.claimed
 		p.claim = nil
-	case isDue(now, secondTime):
+	case duetime.IsDue(now, secondTime):
 		c = p.beginSecondLeaseCheck(now)
-	case p.claim != nil && !isDue(claimTime, secondTime):
+	case p.claim != nil && !duetime.IsDue(claimTime, secondTime):
 		return claimTime
 	default:
 		return secondTime

@@ -8,9 +8,11 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/guestlease"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/duetime"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
 )
 
@@ -31,12 +33,12 @@ func (g *Tracker) DeclinableLease(a state.Attachment) (lease dhcp.Lease, ok bool
 		lease, ok = g.keeper.Lease(a.Key())
 		ok = ok && lease.Acquired.After(a.OnStoredLease)
 	} else {
-		g.ports.update(a.Key(), func(p *guestPort, _ time.Time) {
+		g.ports.update(a.Key(), func(p *guestPort, now time.Time) {
 			lease = p.state.Lease
-			ok = !p.state.Void && !lease.Acquired.IsZero() && lease.GuestIdentity != ""
+			ok = !guestlease.StandingOf(now, p.state).IsVoid() && !lease.Acquired.IsZero() && lease.GuestIdentity != ""
 		})
 	}
-	return lease, ok && lease.Server.IsValid() && !isDue(g.keeper.Now(), lease.Expires)
+	return lease, ok && lease.Server.IsValid() && !duetime.IsDue(g.keeper.Now(), lease.Expires)
 }
 
 // Decline sends the DECLINE for a DeclinableLease. isBound says that the guest has taken the lease, and so has to ask for the
@@ -55,12 +57,12 @@ func (g *Tracker) Decline(ctx context.Context, a state.Attachment, lease dhcp.Le
 		return false, err
 	}
 	defer link.Close()
-	g.ports.update(a.Key(), func(p *guestPort, _ time.Time) {
+	g.ports.update(a.Key(), func(p *guestPort, now time.Time) {
 		isBound = p.state.Confirmed
 		p.declined = nodeDecline{lease: lease, isUnseen: true}
 		// A declined lease must not be released.
 		p.provisional = netip.Addr{}
-		p.state.Probe = dhcp.Lease{}
+		p.applySighting(now, guestlease.Declined{})
 		p.plan(portTask{changed: true})
 	})
 	return isBound, g.keeper.DeclineAsClient(ctx, a.Key(), (*dhcp.Link)(link), lease)
@@ -69,8 +71,7 @@ func (g *Tracker) Decline(ctx context.Context, a state.Attachment, lease dhcp.Le
 // OnLeaseReplaced gives a port the lease that the node has got in place of a declined one.
 func (g *Tracker) OnLeaseReplaced(key string, lease dhcp.Lease) {
 	g.ports.update(key, func(p *guestPort, now time.Time) {
-		p.state.Writes = nil // The limit is for what a guest causes, and many addresses in a row may be taken.
-		p.applySighting(now, watcher.Probed{Lease: lease})
+		p.applySighting(now, guestlease.Replaced{Probed: watcher.Probed{Lease: lease}})
 	})
 }
 

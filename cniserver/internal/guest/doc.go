@@ -23,10 +23,10 @@
 //
 // # Renewal
 //
-// The node keeps a lease for a guest or station that uses its address. renewal_rule.go has the rule, renewal_plan.go its times,
-// renewal_check.go its questions, and renewal.go its jobs. The Keeper applies it through renewal_answered.go.
-// renewal_request.go has the two ways to a server, and renewal_servers.go connects the ports with package dhcpservers.
-// provisional.go finds the leases that no guest has used, which a DEL releases. activity.go counts unanswered requests for reports.
+// The node keeps a lease for a guest or station that uses its address. Package guestlease decides when to check a lease, and what
+// the answers mean. renewal.go runs those checks as jobs, and renewal_request.go has the two ways to a server.
+// renewal_servers.go connects the ports with package dhcpservers, and renewal_reports.go describes their clients for reports.
+// provisional.go finds the leases that no guest has used, which a DEL releases.
 //
 // # Adoption
 //

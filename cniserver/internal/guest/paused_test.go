@@ -16,6 +16,8 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/adoption"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnitest"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/dhcpservers"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/guestlease"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/links"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
@@ -23,6 +25,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // pausedGuest replies for the addresses that it has on each interface, once it has resumed.
@@ -103,9 +106,17 @@ func TestPausedGuestLosesNothing(t *testing.T) {
 		return func(ctx context.Context, g *Tracker) bool { return g.ports.hasMoved(ctx, nic, sibling, addr) }
 	}
 	keptLease := func(ctx context.Context, g *Tracker) bool { return g.ports.lacksKeptLease(ctx, nic, old, other) }
-	renewal := func(ctx context.Context, g *Tracker) bool {
-		c := &leaseCheck{lease: cnitest.Lease(old.String()), others: []netip.Addr{other}}
-		return g.ports.askGuestForLease(ctx, nic, c) == guestLacksIt
+	records := cnitest.NewStore(t)
+	renewal := func(ctx context.Context, g *Tracker) (hasEnded bool) {
+		checker := guestlease.Checker{Asker: &followed{}, AskGuest: g.ports.askGuest, Attachments: records, Servers: dhcpservers.NewTable(time.Now)}
+		s := watcher.Migrated(time.Now(), podnet.StateBound, guestLease(old.String()))
+		var client guestlease.Client
+		client.Follow(time.Now(), &s)
+		client.Begin(time.Now(), s, []netip.Addr{other}, func(c *guestlease.Check) context.CancelFunc {
+			_, hasEnded = checker.Run(ctx, nic, c).(watcher.RenewalEnded)
+			return nil
+		})
+		return hasEnded
 	}
 	standby := func(ctx context.Context, g *Tracker) bool {
 		return g.checkAddress(ctx, nic, adoption.Check{Addr: old, Standby: true}).Removed

@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/guestlease"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/stations"
@@ -34,10 +35,8 @@ type guestPort struct {
 	// borrowed has the addresses of the guest's other NICs that this one has used.
 	borrowed map[netip.Addr]borrowedAddress
 	detour   detourChecks
-	// renewals has an item for each key of clients.
-	renewals map[string]*renewalProgress
-	// activities has an item for the keys of clients, and for stations that were removed while they asked for a lease.
-	activities map[string]*activity
+	// leaseClients has an item for each key of clients, and for stations that were removed while they asked for a lease.
+	leaseClients map[string]*guestlease.Client
 	// otherUse and isAudited are as in leaserules.DHCPClient, according to the last update of the pod.
 	otherUse  string
 	isAudited bool
@@ -84,7 +83,7 @@ func (p *guestPort) follow(now time.Time, own watcher.State, others []state.Stat
 	if limit := p.record.MaxStations(); limit > 0 && !p.awaited {
 		p.stations = stations.New(now, limit, others)
 	}
-	p.updateRenewal()
+	p.updateRenewal(now)
 }
 
 // handleSighting updates the state of the guest's own lease after an observation, such as a frame of the guest.
@@ -103,7 +102,7 @@ func (p *guestPort) handleSighting(now time.Time, seen watcher.Sighting) {
 		return
 	}
 	p.noteLateUse(now, seen)
-	p.noteActivity(now, ownClient, seen)
+	p.client(now, ownClient).NoteFrame(now, p.state, seen)
 	if p.state.Answered {
 		p.planGuestDHCP(seen)
 	}
@@ -121,8 +120,8 @@ func (p *guestPort) handleSighting(now time.Time, seen watcher.Sighting) {
 func (p *guestPort) applySighting(now time.Time, seen watcher.Sighting) {
 	old := p.state
 	var effects watcher.Effects
-	p.state, effects = old.Next(now, seen)
-	p.updateRenewal()
+	p.state, effects = guestlease.Next(now, old, seen)
+	p.updateRenewal(now)
 	p.planSecondLeaseCheck(now, old)
 	p.plan(portTask{changed: differInPersistentFields(old, p.state), unused: effects.Unused, publish: effects.Publish != nil})
 	for _, event := range p.withoutAdoptionEvents(effects.Events) {

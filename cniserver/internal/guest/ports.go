@@ -17,12 +17,14 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/adoption"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/dhcpservers"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/guestlease"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/links"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/stations"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/duetime"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -35,7 +37,7 @@ const (
 
 // jobRunner does the work that waits for the disk, the API or the network. The Tracker implements it.
 type jobRunner interface {
-	leaseAsker
+	guestlease.Asker
 	runTask(context.Context, state.Attachment, portTask) (left portTask, err error)
 	announce(context.Context, state.Attachment, announcementRound) (confirmed []string, err error)
 	announceArrival(context.Context, state.Attachment, snapshot, *podnet.Entry)
@@ -143,14 +145,20 @@ func (g *guestPorts) handleObservation(o watcher.Observation) {
 	case watcher.ForeignMAC, watcher.VirtualARP, watcher.ServerTraffic:
 		return // package drops reports these
 	case watcher.Unicast:
-		g.update(key, func(p *guestPort, _ time.Time) { p.noteUnicast(station) })
+		g.update(key, func(p *guestPort, _ time.Time) {
+			if c := p.leaseClients[station]; c != nil && !p.state.Unseen { // Behind a virtual function, a later request may be the answered one.
+				c.NoteUnicast()
+			}
+		})
 		return
 	}
 	g.update(key, func(p *guestPort, _ time.Time) {
 		if mayShowUse(o.Seen, p.provisional) {
 			p.provisional = netip.Addr{}
 		}
-		p.noteARP(station, o)
+		if c := p.leaseClients[station]; c != nil {
+			c.NoteARP(o)
+		}
 		if configuresAddress(o.Seen) {
 			g.restartDetourChecks(p)
 		}
@@ -161,7 +169,9 @@ func (g *guestPorts) handleObservation(o watcher.Observation) {
 		case station == "":
 			g.handleNICObservation(p, o)
 		case p.stations != nil:
-			p.noteActivity(o.At, station, o.Seen)
+			if s := p.clients()[station]; s != nil {
+				p.client(o.At, station).NoteFrame(o.At, *s, o.Seen)
+			}
 			p.stations.OnSighting(o.At, station, o.Seen)
 		}
 		g.noteGrant(p, station, o.Seen)
@@ -261,8 +271,8 @@ func (g *guestPorts) advanceLease(p *guestPort, now time.Time) time.Time {
 	if p.awaited {
 		return time.Time{}
 	}
-	p.updateRenewal()
-	if isDue(now, p.state.Deadline()) {
+	p.updateRenewal(now)
+	if duetime.IsDue(now, p.state.Deadline()) {
 		p.applySighting(now, watcher.Tick{})
 	}
 	return p.state.Deadline()
@@ -293,6 +303,3 @@ func (g *guestPorts) finish(p *guestPort, apply func(now time.Time)) {
 		}
 	})
 }
-
-// isDue reports whether a time has come. The zero Time stands for never.
-func isDue(now, at time.Time) bool { return !at.IsZero() && !now.Before(at) }

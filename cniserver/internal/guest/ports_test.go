@@ -46,7 +46,7 @@ type followed struct {
 	unansweredRounds int
 	// detourChecks are the seconds in which updateDetour was called.
 	detourChecks []int
-	// renewals are the times of the calls of renewLease, and renewalErr is their result.
+	// renewals are the times of the calls of RenewLease, and renewalErr is their result.
 	renewals   []time.Duration
 	renewalErr error
 }

@@ -7,7 +7,9 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/guestlease"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/duetime"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -38,18 +40,12 @@ func (p *guestPort) correctProvisional(e podnet.Entry) {
 	}
 }
 
-// noteLateUse makes the node ask again for the ADD's address, if the guest first uses it after that lease has expired. A guest
-// with a static configuration may have waited in its firmware or installer for that long.
+// noteLateUse notices a guest that first uses the ADD's address after that lease has expired. A guest with a static configuration
+// may have waited in its firmware or installer for that long.
 func (p *guestPort) noteLateUse(now time.Time, seen watcher.Sighting) {
 	arp, ok := seen.(watcher.ARP)
 	lease := p.record.Discovered
-	if !ok || lease == nil || arp.Sender != lease.Addr.Addr() || !isDue(now, lease.Expires) || lease.GuestIdentity == "" {
-		return
+	if ok && lease != nil && arp.Sender == lease.Addr.Addr() && duetime.IsDue(now, lease.Expires) && lease.GuestIdentity != "" {
+		p.applySighting(now, guestlease.LateUse{Probed: watcher.Probed{Lease: *lease}})
 	}
-	s := &p.state
-	if s.Lease.Addr.IsValid() || s.Lapsed.IsValid() || s.Answered || s.Chooses || s.HasAdopted {
-		return
-	}
-	s.Lapsed = arp.Sender
-	s.Renewal = watcher.Renewal{LapsedIdentity: lease.GuestIdentity, LapsedServer: lease.Server}
 }

@@ -4,14 +4,18 @@
 package guest
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"net"
+	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/links"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
@@ -29,23 +33,22 @@ const longestReprieve = time.Hour
 
 var errMayBeMigrating = errors.New("the guest may be migrating to another node")
 
-// renewLease asks from the node's port, and then through the guest's if no server has answered.
-func (g *Tracker) renewLease(ctx context.Context, a state.Attachment, r leases.GuestRequest) (dhcp.Lease, error) {
+// RenewLease asks from the node's port, and then through the guest's if no server has answered.
+func (g *Tracker) RenewLease(ctx context.Context, a state.Attachment, r leases.GuestRequest) (dhcp.Lease, error) {
 	lease, silence := g.leases.RenewForGuest(ctx, a, r, nil)
 	if !errors.Is(silence, rawlink.ErrNoAnswer) || !canAskAsGuest(a) {
 		return lease, silence
 	}
 	// If the address depends on this attempt, it has to allow for a server that ignores the renewal of a forgotten lease.
-	isDecisive := framebudget.From(ctx).IsPersistent()
-	first := leases.GuestRequest{MAC: r.MAC, Lease: r.Lease}
-	if isDecisive {
+	first := leases.GuestRequest{MAC: r.MAC, Lease: r.Lease, Decisive: r.Decisive, OnRefusal: r.OnRefusal}
+	if r.Decisive {
 		first.Regain = dhcp.RegainByRequest
 	}
 	lease, err := g.renewAsGuest(framebudget.Once(ctx), a, first)
 	switch {
 	case errors.Is(err, dhcp.ErrRefused):
 		return g.renewAsGuest(ctx, a, r)
-	case err == nil, isDecisive && g.keeper.Now().Sub(r.Lease.Expires) < longestReprieve:
+	case err == nil, r.Decisive && g.keeper.Now().Sub(r.Lease.Expires) < longestReprieve:
 		return lease, err
 	}
 	return dhcp.Lease{}, silence
@@ -66,7 +69,7 @@ func (g *Tracker) renewAsGuest(ctx context.Context, a state.Attachment, r leases
 	defer link.Close()
 	mayBeMigrating := sync.OnceValue(func() bool { return g.pods.MayBeMigrating(ctx, a) })
 	link.BeforeSend(func(frame []byte) ([]byte, error) {
-		if g.prober.AskPairing(ctx, a, r.MAC, r.Lease.Addr) == probe.Unknown && mayBeMigrating() {
+		if g.prober.AskPairing(r.In(ctx), a, r.MAC, r.Lease.Addr) == probe.Unknown && mayBeMigrating() {
 			return nil, errMayBeMigrating
 		}
 		return ether.OnBehalf.AddTo(frame), nil
@@ -88,4 +91,28 @@ func (g *Tracker) moveBinding(ctx context.Context, a state.Attachment, mac net.H
 		client = ownClient
 	}
 	_ = g.ports.renewEarly(framebudget.Once(ctx), a.Key(), client, g.renewAsGuest) // The announcement reports a failure.
+}
+
+// IsGuestGone reports whether a guest has stopped, or has migrated to another pod.
+func (g *Tracker) IsGuestGone(a state.Attachment) bool {
+	return a.State == state.Leaving || g.attachments.IsReplaced(a) || !a.HasVF() && errors.Is(g.links.CheckGuestAttached(a), podif.ErrNoGuest)
+}
+
+// AskServerAsStranger asks a server as a client that it doesn't know.
+func (g *Tracker) AskServerAsStranger(ctx context.Context, a state.Attachment, server netip.Addr) probe.Answer {
+	return g.prober.AskServer(ctx, a, server)
+}
+
+// FindOtherHost looks for a host outside the VM that has the address of its client with a MAC address.
+func (g *Tracker) FindOtherHost(ctx context.Context, a state.Attachment, mac net.HardwareAddr, addr netip.Addr) probe.Presence {
+	found := g.prober.AskForRivalUnheard(ctx, a, mac, addr)
+	isHost := func(mac net.HardwareAddr) bool { return bytes.Equal(mac, found.Host) }
+	isStation := func(s state.Station) bool { return s.Admitted && s.MAC == found.Host.String() }
+	// Linux answers for its addresses on all of its interfaces.
+	for _, nic := range append(g.attachments.Siblings(a), a) {
+		if isHost(nic.HardwareAddr()) || slices.ContainsFunc(nic.VirtualMACs(), isHost) || slices.ContainsFunc(nic.Stations, isStation) {
+			return probe.Presence{Answer: probe.No}
+		}
+	}
+	return found
 }

@@ -9,12 +9,12 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/dhcpservers"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/guestlease"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/dhcpreply"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 var errNotRenewable = errors.New("the guest has no lease that the node may renew now")
@@ -26,15 +26,15 @@ func (g *guestPorts) Witnesses(server dhcpservers.Server) (all []dhcpservers.Wit
 	for key, p := range g.ports {
 		a, _ := g.attachments.Get(key)
 		for client, s := range p.clients() {
-			if a.Segment() != server.Segment || s.Lease.Server != server.Addr || !p.mayRenewEarly(client) {
+			if a.Segment() != server.Segment || s.Lease.Server != server.Addr || !p.mayRenewEarly(g.now(), client) {
 				continue
 			}
-			if r := p.renewals[client]; r == nil || r.cancel != nil || r.attempts > 0 {
+			if c := p.leaseClients[client]; c == nil || c.HasChecks() {
 				continue // The client's own checks ask the server.
 			}
 			all = append(all, dhcpservers.Witness{
-				Granted: s.Lease.Acquired, Unanswered: p.activityOf(g.now(), client, s).renewals.Count,
-				Renew: func(ctx context.Context) error { return g.renewEarly(ctx, key, client, g.runner.renewLease) },
+				Granted: s.Lease.Acquired, Unanswered: p.describeClient(g.now(), client, s).Renewals.Count,
+				Renew: func(ctx context.Context) error { return g.renewEarly(ctx, key, client, g.runner.RenewLease) },
 			})
 		}
 	}
@@ -66,18 +66,15 @@ func (g *guestPorts) noteGrant(p *guestPort, client string, seen watcher.Sightin
 		return
 	}
 	a, _ := g.attachments.Get(p.key)
-	asked := p.activities[client]
-	mayBeUnicast := s.Unseen || asked == nil || asked.isUnicast
+	asked := p.leaseClients[client]
+	mayBeUnicast := s.Unseen || asked == nil || asked.WasUnicast()
 	g.servers.NoteReply(a.Segment(), dhcpreply.Reply{Server: lease.Server, Addr: lease.Addr.Addr(), AnswersUnicast: mayBeUnicast})
 }
 
 // mayRenewEarly reports whether a client uses a lease that nothing has called into question.
-func (p *guestPort) mayRenewEarly(client string) bool {
+func (p *guestPort) mayRenewEarly(now time.Time, client string) bool {
 	s := p.clients()[client]
-	if s == nil || p.awaited || s.Answered || s.Lease.GuestIdentity == "" {
-		return false
-	}
-	return s.Phase == podnet.StateBound && s.Confirmed && !s.Renewal.Ended && !s.Renewal.Released
+	return s != nil && !p.awaited && guestlease.MayRenewEarly(now, *s)
 }
 
 // renewFunc is a way to send a request for a guest.
@@ -86,13 +83,13 @@ type renewFunc func(context.Context, state.Attachment, leases.GuestRequest) (dhc
 // renewEarly renews a client's lease outside of its plan. A failure changes nothing.
 func (g *guestPorts) renewEarly(ctx context.Context, key, client string, renew renewFunc) error {
 	var request leases.GuestRequest
-	g.update(key, func(p *guestPort, _ time.Time) {
-		if p.mayRenewEarly(client) {
-			request = leases.GuestRequest{MAC: p.macOf(client), Lease: p.clients()[client].Lease}
+	g.update(key, func(p *guestPort, now time.Time) {
+		if p.mayRenewEarly(now, client) {
+			request = leases.GuestRequest{MAC: p.client(now, client).MAC, Lease: p.clients()[client].Lease}
 		}
 	})
 	a, ok := g.attachments.Get(key)
-	if !ok || request.MAC == nil || g.runner.isGuestGone(a) {
+	if !ok || request.MAC == nil || g.runner.IsGuestGone(a) {
 		return errNotRenewable
 	}
 	lease, err := renew(a.WithFrameBudget(ctx), a, request)
@@ -100,7 +97,7 @@ func (g *guestPorts) renewEarly(ctx context.Context, key, client string, renew r
 		return err
 	}
 	g.update(key, func(p *guestPort, now time.Time) {
-		if p.mayRenewEarly(client) {
+		if p.mayRenewEarly(now, client) {
 			p.applyRenewal(now, client, watcher.Renewed{Lease: lease})
 		}
 	})

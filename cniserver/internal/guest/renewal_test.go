@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnitest"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/guestlease"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
@@ -33,16 +34,16 @@ func guestLease(addr string) dhcp.Lease {
 	return lease
 }
 
-func (f *followed) renewLease(_ context.Context, _ state.Attachment, r leases.GuestRequest) (dhcp.Lease, error) {
+func (f *followed) RenewLease(_ context.Context, _ state.Attachment, r leases.GuestRequest) (dhcp.Lease, error) {
 	f.noting.Lock()
 	defer f.noting.Unlock()
 	f.renewals = append(f.renewals, time.Since(f.began))
 	return guestLease(r.Lease.Addr.Addr().String()), f.renewalErr
 }
 
-func (*followed) isGuestGone(state.Attachment) bool { return false }
+func (*followed) IsGuestGone(state.Attachment) bool { return false }
 
-func (*followed) findOtherHost(context.Context, state.Attachment, net.HardwareAddr, netip.Addr) probe.Presence {
+func (*followed) FindOtherHost(context.Context, state.Attachment, net.HardwareAddr, netip.Addr) probe.Presence {
 	return probe.Presence{Answer: probe.No}
 }
 
@@ -84,7 +85,7 @@ func TestWhenTheNodeRenews(t *testing.T) {
 		"silent guest":       {sees(watcher.Tick{}), hourly},
 		"guest renews once":  {renews, []time.Duration{100 * time.Minute}},
 		"server refuses":     {func(f *followed) { f.failRenewals(dhcp.ErrRefused) }, untilExpiry},
-		"guest misses a NAK": {sees(watcher.Nak{Addr: own}), []time.Duration{40*time.Minute + ownClientTime, 100*time.Minute + ownClientTime}},
+		"guest misses a NAK": {sees(watcher.Nak{Addr: own}), []time.Duration{40*time.Minute + guestlease.OwnClientTime, 100*time.Minute + guestlease.OwnClientTime}},
 		"guest hears a NAK": {func(f *followed) {
 			f.handleSighting(watcher.Nak{Addr: own})
 			f.handleSighting(watcher.Discover{})
@@ -126,7 +127,7 @@ func TestServerIsAskedBeforeLeaseExpires(t *testing.T) {
 
 func migrate(p *guestPort, now time.Time) {
 	e := podapi.GuestEntry(p.record, p.state.Published)
-	p.renewals = nil
+	p.leaseClients = nil
 	p.follow(now, podapi.MigratedState(now, e.MAC, e, time.Time.UTC), nil)
 }
 
@@ -145,7 +146,7 @@ func TestReleasedLeaseFollowsMigration(t *testing.T) {
 			f.keepsAddress = true
 			f.noting.Unlock()
 			f.handleSighting(watcher.ARP{Sender: own})
-			if s := f.stateAfter(ownClientTime); s.Phase != podnet.StateBound || s.Lease.Addr.Addr() != own || !s.Renewal.ByNode {
+			if s := f.stateAfter(guestlease.OwnClientTime); s.Phase != podnet.StateBound || s.Lease.Addr.Addr() != own || !s.Renewal.ByNode {
 				t.Errorf("after %v, a guest that uses the address has %+v", delay, s.Published)
 			}
 		})
@@ -179,7 +180,7 @@ func TestUnusedLeaseKeepsIdentityInMigration(t *testing.T) {
 // slowServer lets each renewal time out after five seconds.
 type slowServer struct{ *followed }
 
-func (slowServer) renewLease(context.Context, state.Attachment, leases.GuestRequest) (dhcp.Lease, error) {
+func (slowServer) RenewLease(context.Context, state.Attachment, leases.GuestRequest) (dhcp.Lease, error) {
 	time.Sleep(5 * time.Second)
 	return dhcp.Lease{}, context.DeadlineExceeded
 }

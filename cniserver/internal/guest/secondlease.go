@@ -4,10 +4,10 @@
 package guest
 
 import (
-	"slices"
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/duetime"
 )
 
 // While a guest has a second lease (watcher.State.Second), the node checks by ARP whether the guest still has the
@@ -30,7 +30,7 @@ type secondLeaseCheck struct {
 func (p *guestPort) planSecondLeaseCheck(now time.Time, old watcher.State) {
 	second := p.state.Second.Addr.Addr()
 	if second.IsValid() && second != old.Second.Addr.Addr() {
-		p.second = secondLeaseCheck{due: latest(now, p.settled), first: true}
+		p.second = secondLeaseCheck{due: duetime.Latest(now, p.settled), first: true}
 	}
 }
 
@@ -41,9 +41,9 @@ func (p *guestPort) secondLeaseCheckTime() time.Time {
 		return time.Time{}
 	}
 	if p.second.first {
-		return latest(p.second.due, p.nextCheck)
+		return duetime.Latest(p.second.due, p.nextCheck)
 	}
-	return latest(p.second.due, p.nextCheck, p.settled, p.state.Opened)
+	return duetime.Latest(p.second.due, p.nextCheck, p.settled, p.state.Opened)
 }
 
 // beginSecondLeaseCheck returns the claim by which to check whether a guest with a second lease still has its first address.
@@ -63,5 +63,3 @@ func (p *guestPort) isFromSecondLease(seen watcher.Sighting) bool {
 	arp, ok := seen.(watcher.ARP)
 	return ok && p.state.Second.Addr.IsValid() && arp.Sender == p.state.Second.Addr.Addr()
 }
-
-func latest(times ...time.Time) time.Time { return slices.MaxFunc(times, time.Time.Compare) }

@@ -15,6 +15,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/duetime"
 )
 
 const (
@@ -111,16 +112,16 @@ func (s *tasks) nextTaskTime(now time.Time) time.Time {
 	switch {
 	case s.cancelTask != nil:
 	case s.todo.isUrgent():
-		return latest(now, s.retry)
+		return duetime.Latest(now, s.retry)
 	case s.todo.changed, s.todo.dhcpMessage != nil:
-		return latest(s.recorded.Add(recordInterval), s.retry)
+		return duetime.Latest(s.recorded.Add(recordInterval), s.retry)
 	}
 	return time.Time{}
 }
 
 // advanceTask starts a port's task if that is due.
 func (g *guestPorts) advanceTask(p *guestPort, now time.Time) time.Time {
-	if at := p.nextTaskTime(now); !isDue(now, at) {
+	if at := p.nextTaskTime(now); !duetime.IsDue(now, at) {
 		return at
 	}
 	t := p.todo

@@ -14,6 +14,8 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/dhcpidentity"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/dhcpreply"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
 )
 
 const (
@@ -26,12 +28,23 @@ type GuestRequest struct {
 	MAC    net.HardwareAddr
 	Lease  dhcp.Lease
 	Regain dhcp.Regain
+	// Decisive says that the guest loses its address if no answer comes, so that no retransmission may be skipped.
+	Decisive  bool
+	OnRefusal dhcpreply.OnRefusal
+}
+
+// In passes Decisive and OnRefusal on to package dhcp, whose released functions have no parameters for them.
+func (r GuestRequest) In(ctx context.Context) context.Context {
+	if r.Decisive {
+		ctx = framebudget.Persistent(ctx)
+	}
+	return r.OnRefusal.In(ctx)
 }
 
 // RenewForGuest tries once to renew a lease, as dhcp.Keeper.RenewForGuest does. The request goes through guestsPort, or else comes
 // from the node's own port, where it can't divert the frames of a guest that is just migrating.
 func (m *Manager) RenewForGuest(ctx context.Context, a state.Attachment, r GuestRequest, guestsPort *dhcp.Link) (renewed dhcp.Lease, err error) {
-	ctx = m.Servers.Observe(ctx, a.Segment())
+	ctx = m.Servers.Observe(r.In(ctx), a.Segment())
 	identity := cmp.Or(r.Lease.GuestIdentity, identityOf(r.Lease, nil)) // The records of v0.5.0 and earlier have none.
 	client := adaptToSegment(a, clientWithIdentity(r.MAC, identity))
 	if guestsPort != nil {

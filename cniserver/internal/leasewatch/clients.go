@@ -12,6 +12,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/standing"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/leaserules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -30,9 +31,9 @@ func (i *Inspector) clientsOf(a state.Attachment) (clients []leaserules.DHCPClie
 	case a.NeedsLeaseKeeper() && !a.LeaseUnused:
 		c := i.keptClient(i.cfg.Keeper, a)
 		c.Arrived = guest.Arrived
-		if c.Standing == leaserules.Lost && !c.History.Address.IsValid() {
+		if c.Standing == standing.Lapsed && !c.History.Address.IsValid() {
 			c = guest // No lease is known, so only a guest's own requests show that one is missing.
-			c.Standing = leaserules.Unleased
+			c.Standing = standing.None
 			c.History = entryproblem.DHCPHistory{} // The port still knows the lease with which the guest has migrated here.
 		}
 		clients = append(clients, c)
@@ -67,7 +68,7 @@ func (i *Inspector) keptClient(keeper *dhcp.Keeper, a state.Attachment) leaserul
 	lease := r.Lease
 	c := leaserules.DHCPClient{
 		History:      entryproblem.DHCPHistory{Address: lease.Addr.Addr(), Server: lease.Server, Granted: convert(lease.Acquired), Expires: convert(lease.Expires)},
-		Standing:     leaserules.Leased,
+		Standing:     standing.InForce,
 		HasUsedLease: true, WasRebound: r.WasRebound,
 		Renewals:   leaserules.Series{Count: r.Unanswered, Since: convert(r.Since)},
 		Rebindings: leaserules.Series{Count: r.UnansweredByAll},
@@ -82,9 +83,9 @@ func (i *Inspector) keptClient(keeper *dhcp.Keeper, a state.Attachment) leaserul
 	}
 	switch current, ok := keeper.Lease(a.Key()); {
 	case !ok:
-		c.Standing = leaserules.Lost
+		c.Standing = standing.Lapsed
 	case a.IsVM() && !current.Expires.IsZero() && !keeper.Now().Before(current.Expires):
-		c.Standing = leaserules.Overdue
+		c.Standing = standing.Overdue
 	}
 	return c
 }

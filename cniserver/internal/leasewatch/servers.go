@@ -13,6 +13,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/reconcile"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/standing"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/leaserules"
 )
 
@@ -52,7 +53,7 @@ func (i *Inspector) addServerStatus(now time.Time, a state.Attachment, c *leaser
 	if !status.IsSilent() {
 		return status.Tested.After(since) // The node could not send that test.
 	}
-	if c.Standing == leaserules.Lost && c.Station == "" && a.NeedsLeaseKeeper() && servers.TakeTurn(s, a.MAC) == dhcpservers.AskForAll {
+	if c.Standing == standing.Lapsed && c.Station == "" && a.NeedsLeaseKeeper() && servers.TakeTurn(s, a.MAC) == dhcpservers.AskForAll {
 		i.cfg.Keeper.Retry(a.Key()) // Its own attempts are minutes apart.
 	}
 	if c.History.ServerTest != entryproblem.ServerFellSilent { // An earlier daemon may have known the server better.

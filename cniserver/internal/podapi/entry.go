@@ -15,6 +15,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/standing"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -171,22 +172,22 @@ func MigratedState(now time.Time, mac net.HardwareAddr, e podnet.Entry, toLeaseC
 		port.Source = e.DHCP.Source
 		port.Published.Source = e.DHCP.Source
 	}
-	return withInheritedRenewal(port, e.DHCP.Renewal)
+	return withInheritedRenewal(port, standing.OfEntry(now, e), e.DHCP.Renewal)
 }
 
 // withInheritedRenewal returns the state of a migrated guest's port with what its previous node knew for renewals.
-func withInheritedRenewal(port watcher.State, r podnet.GuestRenewal) watcher.State {
+func withInheritedRenewal(port watcher.State, stands standing.Standing, r podnet.GuestRenewal) watcher.State {
 	switch {
 	case r.Identity == "":
 		return port
-	case port.Phase == podnet.StateLost, r.Lapsed.IsValid():
+	case stands.HasLapsed():
 		port.Lapsed = cmp.Or(r.Lapsed, port.Source)
 		port.Renewal = watcher.Renewal{LapsedIdentity: r.Identity, LapsedServer: r.LapsedServer, Doubted: r.Doubted}
 	case !port.Lease.Expires.IsZero():
 		port.Lease.GuestIdentity = r.Identity
-		port.Renewal = watcher.Renewal{ByNode: r.ByNode, Doubted: r.Doubted, Released: r.Released, Ended: r.Ending != "" && !r.Doubted}
-		port.Void = r.Doubted
-		port.Confirmed = (port.Confirmed || r.Used) && !r.Doubted
+		port.Renewal = watcher.Renewal{ByNode: r.ByNode, Doubted: r.Doubted, Released: r.Released, Ended: r.Ending != "" && !stands.IsVoid()}
+		port.Void = stands.IsVoid()
+		port.Confirmed = stands == standing.InForce || stands == standing.Overdue
 		if r.Surplus > 0 {
 			port.Renewal.GivenUntil = port.Lease.Expires.Add(time.Duration(r.Surplus) * time.Second)
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/standing"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -38,7 +39,7 @@ func MigratedStations(now time.Time, e podnet.Entry, limit int, toLeaseClock fun
 		}
 		admitted := s.Addr.IsValid() || e.Admission.Admits(s.MAC) // the source lists an address only for an admitted station
 		s.Renewal.Identity = s.Identity
-		port := withInheritedRenewal(watcher.Migrated(now, s.State, lease), s.Renewal)
+		port := withInheritedRenewal(watcher.Migrated(now, s.State, lease), standing.OfStation(now, s), s.Renewal)
 		stations = append(stations, state.Station{MAC: s.MAC, Admitted: admitted, Term: s.Term, Port: port})
 	}
 	return stations

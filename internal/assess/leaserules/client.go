@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/standing"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
@@ -19,7 +20,7 @@ type DHCPClient struct {
 	Station string
 	// History describes the latest lease. Its Since has no meaning.
 	History  entryproblem.DHCPHistory
-	Standing LeaseStanding
+	Standing standing.Standing
 	// HasUsedLease is false if the client has never had a lease, even before the VM's restart, or only an ADD has held one for it.
 	HasUsedLease bool
 
@@ -36,7 +37,7 @@ type DHCPClient struct {
 	Arrived time.Time
 	// LastUse is when a guest last sent ARP from the lease's address.
 	LastUse time.Time
-	// LastHeld is about when a guest has lost the address, if this daemon has seen that. It is set only with the standing Lost.
+	// LastHeld is about when a guest has lost the address, if this daemon has seen that. It is set only with the standing Lapsed.
 	LastHeld time.Time
 	// Claims is its ARP from Claimed, an address that port security doesn't allow.
 	Claimed netip.Addr
@@ -45,19 +46,6 @@ type DHCPClient struct {
 	OtherUse  string
 	IsAudited bool
 }
-
-// LeaseStanding says whether a client has the address of a lease.
-type LeaseStanding int
-
-// These are the standings.
-const (
-	// Unleased means that the client has not taken a lease, or has given it back.
-	Unleased LeaseStanding = iota
-	Leased
-	// Overdue means that the lease has ended, but that the node lets the guest keep the address.
-	Overdue
-	Lost
-)
 
 // Series describes the repetitions of a message.
 type Series struct {
@@ -87,7 +75,7 @@ func (s Series) unanswered(now time.Time) int {
 
 // wantsLease reports whether a guest has tried to get, keep or use a lease since its last one was granted.
 func (c DHCPClient) wantsLease() bool {
-	usesLostAddress := c.Standing == Lost && c.LastUse.After(c.History.Expires)
+	usesLostAddress := c.Standing == standing.Lapsed && c.LastUse.After(c.History.Expires)
 	return c.Requests.Count+c.Renewals.Count > 0 || usesLostAddress
 }
 
@@ -112,7 +100,7 @@ func (c DHCPClient) Resumed(started time.Time, recorded []entryproblem.Problem) 
 
 func (c *DHCPClient) resume(started time.Time, p entryproblem.Problem) {
 	if p.Reason == podevent.DHCPLeaseLost && !c.History.Address.IsValid() {
-		c.Standing = Lost
+		c.Standing = standing.Lapsed
 	}
 	if c.History.Granted.IsZero() && !c.hasAddress() {
 		refusal := cmp.Or(c.History.Refusal, p.DHCP.Refusal)
@@ -128,7 +116,7 @@ func (c *DHCPClient) resume(started time.Time, p entryproblem.Problem) {
 	case p.Reason == podevent.DHCPRenewalEnded && p.DHCP.ServerTest == entryproblem.ServerAnswers && !c.IsRefused:
 		series = &c.Renewals
 		c.IsIgnored = true
-	case p.Reason == podevent.DHCPNoLease && !p.Advisory, p.Reason == podevent.DHCPLeaseLost && !p.Advisory && c.Standing == Lost:
+	case p.Reason == podevent.DHCPNoLease && !p.Advisory, p.Reason == podevent.DHCPLeaseLost && !p.Advisory && c.Standing == standing.Lapsed:
 		series = &c.Requests
 	case p.Reason == podevent.PortSecurityDropped && !p.Advisory && c.OtherUse != adoptedUse:
 		series = &c.Claims
@@ -139,7 +127,10 @@ func (c *DHCPClient) resume(started time.Time, p entryproblem.Problem) {
 	*series = Series{Count: series.Count + requestsInVain + 1, Since: p.DHCP.Since, Last: cmp.Or(series.Last, started)}
 }
 
-func (c DHCPClient) hasAddress() bool { return c.Standing == Leased || c.Standing == Overdue }
+// hasAddress reports whether the client has taken a lease, and may rely on its address.
+func (c DHCPClient) hasAddress() bool {
+	return c.Standing == standing.InForce || c.Standing == standing.Rejected || c.Standing == standing.Overdue
+}
 
 // HasRenewalRisk reports whether recorded problems take the unanswered renewals of the client's present lease for a risk.
 func (c DHCPClient) HasRenewalRisk(recorded []entryproblem.Problem) bool {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/standing"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -47,14 +48,14 @@ func LeaseProblems(now time.Time, nadKey string, clients []DHCPClient) (problems
 
 // NeedsServerTest reports whether the client's problem or its cause depends on History.ServerTest.
 func (c DHCPClient) NeedsServerTest(now time.Time) bool {
-	isMissed := c.asksInVain(now) && !c.hasMovedOn(now) && (c.Standing == Lost || !c.doesWithoutLease(now))
-	return c.History.Server.Is4() && !c.IsRefused && (c.renewsInVain(now) || isMissed || c.IsIgnored || c.Standing == Overdue)
+	isMissed := c.asksInVain(now) && !c.hasMovedOn(now) && (c.Standing == standing.Lapsed || !c.doesWithoutLease(now))
+	return c.History.Server.Is4() && !c.IsRefused && (c.renewsInVain(now) || isMissed || c.IsIgnored || c.Standing == standing.Overdue)
 }
 
 func (c DHCPClient) leaseProblem(now time.Time) []entryproblem.Problem {
 	h := c.History
 	switch {
-	case c.Standing == Lost:
+	case c.Standing == standing.Lapsed:
 		return c.lossProblem(now)
 	case c.asksInVain(now) && !c.doesWithoutLease(now):
 		return c.problem(podevent.DHCPNoLease, c.Requests.Since, "the guest has asked for a lease repeatedly, and has got none")
@@ -63,11 +64,11 @@ func (c DHCPClient) leaseProblem(now time.Time) []entryproblem.Problem {
 			h.Address, DescribeOffer(h.Refusal))
 	case c.hasAddress() && c.IsIgnored:
 		return c.problem(podevent.DHCPRenewalEnded, now, "the DHCP server answers others, but not the requests to renew %s: the address ends with the lease", h.Address)
-	case c.Standing == Overdue:
+	case c.Standing == standing.Overdue:
 		return c.problem(podevent.DHCPLeaseOverdue, h.Expires, overdueMessage, h.Address)
-	case c.Standing == Leased && c.renewsInVain(now):
+	case c.hasAddress() && c.renewsInVain(now):
 		return c.renewalProblem()
-	case c.Standing == Unleased && c.asksInVain(now):
+	case !c.hasAddress() && c.asksInVain(now):
 		why := cmp.Or(c.OtherUse, "it has stopped asking, or uses another address")
 		return asAdvice(c.problem(podevent.DHCPNoLease, c.Requests.Since, "the guest has asked for a lease in vain, but %s", why))
 	}

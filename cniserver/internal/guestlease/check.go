@@ -1,22 +1,22 @@
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package guest
+package guestlease
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"net"
 	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/dhcpservers"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
@@ -28,10 +28,14 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// leaseCheck asks the questions of decideLease about one lease.
-type leaseCheck struct {
+// Check holds the answers to the questions of decideLease about one lease.
+type Check struct {
 	leaseFacts
-	lease dhcp.Lease
+	lease  dhcp.Lease
+	server dhcpservers.Server
+	// plan and recorded are the client's plan and the server's refusal when the check began.
+	plan     renewalPlan
+	recorded podnet.Refusal
 	// mac is that of the guest or station.
 	mac net.HardwareAddr
 	// others are further addresses of the guest, whose replies show that it runs.
@@ -45,41 +49,80 @@ type leaseCheck struct {
 	// replies holds the latest reply of each server to the check's requests.
 	replies map[netip.Addr]dhcpreply.Reply
 	// renew asks the server, and err is its latest result.
-	renew func(context.Context) error
+	renew func(context.Context, leases.GuestRequest) error
 	err   error
 }
 
-// leaseAsker is the part of a jobRunner that checks leases.
-type leaseAsker interface {
-	isGuestGone(state.Attachment) bool
-	renewLease(context.Context, state.Attachment, leases.GuestRequest) (dhcp.Lease, error)
-	findOtherHost(context.Context, state.Attachment, net.HardwareAddr, netip.Addr) probe.Presence
-	askServerAsStranger(context.Context, state.Attachment, netip.Addr) probe.Answer
+// Asker sends the questions of a check that need the attachment's port or pod.
+type Asker interface {
+	IsGuestGone(state.Attachment) bool
+	RenewLease(context.Context, state.Attachment, leases.GuestRequest) (dhcp.Lease, error)
+	FindOtherHost(context.Context, state.Attachment, net.HardwareAddr, netip.Addr) probe.Presence
+	AskServerAsStranger(context.Context, state.Attachment, netip.Addr) probe.Answer
+}
+
+// Checker runs checks.
+type Checker struct {
+	Asker
+	AskGuest    func(context.Context, probe.GuestQuestion) (probe.Answers, error)
+	Attachments *state.Store
+	Servers     *dhcpservers.Table
+	Now         func() time.Time
+	Log         *slog.Logger
+}
+
+// Run asks the questions of a check, and returns its result for Client.Finish.
+func (k Checker) Run(ctx context.Context, a state.Attachment, c *Check) watcher.Sighting {
+	var renewed dhcp.Lease
+	c.renew = func(ctx context.Context, request leases.GuestRequest) (err error) {
+		ctx = framebudget.Urgent(ctx)
+		if !c.isFirst {
+			ctx = framebudget.Repeated(ctx)
+		}
+		renewed, err = k.RenewLease(ctx, a, request)
+		return err
+	}
+	step, ended := k.checkLease(a.WithFrameBudget(ctx), a, c)
+	if errors.Is(ctx.Err(), context.Canceled) {
+		return nil
+	}
+	if c.isFirst && c.err != nil {
+		k.Log.Warn("can't renew a guest's lease", "pod", a.Namespace+"/"+a.Pod, "address", c.lease.Addr.Addr(), "err", c.err)
+	}
+	switch step {
+	case takeLease:
+		return watcher.Renewed{Lease: renewed}
+	case keepAddress:
+		return watcher.Kept{}
+	case endUse:
+		return ended
+	}
+	return nil
 }
 
 // checkLease asks until decideLease has a result. The second value is set with endUse.
-func (g *guestPorts) checkLease(ctx context.Context, a state.Attachment, c *leaseCheck) (leaseStep, watcher.RenewalEnded) {
-	if g.runner.isGuestGone(a) {
+func (k Checker) checkLease(ctx context.Context, a state.Attachment, c *Check) (leaseStep, watcher.RenewalEnded) {
+	if k.IsGuestGone(a) {
 		c.guest = guestGone
 	}
-	server := dhcpservers.Server{Segment: a.Segment(), Addr: c.lease.Server}
+	c.server = dhcpservers.Server{Segment: a.Segment(), Addr: c.lease.Server}
 	for {
 		switch step, why := decideLease(c.leaseFacts); step {
 		case askGuest:
-			c.guest = g.askGuestForLease(ctx, a, c)
-			if !c.isInUse() && g.repliesOnSibling(ctx, a, c) {
+			c.guest = k.askGuestForLease(ctx, a, c)
+			if !c.isInUse() && k.repliesOnSibling(ctx, a, c) {
 				c.guest = guestReplies
 			}
-			c.turn = g.takeTurn(server, c)
+			c.turn = k.takeTurn(c)
 		case askOtherHosts:
-			found := g.runner.findOtherHost(ctx, a, c.mac, c.lease.Addr.Addr())
+			found := k.FindOtherHost(ctx, a, c.mac, c.lease.Addr.Addr())
 			c.otherHost = &found
 		case askServer:
 			c.requests = append(c.requests, c.request(ctx, a))
 		case testServer:
-			c.tests = append(c.tests, g.testServer(ctx, a, server, c))
+			c.tests = append(c.tests, k.testServer(ctx, a, c))
 		case takeLease:
-			g.servers.NoteTakeover(server) // It is still silent only if another server has answered.
+			k.Servers.NoteTakeover(c.server) // It is still silent only if another server has answered.
 			return step, watcher.RenewalEnded{}
 		default:
 			return step, watcher.RenewalEnded{Why: why, Cause: c.describe(why)}
@@ -89,36 +132,36 @@ func (g *guestPorts) checkLease(ctx context.Context, a state.Attachment, c *leas
 
 // takeTurn returns whether a check may send requests. The first one always may, because a failover partner such as Kea takes over
 // only when it has counted enough unanswered clients.
-func (g *guestPorts) takeTurn(server dhcpservers.Server, c *leaseCheck) dhcpservers.Turn {
+func (k Checker) takeTurn(c *Check) dhcpservers.Turn {
 	if !c.isInUse() || c.isEndOfRefusedLease() {
 		return dhcpservers.AskFreely
 	}
-	turn := g.servers.TakeTurn(server, c.mac.String())
+	turn := k.Servers.TakeTurn(c.server, c.mac.String())
 	if turn == dhcpservers.Wait && c.isFirst {
 		return dhcpservers.AskForAll
 	}
 	return turn
 }
 
-func (g *guestPorts) testServer(ctx context.Context, a state.Attachment, server dhcpservers.Server, c *leaseCheck) probe.Answer {
-	if c.turn == dhcpservers.Wait || g.servers.StatusOf(server).MayBeRecovering {
+func (k Checker) testServer(ctx context.Context, a state.Attachment, c *Check) probe.Answer {
+	if c.turn == dhcpservers.Wait || k.Servers.StatusOf(c.server).MayBeRecovering {
 		return probe.No
 	}
-	since := g.now()
+	since := k.Now()
 	if c.awaitsOnlyGrant() {
 		since = since.Add(-dhcpservers.LongestTestGap)
 	}
-	return g.servers.Test(ctx, server, since, func(ctx context.Context) probe.Answer { return g.runner.askServerAsStranger(ctx, a, server.Addr) })
+	return k.Servers.Test(ctx, c.server, since, func(ctx context.Context) probe.Answer { return k.AskServerAsStranger(ctx, a, c.server.Addr) })
 }
 
-func (g *guestPorts) askGuestForLease(ctx context.Context, a state.Attachment, c *leaseCheck) guestAnswer {
+func (k Checker) askGuestForLease(ctx context.Context, a state.Attachment, c *Check) guestAnswer {
 	if !c.needsReply && len(c.others) == 0 {
 		return guestSilent // No answer would make a difference.
 	}
 	addr := c.lease.Addr.Addr()
-	answers, err := g.askGuest(ctx, probe.GuestQuestion{Path: probe.To(a), Addrs: []netip.Addr{addr}, Witnesses: c.others, Policy: neigh.GuestStations})
+	answers, err := k.AskGuest(ctx, probe.GuestQuestion{Path: probe.To(a), Addrs: []netip.Addr{addr}, Witnesses: c.others, Policy: neigh.GuestStations})
 	if err != nil {
-		g.log.Debug("can't ask a guest for its leased address", "key", a.Key(), "err", err)
+		k.Log.Debug("can't ask a guest for its leased address", "key", a.Key(), "err", err)
 		return guestUnasked
 	}
 	switch answers[addr] {
@@ -131,27 +174,26 @@ func (g *guestPorts) askGuestForLease(ctx context.Context, a state.Attachment, c
 }
 
 // repliesOnSibling reports whether the guest uses the address through another NIC on the same NAD, as a bond does.
-func (g *guestPorts) repliesOnSibling(ctx context.Context, a state.Attachment, c *leaseCheck) bool {
-	return slices.ContainsFunc(g.attachments.Siblings(a), func(nic state.Attachment) bool { return g.askGuestForLease(ctx, nic, c) == guestReplies })
+func (k Checker) repliesOnSibling(ctx context.Context, a state.Attachment, c *Check) bool {
+	return slices.ContainsFunc(k.Attachments.Siblings(a), func(nic state.Attachment) bool { return k.askGuestForLease(ctx, nic, c) == guestReplies })
 }
 
-func (c *leaseCheck) request(ctx context.Context, a state.Attachment) serverAnswer {
-	switch {
-	case c.turn == dhcpservers.Wait:
+func (c *Check) request(ctx context.Context, a state.Attachment) serverAnswer {
+	if c.turn == dhcpservers.Wait {
 		return unanswered
-	case len(c.tests) > 0:
-		ctx = framebudget.Persistent(ctx) // A skipped retransmission must not count as the server's silence.
-	case c.turn == dhcpservers.AskForAll, c.awaitsOnlyGrant():
+	}
+	request := leases.GuestRequest{MAC: c.mac, Lease: c.lease, Regain: dhcp.RegainInUse, Decisive: len(c.tests) > 0}
+	if !request.Decisive && (c.turn == dhcpservers.AskForAll || c.awaitsOnlyGrant()) {
 		ctx = framebudget.Once(ctx)
 	}
 	switch {
 	case c.awaitsOnlyGrant() && c.knowsOffer:
-		ctx = dhcpreply.GiveUp.In(ctx)
+		request.OnRefusal = dhcpreply.GiveUp
 	case c.isCovered():
-		ctx = dhcpreply.AskForOffer.In(ctx)
+		request.OnRefusal = dhcpreply.AskForOffer
 	}
 	c.replies = map[netip.Addr]dhcpreply.Reply{}
-	c.err = c.renew(dhcpreply.Observe(ctx, c.noteReply))
+	c.err = c.renew(dhcpreply.Observe(ctx, c.noteReply), request)
 	_, hasOwnReplied := c.replies[c.lease.Server]
 	isFromOther := !hasOwnReplied && len(c.replies) > 0 && c.lease.Server.IsValid()
 	switch {
@@ -167,7 +209,7 @@ func (c *leaseCheck) request(ctx context.Context, a state.Attachment) serverAnsw
 	return unfinished
 }
 
-func (c *leaseCheck) noteReply(r dhcpreply.Reply) {
+func (c *Check) noteReply(r dhcpreply.Reply) {
 	if earlier := c.replies[r.Server].Addr; earlier != c.lease.Addr.Addr() {
 		r.Addr = cmp.Or(r.Addr, earlier) // A NAK doesn't withdraw the offer of another address.
 	}
@@ -176,7 +218,7 @@ func (c *leaseCheck) noteReply(r dhcpreply.Reply) {
 
 // refusal returns the refusal by the lease's server, or else that by another one, or the zero value. If that server offers nothing,
 // another one's offer counts, since dnsmasq has an identifier for each subnet.
-func (c *leaseCheck) refusal() (found podnet.Refusal) {
+func (c *Check) refusal() (found podnet.Refusal) {
 	for _, server := range slices.SortedFunc(maps.Keys(c.replies), netip.Addr.Compare) {
 		offered := c.replies[server].Addr
 		switch {
@@ -191,13 +233,13 @@ func (c *leaseCheck) refusal() (found podnet.Refusal) {
 }
 
 // describe returns the cause of an ending for an Event.
-func (c *leaseCheck) describe(why watcher.Ending) string {
+func (c *Check) describe(why watcher.Ending) string {
 	switch why {
 	case watcher.EndedByGuest:
 		if c.guest == guestGone {
 			return "the guest has stopped using the address in this pod: it has shut down or migrated"
 		}
-		if c.hasAsked && c.standing == expired {
+		if c.hasAsked && c.isExpired && !c.standing.IsVoid() {
 			return "the guest has stopped using the address, after no DHCP server had renewed it"
 		}
 		return "the guest has stopped using the address"
@@ -212,27 +254,4 @@ func (c *leaseCheck) describe(why watcher.Ending) string {
 		return dhcp.ErrRefused.Error()
 	}
 	return ""
-}
-
-// isGuestGone reports whether a guest has stopped, or has migrated to another pod.
-func (g *Tracker) isGuestGone(a state.Attachment) bool {
-	return a.State == state.Leaving || g.attachments.IsReplaced(a) || !a.HasVF() && errors.Is(g.links.CheckGuestAttached(a), podif.ErrNoGuest)
-}
-
-func (g *Tracker) askServerAsStranger(ctx context.Context, a state.Attachment, server netip.Addr) probe.Answer {
-	return g.prober.AskServer(ctx, a, server)
-}
-
-// findOtherHost looks for a host outside the VM that has the address of its client with a MAC address.
-func (g *Tracker) findOtherHost(ctx context.Context, a state.Attachment, mac net.HardwareAddr, addr netip.Addr) probe.Presence {
-	found := g.prober.AskForRivalUnheard(ctx, a, mac, addr)
-	isHost := func(mac net.HardwareAddr) bool { return bytes.Equal(mac, found.Host) }
-	isStation := func(s state.Station) bool { return s.Admitted && s.MAC == found.Host.String() }
-	// Linux answers for its addresses on all of its interfaces.
-	for _, nic := range append(g.attachments.Siblings(a), a) {
-		if isHost(nic.HardwareAddr()) || slices.ContainsFunc(nic.VirtualMACs(), isHost) || slices.ContainsFunc(nic.Stations, isStation) {
-			return probe.Presence{Answer: probe.No}
-		}
-	}
-	return found
 }

@@ -1,7 +1,7 @@
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package guest
+package guestlease
 
 import (
 	"slices"
@@ -10,17 +10,19 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/dhcpservers"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/standing"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/duetime"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // leaseFacts is what one check knows about a lease that its guest or station hasn't renewed.
 type leaseFacts struct {
-	standing leaseStanding
+	standing standing.Standing
 	// needsReply says that silence doesn't count as a pause: the guest has never used the address, has released it,
 	// or looks for another.
 	needsReply bool
-	// hasGivenLease says that the lease which the guest was given still runs, although the standing is voided or expired.
-	hasGivenLease bool
+	// isExpired says that the time which the server has granted last is over. The guest may have been given more before.
+	isExpired bool
 	// isLastCall says that the guest has had all its time to reply.
 	isLastCall bool
 	// ending is the result of an earlier check, if that has found an end.
@@ -35,16 +37,6 @@ type leaseFacts struct {
 	requests  []serverAnswer
 	tests     []probe.Answer
 }
-
-// leaseStanding says how far a lease covers its address.
-type leaseStanding int
-
-const (
-	inForce leaseStanding = iota
-	expired               // The port still has the address.
-	voided                // A RELEASE or a NAK has ended the lease, and the port still has the address.
-	lapsed                // The port has lost the address.
-)
 
 // guestAnswer says whether a guest has an address.
 type guestAnswer int
@@ -82,10 +74,9 @@ const (
 	endUse
 )
 
-// decideLease is the rule by which use outweighs a message. While a guest uses the address that was leased to it, the node asks
-// for a lease. The address ends when the guest stops using it, or when another host has it and the server no longer backs the guest.
-// A server that refuses the address, or ignores just this client, ends it only together with the lease that the guest was given,
-// which watcher.State sees to. Only a server's grant returns an address that the port has lost.
+// decideLease returns the next question of a check, or its result. While a guest uses its address, the node asks the server to extend
+// the lease. The address ends when the guest stops using it, or when another host has it and the server does not extend the lease.
+// If the server refuses the address or ignores this client, watcher.State keeps the address until the guest's lease expires.
 func decideLease(f leaseFacts) (leaseStep, watcher.Ending) {
 	switch {
 	case f.guest == 0:
@@ -99,7 +90,7 @@ func decideLease(f leaseFacts) (leaseStep, watcher.Ending) {
 	switch {
 	case slices.Contains(f.requests, granted):
 		return takeLease, ""
-	case len(f.requests) == 0 && (f.standing == inForce || f.standing == expired):
+	case len(f.requests) == 0 && !f.standing.IsVoid() && !f.standing.HasLapsed():
 		return askServer, "" // The server probably still has the lease.
 	case f.otherHost == nil && f.looksForRival():
 		return askOtherHosts, ""
@@ -114,14 +105,21 @@ func decideLease(f leaseFacts) (leaseStep, watcher.Ending) {
 }
 
 // isCovered reports whether the guest has a lease that no server can end.
-func (f leaseFacts) isCovered() bool { return f.standing == inForce || f.hasGivenLease }
+func (f leaseFacts) isCovered() bool {
+	return f.isRunning() || f.standing == standing.InForce || f.standing == standing.Rejected
+}
+
+// isRunning reports whether the server's latest grant has neither expired nor been ended by a RELEASE or a NAK.
+func (f leaseFacts) isRunning() bool {
+	return !f.isExpired && (f.standing == standing.InForce || f.standing == standing.Unconfirmed)
+}
 
 // looksForRival reports whether a check has to ask for another host with the address.
 func (f leaseFacts) looksForRival() bool {
 	switch {
 	case f.turn == dhcpservers.Wait && !f.suspectsRival:
 		return false
-	case f.standing == inForce:
+	case f.isRunning():
 		return f.ending.IsByServer()
 	}
 	return !slices.Contains(f.requests, refused)
@@ -129,12 +127,12 @@ func (f leaseFacts) looksForRival() bool {
 
 // isEndOfRefusedLease reports whether an earlier refusal takes effect unless the server grants the address now.
 func (f leaseFacts) isEndOfRefusedLease() bool {
-	return f.ending == watcher.EndedByRefusal && f.standing != lapsed && !f.isCovered()
+	return f.ending == watcher.EndedByRefusal && !f.standing.HasLapsed() && !f.isCovered()
 }
 
 // awaitsOnlyGrant reports whether it would change nothing to find that the server ignores this client.
 func (f leaseFacts) awaitsOnlyGrant() bool {
-	return f.standing == lapsed || f.isCovered() && f.ending.IsByServer()
+	return f.standing.HasLapsed() || f.isCovered() && f.ending.IsByServer()
 }
 
 func (f leaseFacts) isInUse() bool {
@@ -167,23 +165,10 @@ func (f leaseFacts) decideSilence() (leaseStep, watcher.Ending) {
 // hasStartedOver says that the client has sent a DISCOVER in that term, as one does that has heard a NAK.
 func factsOf(now time.Time, s watcher.State, attempts int, hasStartedOver bool) leaseFacts {
 	const callsAfterRelease = 3
-	isOver := isDue(now, s.Lease.Expires)
-	f := leaseFacts{
-		needsReply: !s.Confirmed || s.Renewal.Released || isOver && s.Phase != podnet.StateBound || s.Renewal.Why == watcher.EndedByGuest,
-		isLastCall: isOver || s.Renewal.Released && !s.Void && attempts+1 >= callsAfterRelease,
-		ending:     s.Renewal.Why,
-	}
-	f.hasGivenLease = now.Before(s.Renewal.GivenUntil)
-	if f.hasGivenLease && !hasStartedOver {
-		f.needsReply = false
-	}
-	switch {
-	case !s.Lease.Addr.IsValid():
-		f.standing = lapsed
-	case s.Void:
-		f.standing = voided
-	case isOver:
-		f.standing = expired
-	}
+	f := leaseFacts{standing: StandingOf(now, s), isExpired: duetime.IsDue(now, s.Lease.Expires), ending: s.Renewal.Why}
+	f.isLastCall = f.isExpired || s.Renewal.Released && !f.standing.IsVoid() && attempts+1 >= callsAfterRelease
+	mayHaveLeft := !s.Confirmed || s.Renewal.Released || f.isExpired && s.Phase != podnet.StateBound || f.ending == watcher.EndedByGuest
+	reliesOnGivenLease := now.Before(s.Renewal.GivenUntil) && !hasStartedOver
+	f.needsReply = mayHaveLeft && !reliesOnGivenLease
 	return f
 }

@@ -1,16 +1,18 @@
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package guest
+package guestlease
 
 import (
 	"context"
 	"testing"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/dhcpservers"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/standing"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/dhcpreply"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
 )
@@ -18,12 +20,12 @@ import (
 func TestDecideLease(t *testing.T) {
 	const byGuest, byRefusal, bySilence, byConflict = watcher.EndedByGuest, watcher.EndedByRefusal, watcher.EndedBySilence, watcher.EndedByConflict
 	var (
-		running  = leaseFacts{standing: inForce}
-		overdue  = leaseFacts{standing: expired, isLastCall: true}
-		released = leaseFacts{standing: voided, needsReply: true}
-		rejected = leaseFacts{standing: voided, hasGivenLease: true}
-		lost     = leaseFacts{standing: lapsed, needsReply: true, isLastCall: true}
-		unused   = leaseFacts{standing: expired, needsReply: true, isLastCall: true}
+		running  = leaseFacts{standing: standing.InForce}
+		overdue  = leaseFacts{standing: standing.Overdue, isExpired: true, isLastCall: true}
+		released = leaseFacts{standing: standing.Void, needsReply: true}
+		rejected = leaseFacts{standing: standing.Rejected}
+		lost     = leaseFacts{standing: standing.Lapsed, needsReply: true, isLastCall: true}
+		unused   = leaseFacts{standing: standing.Unconfirmed, isExpired: true, needsReply: true, isLastCall: true}
 
 		nobody, rival     = &probe.Presence{Answer: probe.No}, &probe.Presence{Answer: probe.Yes}
 		once, twice       = []serverAnswer{unanswered}, []serverAnswer{unanswered, unanswered}
@@ -84,18 +86,18 @@ func TestDecideLease(t *testing.T) {
 func TestHowTheServerIsAsked(t *testing.T) {
 	for _, test := range []struct {
 		name         string
-		check        leaseCheck
+		check        Check
 		isPersistent bool
 		onRefusal    dhcpreply.OnRefusal
 	}{
-		{"a lease in force", leaseCheck{leaseFacts: leaseFacts{standing: inForce}}, false, dhcpreply.AskForOffer},
-		{"an expired lease", leaseCheck{leaseFacts: leaseFacts{standing: expired}}, false, dhcpreply.Insist},
-		{"the decisive request", leaseCheck{leaseFacts: leaseFacts{standing: expired, tests: []probe.Answer{probe.Yes}}}, true, dhcpreply.Insist},
-		{"the offer is known", leaseCheck{leaseFacts: leaseFacts{standing: lapsed}, knowsOffer: true}, false, dhcpreply.GiveUp},
+		{"a lease in force", Check{leaseFacts: leaseFacts{standing: standing.InForce}}, false, dhcpreply.AskForOffer},
+		{"an expired lease", Check{leaseFacts: leaseFacts{standing: standing.Overdue, isExpired: true}}, false, dhcpreply.Insist},
+		{"the decisive request", Check{leaseFacts: leaseFacts{standing: standing.Overdue, isExpired: true, tests: []probe.Answer{probe.Yes}}}, true, dhcpreply.Insist},
+		{"the offer is known", Check{leaseFacts: leaseFacts{standing: standing.Lapsed}, knowsOffer: true}, false, dhcpreply.GiveUp},
 	} {
 		var sent context.Context
-		test.check.renew = func(ctx context.Context) error {
-			sent = ctx
+		test.check.renew = func(ctx context.Context, request leases.GuestRequest) error {
+			sent = request.In(ctx)
 			return nil
 		}
 		test.check.request(t.Context(), state.Attachment{})

@@ -1,7 +1,7 @@
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package guest
+package guestlease
 
 import (
 	"flag"
@@ -20,12 +20,19 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/standing"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/duetime"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 var update = flag.Bool("update", false, "rewrite testdata/states.txt")
 
 var leased = netip.MustParseAddr("192.0.2.10")
+
+var standingNames = []string{
+	standing.None: "None", standing.Unconfirmed: "Unconfirmed", standing.InForce: "InForce", standing.Overdue: "Overdue",
+	standing.Rejected: "Rejected", standing.Void: "Void", standing.Lapsed: "Lapsed", standing.GivenUp: "GivenUp",
+}
 
 // moment is a lease's state at some time.
 type moment struct {
@@ -45,18 +52,20 @@ func (m moment) grant() dhcp.Lease {
 }
 
 func (m moment) after(seen watcher.Sighting) moment {
-	m.State, _ = m.Next(m.now, seen)
-	m.Renewal.Pending = planRenewal(m.State).lease.Addr.IsValid()
+	m.State, _ = Next(m.now, m.State, seen)
+	new(Client).Follow(m.now, &m.State)
 	return m
 }
 
 // later returns the moment at which the guest's own client has had its time.
 func (m moment) later() moment {
-	m.now = latest(m.now, m.StartedOver.Add(ownClientTime))
+	m.now = duetime.Latest(m.now, m.StartedOver.Add(OwnClientTime))
 	return m
 }
 
 func (m moment) entry() podnet.Entry { return podapi.GuestEntry(state.Attachment{}, m.Publication()) }
+
+func (m moment) standing() standing.Standing { return StandingOf(m.now, m.State) }
 
 // String lists the stored flags that are set.
 func (m moment) String() string {
@@ -65,7 +74,7 @@ func (m moment) String() string {
 		word  string
 		isSet bool
 	}{
-		{"lease", m.Lease.Addr.IsValid()}, {"expired", isDue(m.now, m.Lease.Expires)}, {"given", m.now.Before(m.Renewal.GivenUntil)},
+		{"lease", m.Lease.Addr.IsValid()}, {"expired", duetime.IsDue(m.now, m.Lease.Expires)}, {"given", m.now.Before(m.Renewal.GivenUntil)},
 		{"Confirmed", m.Confirmed}, {"Void", m.Void}, {"Lapsed", m.Lapsed.IsValid()}, {"Doubted", m.Renewal.Doubted},
 		{"Released", m.Renewal.Released}, {"Ended", m.Renewal.Ended}, {"Why=" + string(m.Renewal.Why), m.Renewal.Why != ""},
 		{"unchecked", !m.Renewal.Pending},
@@ -100,7 +109,7 @@ var events = []event{
 	frame("RELEASE", watcher.Release{Addr: leased}),
 	frame("DECLINE", watcher.Decline{Addr: leased}),
 	{"expiry", false, func(m moment) moment {
-		m.now = latest(m.now, m.Lease.Expires, m.Renewal.GivenUntil)
+		m.now = duetime.Latest(m.now, m.Lease.Expires, m.Renewal.GivenUntil)
 		return m.after(watcher.Tick{})
 	}},
 	{"renewed", true, func(m moment) moment { return m.later().after(watcher.Renewed{Lease: m.later().grant()}) }},
@@ -109,8 +118,11 @@ var events = []event{
 	result("conflict", watcher.RenewalEnded{Why: watcher.EndedByConflict}),
 	result("unused", watcher.RenewalEnded{Why: watcher.EndedByGuest}),
 	{"migration", false, func(m moment) moment {
+		source := m.State
 		m.State = podapi.MigratedState(m.now, nil, m.entry(), time.Time.UTC)
-		m.Renewal.Pending = planRenewal(m.State).lease.Addr.IsValid()
+		m.Unseen = source.Unseen
+		m.HasAdopted = source.HasAdopted
+		new(Client).Follow(m.now, &m.State)
 		return m
 	}},
 }
@@ -148,7 +160,7 @@ func explore(first moment, events []event) (states []moment, transitions []trans
 	return states, transitions
 }
 
-const statesLegend = `# The states of a guest's lease. "go test -run TestStates -update" writes this file.
+const statesLegend = `# The states of a guest's lease, by standing. "go test -run TestStates -update" writes this file.
 #
 # A row is a state: the port's phase, and the flags of watcher.State that are set. "lease" means that the port has an
 # address, "expired" that its lease has run out, "given" that GivenUntil lies ahead, and "unchecked" that the node
@@ -171,16 +183,22 @@ func TestStates(t *testing.T) {
 	for _, e := range events {
 		got += " " + e.name
 	}
-	for i, m := range states {
-		got += fmt.Sprintf("\n%2d", i)
-		for _, e := range events {
-			cell, ok := cells[transition{from: i, event: e.name}]
-			if !ok {
-				cell = "-"
+	for stands, name := range standingNames {
+		got += "\n" + name
+		for i, m := range states {
+			if m.standing() != standing.Standing(stands) {
+				continue
 			}
-			got += fmt.Sprintf(" %*s", len(e.name), cell)
+			got += fmt.Sprintf("\n%2d", i)
+			for _, e := range events {
+				cell, ok := cells[transition{from: i, event: e.name}]
+				if !ok {
+					cell = "-"
+				}
+				got += fmt.Sprintf(" %*s", len(e.name), cell)
+			}
+			got += "  " + m.String()
 		}
-		got += "  " + m.String()
 	}
 	got += "\n"
 

@@ -1,0 +1,69 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Package standing names where a DHCPv4 lease stands. Package guestlease has the events that change a guest's standing.
+package standing
+
+import (
+	"net/netip"
+	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// Standing says how far a lease covers the address of a client.
+type Standing int
+
+const (
+	// None means that the client has no address, and has lost none.
+	None Standing = iota
+	// Unconfirmed means that the ADD has got a lease, which the guest has not been seen to use.
+	Unconfirmed
+	// InForce means that the client has taken the lease, and that the time for which it was granted is not over.
+	InForce
+	// Overdue means that the lease has expired, and that the guest keeps the address while the node asks for it.
+	Overdue
+	// Rejected means that a server has sent a NAK, but that the lease which the guest was given has not expired.
+	Rejected
+	// Void means that a RELEASE or a NAK has ended the lease, or that it may have expired unseen. The port still has the address.
+	Void
+	// Lapsed means that the port has lost the address of a lease. Only a server's ACK returns it.
+	Lapsed
+	// GivenUp is like Lapsed, but the guest has left the address after a RELEASE or a NAK, or has adopted another.
+	GivenUp
+)
+
+// IsVoid reports whether the port still has an address that the server may give to another client.
+func (s Standing) IsVoid() bool { return s == Rejected || s == Void }
+
+// HasLapsed reports whether the port has lost its address.
+func (s Standing) HasLapsed() bool { return s == Lapsed || s == GivenUp }
+
+// OfEntry returns the standing of an entry's own lease. TestEntryHasTheNodesStanding lists the cases in which the node knows more.
+func OfEntry(now time.Time, e podnet.Entry) Standing {
+	d, r := e.DHCP, e.DHCP.Renewal
+	hasLapsed := r.Lapsed.IsValid() || d.State == podnet.StateLost && !d.NeverLeased
+	isGiven := now.Before(d.Expires.Add(time.Duration(r.Surplus) * time.Second))
+	switch {
+	case hasLapsed && (d.State == podnet.StateBound || r.Doubted && r.Ending == "guest"):
+		return GivenUp
+	case hasLapsed:
+		return Lapsed
+	case !e.Leased().IsValid():
+		return None
+	case r.Doubted && r.Surplus > 0 && isGiven:
+		return Rejected
+	case r.Doubted:
+		return Void
+	case d.State == podnet.StateOpen && !r.Used:
+		return Unconfirmed
+	case isGiven, d.Expires.IsZero():
+		return InForce
+	}
+	return Overdue
+}
+
+// OfStation is like OfEntry for one of an entry's stations.
+func OfStation(now time.Time, s podnet.Station) Standing {
+	return OfEntry(now, podnet.Entry{Addrs: []netip.Prefix{s.Addr}, DHCP: podnet.DHCPStatus{State: s.State, Expires: s.Expires, Renewal: s.Renewal}})
+}
