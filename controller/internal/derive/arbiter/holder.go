@@ -58,12 +58,13 @@ func (arb *Arbiter) anyOtherPortWithIP(k rowgroup.Key, network string, ip netip.
 	return rowgroup.Key{}, false
 }
 
-// BelongsToOther reports whether a gateway, a DHCP server or another workload on a port's segment has an IP address. The
-// unconfirmed address of another guest doesn't count, because the server may have leased it to this port's.
+// BelongsToOther reports whether a gateway, a DHCP server or another workload on a port's segment has an IP address. A
+// leased address that another guest doesn't use doesn't count, because the server may have leased it to this port's.
 func (arb *Arbiter) BelongsToOther(k rowgroup.Key, network string, ip netip.Addr) bool {
 	_, taken := arb.firstConflictingPort(k, network, arb.ports.ByIP.Get(ip.String()), func(other rowgroup.Key) bool {
 		_, e, ok := arb.objects.EntryOf(other)
-		return !ok || !e.ClientWithAddr(ip).HasUnconfirmedGuestAddress() || slices.Contains(e.GrantedAddrs(), ip)
+		c := e.ClientWithAddr(ip)
+		return !ok || !c.GuestSetsIPv4() || portaddr.UsesLease(c.IsVM, c.DHCPStatus) || slices.Contains(e.GrantedAddrs(), ip)
 	})
 	return taken || arb.isGatewayOrServer(k, network, ip)
 }
@@ -127,7 +128,7 @@ func (arb *Arbiter) claimOfIP(k rowgroup.Key, ip netip.Addr) addressClaim {
 		return addressClaim{has: arb.rows.Get(k).HasAddr(ip), weak: true}
 	}
 	e := nic.ClientWithMAC(a.MAC)
-	unconfirmed := a.FollowsLease() && (a.Phase != portaddr.Confirmed || arb.usesOthersClientID(k, p, e))
+	unconfirmed := a.FollowsLease() && (!portaddr.UsesLease(e.IsVM, e.DHCPStatus) || arb.usesOthersClientID(k, p, e))
 	presumed := arb.isCopyOfSource(p, nic) || arb.objects.LocationOf(p) != input.InOurZone && !arb.objects.RecordedRow(p, nic).HasAddr(ip)
 	return addressClaim{wants: true, has: arb.hasIP(p, nic, ip), presumed: presumed, weak: unconfirmed || arb.isAbandoned(p, e)}
 }

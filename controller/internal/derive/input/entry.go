@@ -180,7 +180,7 @@ func (e Entry) LastLeasedAddr() netip.Addr {
 func (e Entry) SameLease(other Entry) bool {
 	return slices.Equal(e.Addrs, other.Addrs) && slices.Equal(e.Gateways, other.Gateways) && e.Server == other.Server &&
 		e.EffectiveClientID() == other.EffectiveClientID() && e.State == other.State && e.Expires.Equal(other.Expires) && e.Answer.Equal(other.Answer) &&
-		slices.EqualFunc(e.Stations, other.Stations, func(a, b Entry) bool { return a.MAC == b.MAC && a.Term == b.Term && a.SameLease(b) })
+		e.Renewal == other.Renewal && slices.EqualFunc(e.Stations, other.Stations, func(a, b Entry) bool { return a.MAC == b.MAC && a.Term == b.Term && a.SameLease(b) })
 }
 
 // HadLease reports whether the attachment has or had a lease, which proves that its port has existed. Any tenant can

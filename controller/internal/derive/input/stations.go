@@ -20,7 +20,7 @@ func stationEntries(e podnet.Entry) (stations []Entry) {
 		return nil
 	}
 	for _, s := range e.Stations {
-		station := Entry{MAC: s.MAC, Term: s.Term, DHCPStatus: podnet.DHCPStatus{State: s.State, Server: s.Server, Expires: s.Expires}}
+		station := Entry{MAC: s.MAC, Term: s.Term, DHCPStatus: podnet.DHCPStatus{State: s.State, Server: s.Server, Expires: s.Expires, Renewal: s.Renewal}}
 		station.setClientID(s.ClientID)
 		if s.Addr.IsValid() {
 			station.Addrs = []netip.Prefix{s.Addr}
