@@ -41,7 +41,7 @@ type Witness struct {
 }
 
 // Test returns whether a server is at work. It sends nothing if the server has answered since a time, or has recently failed a test.
-// asStranger asks as an unknown client, and may be nil.
+// It returns probe.Unknown if a partner serves the server's clients. asStranger asks as an unknown client, and may be nil.
 func (t *Table) Test(ctx context.Context, s Server, since time.Time, asStranger Question) probe.Answer {
 	unlock, err := t.tests.Lock(ctx, fmt.Sprint(s), nil)
 	if err != nil {
@@ -56,10 +56,16 @@ func (t *Table) Test(ctx context.Context, s Server, since time.Time, asStranger 
 	}
 	result := probe.Unknown
 	for _, ask := range t.questionsFor(s, asStranger) {
-		if ask(ctx) != probe.Unknown {
+		answer := ask(ctx)
+		if answer != probe.Unknown {
 			result = probe.No
 		}
 		if t.StatusOf(s).isAtWorkSince(since) {
+			break
+		}
+		if answer == probe.Yes && !t.StatusOf(s).HasAnsweredSince(since) {
+			t.followPartner(ctx, s)
+			result = probe.Unknown
 			break
 		}
 		if errors.Is(ctx.Err(), context.Canceled) {
@@ -103,11 +109,7 @@ func (r *record) finishTest(now time.Time, result probe.Answer) {
 func (t *Table) questionsFor(s Server, asStranger Question) (questions []Question) {
 	var known record
 	t.update(s, func(r *record, _ time.Time) { known = *r })
-	var witnesses []Witness
-	for _, o := range t.owners {
-		witnesses = append(witnesses, o.Witnesses(s)...)
-	}
-	for _, w := range chooseWitnesses(witnesses, known.failedTests) {
+	for _, w := range chooseWitnesses(t.witnessesOf(s), known.failedTests) {
 		questions = append(questions, func(ctx context.Context) probe.Answer { return t.askWitness(ctx, s, w) })
 	}
 	if asStranger == nil {
@@ -118,6 +120,24 @@ func (t *Table) questionsFor(s Server, asStranger Question) (questions []Questio
 		position = len(questions)
 	}
 	return slices.Insert(questions, position, func(ctx context.Context) probe.Answer { return t.askStranger(ctx, s, asStranger) })
+}
+
+func (t *Table) witnessesOf(s Server) (all []Witness) {
+	for _, o := range t.owners {
+		all = append(all, o.Witnesses(s)...)
+	}
+	return all
+}
+
+// followPartner rebinds a server's other clients, after another server has renewed one of them. Otherwise they would renew in
+// vain until T2, as they do with a standby of Kea whose primary has returned.
+func (t *Table) followPartner(ctx context.Context, s Server) {
+	t.NoteTakeover(s)
+	for _, w := range t.witnessesOf(s) {
+		if t.askWitness(ctx, s, w) != probe.Yes {
+			return
+		}
+	}
 }
 
 // chooseWitnesses returns the client that the server most probably still serves, and one of the others in turn.
