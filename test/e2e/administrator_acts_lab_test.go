@@ -26,6 +26,8 @@ type adminAct struct {
 
 // adminActs has the slowest acts first.
 var adminActs = []adminAct{
+	{name: "fail-back", needs: adminCell.hasKeaPool, outlastsLease: true, prepare: (*adminSide).startPartner, do: (*adminSide).stopServer, repair: (*adminSide).failBack},
+	{name: "balance-and-fail-back", needs: adminCell.hasKeaPool, outlastsLease: true, prepare: (*adminSide).balanceLoad, do: (*adminSide).stopServer, repair: (*adminSide).failBack},
 	{name: "stop", outlastsLease: true, do: (*adminSide).stopServer, repair: (*adminSide).startServer},
 	{name: "replace", outlastsLease: true, do: (*adminSide).replaceServer},
 	{name: "replace-and-renumber", needs: adminCell.lacksPool, outlastsLease: true, do: (*adminSide).replaceAndRenumber},
@@ -45,6 +47,7 @@ var adminActs = []adminAct{
 func (c adminCell) usesPool() bool      { return c.hasPool }
 func (c adminCell) lacksPool() bool     { return !c.hasPool }
 func (c adminCell) canFailOver() bool   { return c.server != lab.ServerDnsmasq }
+func (c adminCell) hasKeaPool() bool    { return c.hasPool && c.server == lab.ServerKea }
 func (c adminCell) recordsLeases() bool { return c.hasPool || c.server != lab.ServerDhcpd }
 
 // These are the last bytes of the addresses at which the parts of the subnet begin.
@@ -226,4 +229,19 @@ func (s *adminSide) replaceAndRenumber() {
 func (s *adminSide) startPartner() {
 	s.scope.Paired = s.cell.recordsLeases()
 	s.must(s.service.Start(s.t.Context(), 1, s.scope))
+}
+
+// balanceLoad starts a secondary that serves half of the clients from half of the pool.
+func (s *adminSide) balanceLoad() {
+	s.scope.Balanced = true
+	s.scope.Pools = s.splitPool(firstPool)
+	s.matchByMAC()
+	s.startPartner()
+}
+
+// failBack starts the primary again, and waits until the leases that its partner has granted would have expired.
+func (s *adminSide) failBack() {
+	s.startServer()
+	s.must(s.service.AwaitPair(s.t.Context()))
+	time.Sleep(s.scope.LeaseTime)
 }

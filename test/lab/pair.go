@@ -10,6 +10,8 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"syscall"
 	"text/template"
 	"time"
@@ -46,12 +48,7 @@ func (r *Relay) StartPair(ctx context.Context, config PairConfig) (*Pair, error)
 		}
 		p.servers[i] = s
 	}
-	for _, s := range p.servers {
-		if err := s.daemons[0].awaitLogged(ctx, program.ready); err != nil {
-			return nil, err
-		}
-	}
-	return p, nil
+	return p, awaitNormalState(ctx, config.Kind, p.servers[0].daemons[0], p.servers[1].daemons[0])
 }
 
 func (r *Relay) startPartner(i int, p siteProgram, config PairConfig) (*SiteServer, error) {
@@ -93,7 +90,6 @@ var pairPrograms = map[string]siteProgram{ServerDhcpd: dhcpdFailoverProgram, Ser
 var dhcpdFailoverProgram = siteProgram{
 	name:    "dhcpd",
 	command: dhcpdProgram.command,
-	ready:   "Both servers normal",
 	config: `authoritative;
 default-lease-time {{printf "%.0f" .LeaseTime.Seconds}};
 max-lease-time {{printf "%.0f" .LeaseTime.Seconds}};
@@ -109,12 +105,11 @@ subnet {{.Phys.Subnet.Addr}} netmask 255.255.255.0 {
 var keaHAProgram = siteProgram{
 	name:    "kea",
 	command: "sed -i \"s|HOOKS|$(echo /usr/lib/*/kea/hooks)|\" kea.conf\n" + keaProgram.command,
-	ready:   "to HOT-STANDBY state",
 	config: `{"Dhcp4": {
 "interfaces-config": {"interfaces": ["{{.Device}}"], "dhcp-socket-type": "udp", "service-sockets-max-retries": 200, "service-sockets-retry-wait-time": 20},
 "lease-database": {"type": "memfile", "name": "/var/lib/leases", "lfc-interval": 0},
 "valid-lifetime": {{printf "%.0f" .LeaseTime.Seconds}},
-` + keaPeerConfig + `
+` + keaStandbyConfig + `
 "subnet4": [{
 	"id": 1, "subnet": "{{.Phys.Subnet}}",
 	"option-data": [{"name": "routers", "data": "{{.Gateway}}"}],
@@ -133,17 +128,41 @@ const dhcpdPeerConfig = `failover peer "pair" {
 	load balance max seconds 3;
 }`
 
-// With multi-threading the partners talk to each other without kea-ctrl-agent.
-const keaPeerConfig = `"multi-threading": {"enable-multi-threading": true, "thread-pool-size": 1},
+var (
+	keaStandbyConfig  = keaPeerConfig("hot-standby", "standby")
+	keaBalancedConfig = keaPeerConfig("load-balancing", "secondary")
+)
+
+// keaPeerConfig returns the settings of a pair in a mode, in which server 1 has a role. With multi-threading the partners talk
+// to each other without kea-ctrl-agent.
+func keaPeerConfig(mode, role string) string {
+	return `"multi-threading": {"enable-multi-threading": true, "thread-pool-size": 1},
 "hooks-libraries": [
 	{"library": "HOOKS/libdhcp_lease_cmds.so"},
 	{"library": "HOOKS/libdhcp_ha.so", "parameters": {"high-availability": [{
-		"this-server-name": "server{{.Self}}", "mode": "hot-standby",
+		"this-server-name": "server{{.Self}}", "mode": "` + mode + `",
 		"heartbeat-delay": 1000, "max-response-delay": 10000, "max-unacked-clients": 0,
 		"multi-threading": {"enable-multi-threading": true, "http-dedicated-listener": true, "http-listener-threads": 1, "http-client-threads": 1},
 		"peers": [
 			{"name": "server0", "role": "primary", "url": "http://{{index .Servers 0}}:8000/"},
-			{"name": "server1", "role": "standby", "url": "http://{{index .Servers 1}}:8000/"}
+			{"name": "server1", "role": "` + role + `", "url": "http://{{index .Servers 1}}:8000/"}
 		]
 	}]}}
 ],`
+}
+
+// pairStates match each change of state in the log of a pair's server. The group is empty unless the new state is the normal one.
+var pairStates = map[string]*regexp.Regexp{
+	ServerDhcpd: regexp.MustCompile(`I move from \S+ to (normal)?`),
+	ServerKea:   regexp.MustCompile(`server transitions from \S+ to (HOT-STANDBY|LOAD-BALANCING)?`),
+}
+
+// awaitNormalState waits until the latest state of all servers is the normal one.
+func awaitNormalState(ctx context.Context, kind string, servers ...*daemon) error {
+	isUnready := func(d *daemon) bool {
+		log, _ := os.ReadFile(d.log) // A missing log has no state.
+		changes := pairStates[kind].FindAllSubmatch(log, -1)
+		return len(changes) == 0 || len(changes[len(changes)-1][1]) == 0
+	}
+	return await(ctx, "the normal state of the pair", func() bool { return !slices.ContainsFunc(servers, isUnready) })
+}

@@ -32,12 +32,16 @@ type Scope struct {
 	ByMAC bool
 	// Paired makes Kea or dhcpd share its leases with the other machine's server, as in a Pair.
 	Paired bool
+	// Balanced gives a Paired Kea the mode load-balancing, in which each server has its own clients and pools.
+	Balanced bool
 }
 
 // A Pool is a range of addresses.
 type Pool struct {
 	First, Last netip.Addr
 	ForClass    bool
+	// Machine is the one whose clients get the pool in a Balanced scope.
+	Machine int
 }
 
 // ServiceConfig describes a DHCPService.
@@ -121,17 +125,22 @@ func (s *DHCPService) Start(ctx context.Context, machine int, scope Scope) error
 	})
 }
 
-// AwaitPair waits until both servers of a Paired scope are in their normal state.
+// AwaitPair waits until both servers of a Paired scope are in their normal state, also after one has returned.
 func (s *DHCPService) AwaitPair(ctx context.Context) error {
 	ctx, cancel := s.lab.bounded(ctx)
 	defer cancel()
-	for _, d := range s.daemons {
-		if err := d.awaitLogged(ctx, pairPrograms[s.kind].ready); err != nil {
-			return err
-		}
-	}
-	return nil
+	return awaitNormalState(ctx, s.kind, s.daemons[:]...)
 }
+
+// AwaitTakeover waits until a machine's Kea has found its partner down for the first time.
+func (s *DHCPService) AwaitTakeover(ctx context.Context, machine int) error {
+	ctx, cancel := s.lab.bounded(ctx)
+	defer cancel()
+	return s.daemons[machine].awaitLogged(ctx, "to PARTNER-DOWN state")
+}
+
+// Addr returns a machine's address, which is its server's identifier.
+func (s *DHCPService) Addr(machine int) netip.Addr { return s.addrs[machine] }
 
 // Stop ends a machine's server.
 func (s *DHCPService) Stop(machine int) error {

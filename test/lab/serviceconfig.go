@@ -31,7 +31,7 @@ dhcp-ignore=tag:!known
 {{range .Reservations}}dhcp-host={{.MAC}},{{.Addr}}
 {{end}}`
 
-const keaScope = `{"Dhcp4": {
+var keaScope = `{"Dhcp4": {
 "interfaces-config": {
 	"interfaces": ["{{.Device}}"], "dhcp-socket-type": "{{if .Relay}}udp{{else}}raw{{end}}",
 	"service-sockets-max-retries": 2000, "service-sockets-retry-wait-time": 20
@@ -39,13 +39,14 @@ const keaScope = `{"Dhcp4": {
 "lease-database": {"type": "memfile", "name": "/var/lib/leases", "lfc-interval": 0},
 "valid-lifetime": {{.LeaseTime.Seconds}}, "renew-timer": {{.T1.Seconds}}, "rebind-timer": {{.T2.Seconds}},
 "match-client-id": {{not .ByMAC}},
-{{if .Paired}}` + keaPeerConfig + `{{end}}
+{{if .Balanced}}` + keaBalancedConfig + `{{else if .Paired}}` + keaStandbyConfig + `{{end}}
 {{with .VendorClass}}"client-classes": [{"name": "class", "test": "option[60].text == '{{.}}'"}, {"name": "others", "test": "not member('class')"}],{{end}}
 "subnet4": [{
 	"id": 1, "subnet": "{{.Subnet}}",
 	"option-data": [{"name": "routers", "data": "{{.Gateway}}"}],
 	"pools": [{{range $i, $_ := .Pools}}{{if $i}},{{end}}
-		{"pool": "{{.First}} - {{.Last}}"{{if $.VendorClass}}, "client-class": "{{if .ForClass}}class{{else}}others{{end}}"{{end}}}
+		{"pool": "{{.First}} - {{.Last}}"{{if $.VendorClass}}, "client-class": "{{if .ForClass}}class{{else}}others{{end}}"{{end}}
+		{{if $.Balanced}}, "client-class": "HA_server{{.Machine}}"{{end}}}
 	{{end}}],
 	"reservations": [{{range $i, $_ := .Reservations}}{{if $i}},{{end}}
 		{"hw-address": "{{.MAC}}", "ip-address": "{{.Addr}}"}
