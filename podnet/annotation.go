@@ -170,7 +170,8 @@ type DHCPStatus struct {
 	// the length of a pod's lease in seconds. Both are zero if every renewal is written, and in entries of older versions.
 	Renews    time.Time `json:"renews,omitzero"`
 	LeaseTime uint32    `json:"lease_time,omitempty"`
-	// Expires is the end of the lease when the entry was written. It is zero for a lease without end.
+	// Expires is the end of the lease when the entry was written. It is zero for a lease without end, and if the end is
+	// unknown. The end is unknown if Server is missing, if Renews is set, or if a guest has neither Answer nor Renewal.Identity.
 	Expires time.Time  `json:"expires,omitzero"`
 	Server  netip.Addr `json:"server,omitzero"`
 	// Answer is set if OVN answers the DHCP client in a VM's guest. The node then keeps the guest's lease.

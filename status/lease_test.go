@@ -25,6 +25,9 @@ func TestTimeLeft(t *testing.T) {
 		"guest":               {"db", bound + inAnHour, "1h0m0s"},
 		"guest not seen":      {"db", `"state":"open"` + inAnHour, "1h0m0s+"},
 		"guest, end passed":   {"db", `"state":"open"` + passed, "unknown"},
+		"guest, endless":      {"db", bound + `,"renewal":{"identity":"ff"}`, "never"},
+		"ADD's, endless":      {"db", `"state":"open","server":"10.1.192.1","renewal":{"identity":"ff"}`, "never"},
+		"unseen renewals":     {"db", `"state":"open","server":"10.1.192.1","renewal":{"identity":"ff"},"renews":"2026-01-02T03:00:00Z"`, "unknown"},
 		"learned address":     {"db", bound, "unknown"},
 	} {
 		p := pod("web", "default/lan", `{"default/lan":{"ip_addresses":["10.1.192.9/24"],"mac_address":"7e:c9:bb:84:00:55","ipam_mode":"dhcp","dhcp":{`+test.dhcp+`}}}`)

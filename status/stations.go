@@ -19,7 +19,8 @@ type Station struct {
 	Server  string `json:"server,omitempty"`
 	// Lease is pending, open or bound.
 	Lease string `json:"lease"`
-	// Expires is zero without a lease, and for a lease without end.
+	// Expiry is "exact" or "never", and empty without a lease. Expires is zero unless it is "exact".
+	Expiry  string    `json:"expiry,omitempty"`
 	Expires time.Time `json:"expires,omitzero"`
 	// PortSecurity is disabled until the controller has admitted the station, and dhcp if another client has its address.
 	PortSecurity string `json:"portSecurity"`
@@ -33,7 +34,10 @@ func stationsOf(e podnet.Entry, allowed portaddr.List) (stations []Station) {
 			out.PortSecurity = securityNames[portaddr.StationSecurity(s.State, allowed.OfMAC(s.MAC).Addrs())]
 		}
 		if s.Addr.IsValid() {
-			out.Address, out.Lease = s.Addr.String(), s.State
+			out.Address, out.Lease, out.Expiry = s.Addr.String(), s.State, leaseend.Never
+		}
+		if !s.Expires.IsZero() {
+			out.Expiry = leaseend.Exact
 		}
 		if s.Gateway.IsValid() {
 			out.Gateway = s.Gateway.String()
@@ -56,16 +60,9 @@ func (a *Attachment) disablePort() {
 
 // stationLine returns a station in the form of an attachment, for its line in the table.
 func (a Attachment) stationLine(s Station) Attachment {
-	line := Attachment{
+	return Attachment{
 		Namespace: a.Namespace, Pod: a.Pod, Node: a.Node, Network: a.Network + "+station", Port: a.Port, Binding: a.Binding,
 		MAC: s.MAC, Address: s.Address, Gateway: s.Gateway, Server: s.Server, Lease: s.Lease, PortSecurity: s.PortSecurity,
-		Standby: a.Standby,
+		Standby: a.Standby, Expiry: s.Expiry, Expires: s.Expires,
 	}
-	switch {
-	case !s.Expires.IsZero():
-		line.setEnd(leaseend.End{Kind: leaseend.Exact, Time: s.Expires})
-	case s.Address != "":
-		line.setEnd(leaseend.End{Kind: leaseend.Never})
-	}
-	return line
 }

@@ -333,7 +333,7 @@ func TestQuestion(t *testing.T) {
 // TestIPv6 checks that a missing IPv6 address is no fault: perhaps the site announces no prefix.
 func TestIPv6(t *testing.T) {
 	for addrs, want := range map[string]string{
-		`"10.1.192.142/24","2001:db8::5/64"`: "  ok       lease                10.1.192.142/24 from 10.1.192.1; IPv6: 2001:db8::5/64\n",
+		`"10.1.192.142/24","2001:db8::5/64"`: "  ok       lease                10.1.192.142/24 from 10.1.192.1, never expires; IPv6: 2001:db8::5/64\n",
 		`"10.1.192.142/24"`:                  "; no IPv6 address",
 	} {
 		e := healthy()

@@ -164,6 +164,9 @@ func (a *attachment) lease() string {
 	case leaseend.Unknown:
 		return text + ", end unknown"
 	}
+	if end.Kind == leaseend.Never && a.entry.DHCP.Server.IsValid() { // A static address has no lease.
+		return text + ", never expires"
+	}
 	return text
 }
 

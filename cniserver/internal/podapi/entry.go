@@ -95,7 +95,7 @@ func GuestEntry(a state.Attachment, p watcher.Publication) podnet.Entry {
 	e := buildEntry(a, p.State, lease, []dhcp.Route{p.ServerRoute})
 	e.DHCP.Source = dhcpSource(a, p)
 	e.DHCP.Renewal = p.Renewal
-	if a.Watched != nil && a.HasVF() && !lease.Expires.IsZero() {
+	if a.Watched != nil && a.HasVF() && (!lease.Expires.IsZero() || a.Watched.State.Void) {
 		e.DHCP.Renews = a.Watched.State.Opened.UTC().Truncate(time.Second) // a past time, since the node may miss renewals on a VF
 	}
 	return e

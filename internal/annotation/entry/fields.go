@@ -55,6 +55,7 @@ var Fields = []Field{
 	{"dhcp", Node, []Occasion{Migrating}},
 	{"dhcp.state", Node, []Occasion{Learning, Migrating}},
 	{"dhcp.expires", Node, []Occasion{Learning, Migrating}},
+	{"dhcp.renewal", Node, []Occasion{Learning, Migrating}},
 	{"dhcp.former", Controller, []Occasion{Consuming}},
 	{"dhcp.former_unused", Controller, []Occasion{Consuming}},
 	{"dhcp.stored_lease", Controller, []Occasion{Consuming}},

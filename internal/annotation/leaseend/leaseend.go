@@ -32,14 +32,16 @@ type End struct {
 // virtual machine.
 func Of(e podnet.Entry, guest bool) End {
 	d := e.DHCP
+	// An address that a guest has chosen has no identity, although the entry keeps the server of the lease before it.
+	isGranted := d.Server.IsValid() && (!guest || d.Answer != nil || d.Renewal.Identity != "")
 	switch {
 	case !e.Leased().IsValid():
 		return End{}
 	case e.Static.IPv4().IsValid(), d.StaticOnly && d.Expires.IsZero():
 		return End{Kind: Never}
-	case d.Expires.IsZero() && d.Server.IsValid() && (!guest || d.Answer != nil):
+	case d.Expires.IsZero() && d.Renews.IsZero() && isGranted:
 		return End{Kind: Never}
-	case d.Expires.IsZero(): // another program has the lease, or the guest may have chosen the address
+	case d.Expires.IsZero(): // another program has the lease, the guest may have chosen the address, or its renewals were not seen
 		return End{Kind: Unknown}
 	case !d.Renews.IsZero(), guest && d.State == podnet.StateBound:
 		return End{Kind: Exact, Time: d.Expires, Renews: d.Renews}

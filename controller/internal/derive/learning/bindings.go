@@ -199,6 +199,7 @@ func (c BindingDecision) Edit(e *podnet.Entry) {
 		e.DHCP.State = podnet.StateBound
 	}
 	e.DHCP.Expires = time.Time{} // the DHCP server's address stays in the annotation, so that no guest can claim it
+	e.DHCP.Renewal.Identity = "" // With it, the entry would describe a lease without end.
 	e.SetLeased(c.Accept)
 }
 
