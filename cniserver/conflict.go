@@ -123,9 +123,12 @@ func (o *ovnWaiter) declineOnConflict(ctx context.Context, a *state.Add, addr ne
 		if rejection == nil {
 			return nil
 		}
-		holder := o.checkHolder(ctx, rejection.Fact)
+		holder := o.checkHolder(ctx, rejection.Fact, a.Lease.Server)
 		if holder == holderGone && rejection.MayBeOver {
 			return nil
+		}
+		if holder == holderUndecided && time.Now().After(deadline) {
+			return &conflictError{addr: rejection.Address, server: a.Lease.Server, problem: rejection.Text}
 		}
 		if holder == holderKeeps || time.Now().After(deadline) {
 			return o.declineLease(ctx, a, rejection)

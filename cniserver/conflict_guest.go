@@ -55,7 +55,7 @@ func (s *Server) checkGuestLease(ctx context.Context, a state.Attachment) (next 
 	if rejection == nil {
 		return reconcile.Done, err
 	}
-	if s.ovn.checkHolder(ctx, rejection.Fact) != holderKeeps {
+	if s.ovn.checkHolder(ctx, rejection.Fact, lease.Server) != holderKeeps {
 		return reconcile.Done, reconcile.ErrNotYet
 	}
 	conflict := &conflictError{addr: rejection.Address, server: lease.Server, problem: rejection.Text, reserved: rejection.Reserved}

@@ -55,7 +55,7 @@ func TestCheckHolder(t *testing.T) {
 				t.Fatal(err)
 			}
 			for _, rejected := range rejections {
-				if got := o.checkHolder(t.Context(), rejected); got != test.want {
+				if got := o.checkHolder(t.Context(), rejected, netip.Addr{}); got != test.want {
 					t.Errorf("%+v: got %d, want %d", rejected, got, test.want)
 				}
 			}

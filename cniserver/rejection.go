@@ -9,6 +9,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"net"
+	"net/netip"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -24,6 +25,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/standing"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/panics"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
@@ -126,7 +128,7 @@ func (o *ovnWaiter) awaitRejection(ctx context.Context, a *state.Add, wanted pod
 			continue
 		}
 		rejection, _ := o.pods.RejectionOf(ctx, &w.add, wanted) // after an error, the next check may succeed
-		if rejection != nil && o.checkHolder(ctx, rejection.Fact) == holderKeeps {
+		if rejection != nil && o.checkHolder(ctx, rejection.Fact, a.Lease.Server) == holderKeeps {
 			return rejection
 		}
 	}
@@ -193,10 +195,14 @@ const (
 	holderKeeps   holderState = iota // the holder keeps what the ADD wants
 	holderLeaving                    // it has it, but is probably about to release it
 	holderGone                       // it no longer has it
+	// holderUndecided is a guest whose lease has ended, and whose node has yet to end the address. A DECLINE would make the server
+	// withhold the address from both, even if it is reserved.
+	holderUndecided
 )
 
-// checkHolder reads the pod that a rejection names as the holder. If it names no pod, the conflict lasts.
-func (o *ovnWaiter) checkHolder(ctx context.Context, rejected podevent.Fact) holderState {
+// checkHolder reads the pod that a rejection names as the holder. If it names no pod, the conflict lasts. server has leased the
+// rejected address, if there is one.
+func (o *ovnWaiter) checkHolder(ctx context.Context, rejected podevent.Fact, server netip.Addr) holderState {
 	holder := rejected.Holder
 	if holder == (podevent.Holder{}) {
 		return holderKeeps
@@ -216,7 +222,32 @@ func (o *ovnWaiter) checkHolder(ctx context.Context, rejected podevent.Fact) hol
 	if completed || pod.DeletionTimestamp != nil || o.isBeingRemoved(pod, holder.Attachment) {
 		return holderLeaving
 	}
+	problems := entryproblem.Node.Read(o.pods.Annotation().Value(pod))[holder.Attachment].Problems
+	if podnet.VMName(pod) != "" && awaitsDecision(time.Now(), clientWithAddr(e, rejected.Address), server, problems) {
+		return holderUndecided
+	}
 	return holderKeeps
+}
+
+// clientWithAddr returns the entry, or the lease of its station with an IPv4 address, or the zero Entry if neither has leased that.
+func clientWithAddr(e podnet.Entry, addr netip.Addr) podnet.Entry {
+	for _, s := range e.Stations {
+		if addr.IsValid() && s.Addr.Addr() == addr {
+			return podnet.Entry{Addrs: []netip.Prefix{s.Addr}, DHCP: podnet.DHCPStatus{State: s.State, Server: s.Server, Expires: s.Expires, Renewal: s.Renewal}}
+		}
+	}
+	if e.Leased().Addr() != addr {
+		return podnet.Entry{}
+	}
+	return e
+}
+
+// awaitsDecision reports whether a guest's node is about to end an address that a server has leased to another client. It isn't
+// if it has reported that the guest is overdue at another server.
+func awaitsDecision(now time.Time, holder podnet.Entry, server netip.Addr, problems []entryproblem.Problem) bool {
+	stands := standing.OfEntry(now, holder)
+	isKept := slices.ContainsFunc(problems, func(p entryproblem.Problem) bool { return p.Reason == podevent.DHCPLeaseOverdue })
+	return stands.IsVoid() || stands == standing.Overdue && (holder.DHCP.Server == server || !isKept)
 }
 
 // entryHas reports whether an attachment or one of its stations has what a rejection is about.
