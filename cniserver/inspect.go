@@ -6,6 +6,7 @@ package cniserver
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -21,6 +22,9 @@ import (
 // inspect returns the problems on this node that keep an attachment from working. Unlike a CHECK, it ignores
 // differences that needn't stop traffic, such as a route, and it doesn't ask the API.
 func (s *Server) inspect(ctx context.Context, a state.Attachment) []entryproblem.Problem {
+	if a.IsVM() && !a.HasVF() && errors.Is(podif.CheckGuestAttached(a), podif.ErrUnplugged) {
+		return []entryproblem.Problem{{Reason: podevent.NICUnplugged, Advisory: true, Message: "the NIC has been unplugged from the guest, so the node lets its lease run out"}}
+	}
 	var problems []entryproblem.Problem
 	note := func(reason string, err error) {
 		if err != nil {

@@ -57,6 +57,9 @@ func (r Record) attachment() *attachment {
 
 func (a *attachment) recordedFindings() (findings []finding.Finding) {
 	for _, p := range slices.Concat(a.record.NodeProblems, a.record.PortProblems) {
+		if p.Reason == podevent.NICUnplugged {
+			return []finding.Finding{a.problemFinding(p)} // The guest needs nothing of this NIC.
+		}
 		if !a.isOutdated(p) {
 			findings = append(findings, a.problemFinding(p))
 		}

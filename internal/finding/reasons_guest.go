@@ -68,6 +68,10 @@ var guestEvents = []Row{{
 	Meaning: "After 30 seconds, no bridge connects the pod's interface to the guest.",
 	Remedy:  "Use a supported [binding](configuration.md#bindings).",
 }, {
+	Reason: podevent.NICUnplugged, Subject: Workload, Impact: Advice,
+	Meaning: "KubeVirt has unplugged the NIC from the guest, but has left its interface in the pod. The node lets the lease run out.",
+	Remedy:  "Nothing. To remove the interface, migrate or restart the VM.",
+}, {
 	Reason: podevent.GuestMACAssumed, Subject: Workload, Impact: Advice, Event: "Normal", On: "Pod",
 	Meaning: "The NIC is on the default network, where KubeVirt does not pass on `macAddress`.",
 	Remedy:  "If the NIC has a `macAddress`, remove it, set it to the address in the message, or use a secondary network.",

@@ -108,6 +108,7 @@ const (
 // Findings without an Event.
 const (
 	InterfaceBroken        = "InterfaceBroken"
+	NICUnplugged           = "NICUnplugged"
 	RenewalNotSent         = "RenewalNotSent"
 	DHCPRenewalUnanswered  = "DHCPRenewalUnanswered"
 	DHCPNoLease            = "DHCPNoLease"

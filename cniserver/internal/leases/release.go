@@ -217,5 +217,8 @@ func (r *Releaser) WithBridgeLink(ctx context.Context, key string, do func(*dhcp
 	if !ok {
 		return unknownNetworkError(key)
 	}
+	if a.IsLive() && a.IsVM() && errors.Is(r.links.CheckGuestAttached(a), podif.ErrUnplugged) {
+		return podif.ErrUnplugged // Its lease is left to run out.
+	}
 	return r.links.NodeAccessTo(a.Segment()).WithLink(ctx, podif.HostMAC(a.ContainerID, a.IfName), do)
 }

@@ -19,9 +19,11 @@ import (
 // After the ADD, KubeVirt's bindings bridge and managedTap rename the pod's interface, and give its name and MAC
 // address to a dummy. So in a virtual machine's pod neither identifies the interface.
 
+const bridgedSuffix = "-nic"
+
 // PodEndNames returns the names that an attachment's interface gets in its pod, the later one first.
 func PodEndNames(a state.Attachment) []string {
-	bridged := strings.TrimPrefix(a.IfName, "pod") + "-nic"
+	bridged := strings.TrimPrefix(a.IfName, "pod") + bridgedSuffix
 	if !a.IsVM() || len(bridged) >= unix.IFNAMSIZ {
 		return []string{a.IfName}
 	}
@@ -91,6 +93,9 @@ func WasBridged(a state.Attachment) (bool, error) {
 // ErrNoGuest reports that no guest runs in a pod.
 var ErrNoGuest = errors.New("no guest is attached to the pod's bridge")
 
+// ErrUnplugged is an ErrNoGuest for an interface whose bridge KubeVirt has removed. Some versions send no DEL afterwards.
+var ErrUnplugged = fmt.Errorf("the NIC has been unplugged from the guest, so %w", ErrNoGuest)
+
 // CheckGuestAttached returns ErrNoGuest if the pod's interface is on a bridge that has no other port with a carrier. The guest's
 // tap device has one only while QEMU runs.
 func CheckGuestAttached(a state.Attachment) error {
@@ -103,11 +108,17 @@ func CheckGuestAttached(a state.Attachment) error {
 	return err
 }
 
-// GuestEnd returns the port of the pod's bridge that leads to the guest, or nil if the pod's interface is on no bridge.
+// GuestEnd returns the port of the pod's bridge that leads to the guest, or nil if the pod's interface has never been on a bridge.
 func (p *Netns) GuestEnd(a state.Attachment) (netlink.Link, error) {
 	own, err := p.nicEnd(a)
-	if err != nil || own.Attrs().MasterIndex == 0 {
+	if err != nil {
 		return nil, err
+	}
+	if nic := own.Attrs(); nic.MasterIndex == 0 {
+		if strings.HasSuffix(nic.Name, bridgedSuffix) && nic.Name != a.IfName {
+			return nil, ErrUnplugged
+		}
+		return nil, nil
 	}
 	links, err := p.LinkList()
 	if err != nil {
