@@ -44,8 +44,7 @@ func regainInUse(ctx context.Context, c conn, cfg Config, opts keeperOptions, le
 		}
 		renewed, err = x.discoverOnce(ctx, lease.Server)
 		if wasRejected && errors.Is(err, rawlink.ErrNoAnswer) {
-			// Kea is silent if it has no address for the client. A second NAK shows that it has not just stopped.
-			return renewByBroadcast(ctx, c, cfg, opts, lease, false)
+			return x.confirmRejection(ctx, opts, lease)
 		}
 		if err != nil {
 			return Lease{}, err
@@ -71,6 +70,21 @@ func regainInUse(ctx context.Context, c conn, cfg Config, opts keeperOptions, le
 		return Lease{}, ctx.Err() // The server may not have had the time to make an offer.
 	}
 	return Lease{}, err
+}
+
+// confirmRejection is for a server that has rejected a renewal, and has then been silent. Kea does that if it has no address for
+// the client. So may a server that has forgotten the lease and drops requests at random, but not several times in a row.
+func (x *exchange) confirmRejection(ctx context.Context, opts keeperOptions, lease Lease) (Lease, error) {
+	const rounds = 5
+	for round := 1; ; round++ {
+		renewed, err := renewByBroadcast(framebudget.Once(ctx), x.conn, x.cfg, opts, lease, false)
+		if round == rounds || !isRefusalOf(lease, err) {
+			return renewed, err
+		}
+		if renewed, err := x.requestRequiredAddr(ctx, lease.Server, unofferedTries); !errors.Is(err, rawlink.ErrNoAnswer) {
+			return renewed, err
+		}
+	}
 }
 
 // askForOffer finds out what a server offers in place of the address that it has refused. Without an offer it returns that refusal.

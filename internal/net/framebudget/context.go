@@ -66,10 +66,10 @@ func Persistent(ctx context.Context) context.Context {
 	return context.WithValue(ctx, accountKey{}, a)
 }
 
-// Once asks senders to skip all retransmissions, because no answer is expected. Persistent takes precedence.
+// Once asks senders to skip all retransmissions, because no answer is expected. Of Once and Persistent, the later call counts.
 func Once(ctx context.Context) context.Context {
 	a := From(ctx)
-	a.once = true
+	a.once, a.persistent = true, false
 	return context.WithValue(ctx, accountKey{}, a)
 }
 
