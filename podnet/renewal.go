@@ -12,6 +12,9 @@ type GuestRenewal struct {
 	Identity string `json:"identity,omitempty"`
 	// Margin is the number of seconds from the time for rebinding to the end of the lease.
 	Margin uint32 `json:"margin,omitempty"`
+	// LeaseTime is the number of seconds for which the guest may renew the lease itself. It is 0 if the guest has never asked for
+	// the lease, or if the server won't renew it.
+	LeaseTime uint32 `json:"lease_time,omitempty"`
 	// ByNode says that the node has made the latest renewal, and will make the next unless the guest does.
 	ByNode bool `json:"by_node,omitempty"`
 	// Doubted says that a RELEASE or a NAK has ended the guest's own lease, so the node keeps one only while the guest answers ARP.

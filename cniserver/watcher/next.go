@@ -100,7 +100,7 @@ func (n *stateTransition) applySighting(seen Sighting) {
 			n.allowAnyAddressForNewExchange()
 			n.invalidateLease()
 			n.Renewal.Released = n.Renewal.Doubted
-			n.Renewal.GivenUntil = time.Time{}
+			n.Renewal.GivenUntil, n.Renewal.Resumed = time.Time{}, time.Time{}
 			n.switchToSecondLease()
 		}
 	case Ack:
@@ -223,6 +223,7 @@ func (n *stateTransition) onLeaseFromADD(lease dhcp.Lease) {
 	default:
 		n.allowAnyAddress()
 		n.Lease, n.Probe, n.Void = lease, lease, false
+		n.Lapsed, n.Renewal = netip.Addr{}, Renewal{}
 	}
 }
 
@@ -283,6 +284,9 @@ func (n *stateTransition) adoptLease(lease dhcp.Lease) {
 	}
 	n.Lease, n.Lapsed = lease, netip.Addr{}
 	n.Renewal = Renewal{}
+	if !lease.Acquired.IsZero() && !lease.Expires.IsZero() {
+		n.Renewal.LeaseTime = lease.Expires.Sub(lease.Acquired)
+	}
 	n.forgetSecondLease(lease.Addr.Addr())
 	n.restrictToAddress()
 }
@@ -367,7 +371,7 @@ func (n *stateTransition) onARP(sender netip.Addr) {
 	case !n.hasAddress(sender) || n.Void:
 		n.recordARPClaim(sender, "")
 	case n.now.Sub(n.StartedOver) >= exchangeTime:
-		n.restrictToAddress()
+		n.confirmUse()
 	}
 }
 

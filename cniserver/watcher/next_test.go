@@ -157,6 +157,8 @@ func TestNext(t *testing.T) {
 			"ACK of y":           {bound, y, []string{ReasonAddressChanged, "publish bound 192.0.2.20/24"}},
 			"ARP of the gateway": {open, x, []string{ReasonClaimDropped}},
 			"DECLINE of x":       {open, "", []string{"publish open no address"}},
+			"NAK of x":           {open, x, []string{"publish open 192.0.2.10/24"}},
+			"RELEASE of x":       {open, x, []string{"publish open 192.0.2.10/24"}},
 			"probe of y":         {open, x, []string{"release 192.0.2.20"}},
 			"x learned":          {bound, x, []string{"publish bound 192.0.2.10/24"}},
 			"y learned":          {bound, y, []string{ReasonAddressChanged, "publish bound 192.0.2.20/24"}},

@@ -4,10 +4,12 @@
 package watcher
 
 import (
+	"math"
 	"net/netip"
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/duetime"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -33,6 +35,10 @@ type Renewal struct {
 	// GivenUntil is the end of the lease that the guest was given, if a NAK or a short renewal has made State.Lease end earlier.
 	// The guest may not have heard of either.
 	GivenUntil time.Time `json:"given_until,omitzero"`
+	// LeaseTime is that of the latest lease which the guest has asked for itself. It is 0 once the server won't renew that lease.
+	LeaseTime time.Duration `json:"lease_time,omitempty"`
+	// Resumed is when the caller began to watch the guest, which may have renewed its lease just before. The caller sets it.
+	Resumed time.Time `json:"-"`
 	// Refusal is that of the latest Kept or RenewalEnded.
 	Refusal podnet.Refusal `json:"refusal,omitzero"`
 }
@@ -96,25 +102,36 @@ func (n *stateTransition) followRenewal(seen Sighting) {
 
 // confirmUse records that the guest has the port's address. The port stays open while the guest may be waiting for an OFFER.
 func (n *stateTransition) confirmUse() {
-	if !n.Confirmed && n.now.Sub(n.StartedOver) >= exchangeTime {
-		n.restrictToAddress()
+	if n.now.Sub(n.StartedOver) >= exchangeTime {
+		n.Phase, n.Overdue, n.Source = podnet.StateBound, false, netip.Addr{}
 	}
-	n.Confirmed = true
-	n.Void = false
-	n.Probe = dhcp.Lease{}
+	n.Confirmed, n.Void, n.Probe = true, false, dhcp.Lease{}
+	if n.Renewal.Why == EndedByGuest {
+		n.Renewal.Why, n.Renewal.Ended = "", false
+	}
 }
 
-// givenUntil returns the end of the lease on which the guest relies, or the zero Time if it has none that ends.
-func (s State) givenUntil() time.Time {
-	if s.Confirmed && s.Renewal.GivenUntil.IsZero() {
-		return s.Lease.Expires
+// infiniteTime stands for a lease without end where the zero Time means that there is no lease (RFC 2131, 3.3).
+const infiniteTime = math.MaxUint32 * time.Second
+
+// givenUntil returns the latest time until which the guest may rely on a lease, or the zero Time if it relies on none.
+func (n *stateTransition) givenUntil() time.Time {
+	r := n.Renewal
+	switch {
+	case !n.Confirmed:
+		return r.GivenUntil
+	case n.Lease.Expires.IsZero() && n.Lease.GuestIdentity != "":
+		return n.now.Add(infiniteTime)
 	}
-	return s.Renewal.GivenUntil
+	return duetime.Latest(r.GivenUntil, n.Lease.Expires, r.Resumed.Add(r.LeaseTime))
 }
 
-// restoreGivenLease lets a guest that still uses its address go on with the lease that it was given.
-func (n *stateTransition) restoreGivenLease() {
-	n.Lease.Expires = n.Renewal.GivenUntil
+// restoreGivenLease lets a guest that still uses its address go on with a lease that ends at some time.
+func (n *stateTransition) restoreGivenLease(end time.Time) {
+	n.Lease.Expires = end
+	if end.Sub(n.now) > infiniteTime/2 {
+		n.Lease.Expires = time.Time{}
+	}
 	n.Renewal.GivenUntil = time.Time{}
 	n.Renewal.Doubted = false
 	n.Renewal.Ended = n.Renewal.Why.IsByServer()
@@ -128,15 +145,20 @@ func (n *stateTransition) onKept(e Kept) {
 	}
 	switch {
 	case n.now.Before(n.Renewal.GivenUntil):
-		n.restoreGivenLease()
+		n.restoreGivenLease(n.Renewal.GivenUntil)
 	case n.Void:
 		n.Lease.Expires = n.now
 	}
 	if n.hasExpired(n.Lease) {
-		n.Renewal = Renewal{Pending: true, ByNode: n.Renewal.ByNode}
+		n.Renewal = n.Renewal.withoutDoubts()
 	}
 	n.Renewal.Refusal = e.Refusal
 	n.confirmUse()
+}
+
+// withoutDoubts returns r without what RELEASEs, NAKs and checks have said against the lease.
+func (r Renewal) withoutDoubts() Renewal {
+	return Renewal{Pending: r.Pending, ByNode: r.ByNode, LeaseTime: r.LeaseTime, Resumed: r.Resumed}
 }
 
 // onRenewalEnded takes the address from the port if no lease covers it, and reports the cause.
@@ -147,8 +169,9 @@ func (n *stateTransition) onRenewalEnded(e RenewalEnded) {
 	}
 	isNews := e.Why != n.Renewal.Why
 	addr := n.Lease.Addr.Addr()
-	if e.Why.IsByServer() && n.now.Before(n.Renewal.GivenUntil) {
-		n.restoreGivenLease()
+	if given := n.givenUntil(); e.Why.IsByServer() && n.now.Before(given) {
+		n.restoreGivenLease(given)
+		n.Renewal.LeaseTime = 0 // Otherwise each migration would prolong the lease.
 	}
 	switch {
 	case !addr.IsValid() && n.Renewal.Why == EndedByRefusal:
@@ -193,17 +216,18 @@ func (n *stateTransition) reportEnding(e RenewalEnded, format string, addr netip
 // onRenewed extends the lease. Its settings stay, because the guest hasn't heard of any new ones.
 func (n *stateTransition) onRenewed(lease dhcp.Lease) {
 	addr := lease.Addr.Addr()
+	next := n.Renewal.withoutDoubts()
 	if addr == n.Lapsed && n.Renewal.LapsedIdentity != "" {
 		n.onAck(lease)
 	}
 	if !n.hasAddress(addr) || !n.Confirmed && !n.Renewal.Pending {
 		return
 	}
-	given := n.givenUntil()
-	n.Renewal = Renewal{Pending: n.Renewal.Pending, ByNode: true, Released: n.Renewal.Released && n.Void}
-	if !lease.Expires.IsZero() && given.After(lease.Expires) {
-		n.Renewal.GivenUntil = given
+	next.ByNode, next.Released = true, n.Renewal.Released && n.Void
+	if given := n.givenUntil(); !lease.Expires.IsZero() && given.After(lease.Expires) {
+		next.GivenUntil = given
 	}
+	n.Renewal = next
 	n.confirmUse()
 	n.Lease.Server = lease.Server
 	n.Lease.ServerHW = lease.ServerHW
@@ -239,14 +263,15 @@ func (s State) publishedRenewal() podnet.GuestRenewal {
 		r.LapsedServer = s.Renewal.LapsedServer
 		return r
 	}
-	if s.Lease.GuestIdentity == "" || s.Lease.Expires.IsZero() {
-		return podnet.GuestRenewal{}
+	r.Used = s.Confirmed && s.Phase == podnet.StateOpen
+	if s.Lease.GuestIdentity == "" {
+		return podnet.GuestRenewal{Used: r.Used, Doubted: r.Doubted && s.Void}
 	}
 	r.Identity = s.Lease.GuestIdentity
 	r.ByNode = s.Renewal.ByNode
 	r.Released = s.Renewal.Released
-	r.Used = s.Confirmed && s.Phase == podnet.StateOpen
-	r.Surplus = uint32(max(s.Renewal.GivenUntil.Sub(s.Lease.Expires), 0) / time.Second)
+	r.LeaseTime = uint32(s.Renewal.LeaseTime / time.Second)
+	r.Surplus = uint32(min(max(s.Renewal.GivenUntil.Sub(s.Lease.Expires), 0), infiniteTime) / time.Second)
 	if !s.Lease.Rebind.IsZero() && s.Lease.Rebind.Before(s.Lease.Expires) {
 		r.Margin = uint32(s.Lease.Expires.Sub(s.Lease.Rebind) / time.Second)
 	}

@@ -154,7 +154,7 @@ func (p Publication) equal(q Publication) bool {
 // equalExceptExpiry reports whether two publications are equal except for Expires.
 func (p Publication) equalExceptExpiry(q Publication) bool {
 	p.Expires, q.Expires = time.Time{}, time.Time{}
-	p.Renewal.Margin = q.Renewal.Margin // It varies with the lease time.
+	p.Renewal.Margin, p.Renewal.LeaseTime = q.Renewal.Margin, q.Renewal.LeaseTime // They vary with the lease time.
 	return p == q
 }
 

@@ -159,7 +159,7 @@ func (t *Table) askStranger(ctx context.Context, s Server, ask Question) probe.A
 	t.update(s, func(r *record, now time.Time) {
 		wasSilent = r.IsSilent()
 		if r.Verdict != entryproblem.ServerAnswers {
-			r.Status = Status{Verdict: entryproblem.ServerAnswers, FirstAnswer: now, MayBeRecovering: wasSilent}
+			r.Status = Status{Verdict: entryproblem.ServerAnswers, FirstAnswer: now, MayBeRecovering: r.needsTurns()}
 			r.outage = outage{}
 		}
 		r.LastAnswer = now

@@ -17,6 +17,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/keylock"
@@ -71,6 +72,11 @@ type record struct {
 	// but has answered a Witness.
 	hasAnsweredStranger, ignoresStranger bool
 	used                                 time.Time
+	// served is when the server last answered a real client, or when the outage of the latest NoteOutage began.
+	served time.Time
+	// lossTested and lossResult describe the latest TestForLoss.
+	lossTested time.Time
+	lossResult probe.Answer
 }
 
 // Owner is a part of the node daemon that renews leases.
@@ -147,11 +153,20 @@ func (t *Table) NoteReply(on state.Segment, reply dhcpreply.Reply) {
 			r.Status = Status{Verdict: entryproblem.ServerAnswers, FirstAnswer: now}
 			r.outage = outage{}
 		}
-		r.LastAnswer = now
+		r.LastAnswer, r.served = now, now
 	})
 	if mayBeBack {
 		t.notifyOwners(on)
 	}
+}
+
+// NoteOutage records that another daemon has found a server silent from some time on. The server may be recovering from that.
+func (t *Table) NoteOutage(s Server, began time.Time) {
+	t.update(s, func(r *record, now time.Time) {
+		if r.served.Before(began) && !r.IsSilent() {
+			r.served, r.FirstAnswer, r.MayBeRecovering = began, now, true
+		}
+	})
 }
 
 // NoteTakeover records that another server has granted a lease of s. All clients of s may then ask, since it may grant theirs too.

@@ -40,8 +40,8 @@ type guestPort struct {
 	// otherUse and isAudited are as in leaserules.DHCPClient, according to the last update of the pod.
 	otherUse  string
 	isAudited bool
-	// arrived is when the guest has migrated to the port, if this daemon has seen that.
-	arrived time.Time
+	// arrived is when the guest has migrated to the port, if this daemon has seen that. followed is when it began to follow the guest.
+	arrived, followed time.Time
 	// hadLease is state.GuestPort.HadLease.
 	hadLease bool
 	// provisional is the address of a lease that only the ADD has held, or the zero Addr.
@@ -82,6 +82,10 @@ func (p *guestPort) follow(now time.Time, own watcher.State, others []state.Stat
 	p.record.Stations = others
 	if limit := p.record.MaxStations(); limit > 0 && !p.awaited {
 		p.stations = stations.New(now, limit, others)
+	}
+	p.followed = now
+	for _, s := range p.clients() {
+		s.Renewal.Resumed = now
 	}
 	p.updateRenewal(now)
 }

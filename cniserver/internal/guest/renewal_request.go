@@ -27,7 +27,7 @@ import (
 // A switch with DHCP snooping may drop a request whose chaddr is not the frame's source, and it binds an address to the port on
 // which it has seen the request. So the node sometimes has to ask through the guest's own port.
 
-// longestReprieve is how long after the expiry an ignored guest keeps its address because the node can't ask through its port.
+// longestReprieve is how long after the expiry a guest keeps its address because it may be migrating.
 // The VM's owner can feign a migration.
 const longestReprieve = time.Hour
 
@@ -96,6 +96,11 @@ func (g *Tracker) moveBinding(ctx context.Context, a state.Attachment, mac net.H
 // IsGuestGone reports whether a guest has stopped, or has migrated to another pod.
 func (g *Tracker) IsGuestGone(a state.Attachment) bool {
 	return a.State == state.Leaving || g.attachments.IsReplaced(a) || !a.HasVF() && errors.Is(g.links.CheckGuestAttached(a), podif.ErrNoGuest)
+}
+
+// MayHaveMigrated reports whether a guest that doesn't answer may be using a lease in another pod.
+func (g *Tracker) MayHaveMigrated(ctx context.Context, a state.Attachment, lease dhcp.Lease) bool {
+	return (lease.Expires.IsZero() || g.keeper.Now().Sub(lease.Expires) < longestReprieve) && g.pods.MayBeMigrating(ctx, a)
 }
 
 // AskServerAsStranger asks a server as a client that it doesn't know.

@@ -14,7 +14,9 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/dhcpreply"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
 var errNotRenewable = errors.New("the guest has no lease that the node may renew now")
@@ -46,6 +48,16 @@ func (g *guestPorts) OnServerBack(on state.Segment) {
 	for key, a := range g.attachments.All() {
 		if a.Segment() == on {
 			g.queue.Add(key)
+		}
+	}
+}
+
+// inheritOutages tells the servers' records of the outages that an earlier daemon, or another node, has reported for a port.
+func (g *guestPorts) inheritOutages(p *guestPort, on state.Segment, problems []entryproblem.Problem) {
+	for _, found := range problems {
+		isOutage := found.Reason == podevent.DHCPLeaseOverdue || found.Reason == podevent.DHCPRenewalUnanswered && !found.Advisory
+		if isOutage && found.DHCP.Since.Before(p.followed) {
+			g.servers.NoteOutage(dhcpservers.Server{Segment: on, Addr: found.DHCP.Server}, found.DHCP.Since)
 		}
 	}
 }

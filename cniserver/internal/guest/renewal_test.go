@@ -43,6 +43,8 @@ func (f *followed) RenewLease(_ context.Context, _ state.Attachment, r leases.Gu
 
 func (*followed) IsGuestGone(state.Attachment) bool { return false }
 
+func (*followed) MayHaveMigrated(context.Context, state.Attachment, dhcp.Lease) bool { return false }
+
 func (*followed) FindOtherHost(context.Context, state.Attachment, net.HardwareAddr, netip.Addr) probe.Presence {
 	return probe.Presence{Answer: probe.No}
 }

@@ -259,17 +259,20 @@ func (g *Tracker) OnPodUpdate(pod *corev1.Pod) {
 				p.onGuestPresent(now)
 			}
 			p.onEntry(now, e)
-			p.onRecordedProblems(now, g.byKeepersClock(recorded[a.NADKey].Problems))
+			problems := g.byKeepersClock(recorded[a.NADKey].Problems)
+			p.onRecordedProblems(now, problems)
+			g.ports.inheritOutages(p, a.Segment(), problems)
 		})
 		g.forgetAdoptedIPv6(a, e.Adoption)
 	}
 }
 
-// byKeepersClock returns a copy of an entry's problems, in which the times of the grants can be compared with those of leases.
+// byKeepersClock returns a copy of an entry's problems, in which the times can be compared with those of leases.
 func (g *Tracker) byKeepersClock(problems []entryproblem.Problem) []entryproblem.Problem {
 	problems = slices.Clone(problems)
 	for i := range problems {
 		problems[i].DHCP.Granted = g.keeper.FromWallClock(problems[i].DHCP.Granted)
+		problems[i].DHCP.Since = g.keeper.FromWallClock(problems[i].DHCP.Since)
 	}
 	return problems
 }

@@ -56,6 +56,7 @@ type Check struct {
 // Asker sends the questions of a check that need the attachment's port or pod.
 type Asker interface {
 	IsGuestGone(state.Attachment) bool
+	MayHaveMigrated(context.Context, state.Attachment, dhcp.Lease) bool
 	RenewLease(context.Context, state.Attachment, leases.GuestRequest) (dhcp.Lease, error)
 	FindOtherHost(context.Context, state.Attachment, net.HardwareAddr, netip.Addr) probe.Presence
 	AskServerAsStranger(context.Context, state.Attachment, netip.Addr) probe.Answer
@@ -125,6 +126,11 @@ func (k Checker) checkLease(ctx context.Context, a state.Attachment, c *Check) (
 			k.Servers.NoteTakeover(c.server) // It is still silent only if another server has answered.
 			return step, watcher.RenewalEnded{}
 		default:
+			// Only the node that has the guest ends its address. The target of a migration copies this node's entry, maybe much later.
+			isAway := step == endUse && (c.guest == guestSilent && why == watcher.EndedByGuest || k.IsGuestGone(a))
+			if isAway && k.MayHaveMigrated(ctx, a, c.lease) {
+				return checkLater, watcher.RenewalEnded{}
+			}
 			return step, watcher.RenewalEnded{Why: why, Cause: c.describe(why)}
 		}
 	}
@@ -147,11 +153,11 @@ func (k Checker) testServer(ctx context.Context, a state.Attachment, c *Check) p
 	if c.turn == dhcpservers.Wait || k.Servers.StatusOf(c.server).MayBeRecovering {
 		return probe.No
 	}
-	since := k.Now()
+	asStranger := func(ctx context.Context) probe.Answer { return k.AskServerAsStranger(ctx, a, c.server.Addr) }
 	if c.awaitsOnlyGrant() {
-		since = since.Add(-dhcpservers.LongestTestGap)
+		return k.Servers.Test(ctx, c.server, k.Now().Add(-dhcpservers.LongestTestGap), asStranger)
 	}
-	return k.Servers.Test(ctx, c.server, since, func(ctx context.Context) probe.Answer { return k.AskServerAsStranger(ctx, a, c.server.Addr) })
+	return k.Servers.TestForLoss(ctx, c.server, asStranger)
 }
 
 func (k Checker) askGuestForLease(ctx context.Context, a state.Attachment, c *Check) guestAnswer {
@@ -237,7 +243,7 @@ func (c *Check) describe(why watcher.Ending) string {
 	switch why {
 	case watcher.EndedByGuest:
 		if c.guest == guestGone {
-			return "the guest has stopped using the address in this pod: it has shut down or migrated"
+			return "the guest has stopped using the address in this pod: it has shut down, or its NIC was unplugged"
 		}
 		if c.hasAsked && c.isExpired && !c.standing.IsVoid() {
 			return "the guest has stopped using the address, after no DHCP server had renewed it"

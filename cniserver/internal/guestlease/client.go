@@ -79,7 +79,7 @@ func (c *Client) follow(plan renewalPlan) {
 		c.offerOutdated = time.Time{}
 		c.offers = 0
 	}
-	if isNew || plan.standing.IsVoid() != c.standing.IsVoid() {
+	if isNew || plan.standing.IsVoid() != c.standing.IsVoid() || plan.startedOver.IsZero() != c.startedOver.IsZero() {
 		c.attempts = 0
 		c.silentServer = nil
 		c.retry = c.began.Add(renewalInterval)
@@ -160,8 +160,9 @@ func (c *Client) Begin(now time.Time, s watcher.State, addrs []netip.Addr, start
 func (c *Client) Finish(now time.Time, s *watcher.State, check *Check, result watcher.Sighting) watcher.Sighting {
 	c.cancel = nil
 	_, isKept := result.(watcher.Kept)
-	isOutdated := isKept && c.standing.IsVoid() && !check.plan.standing.IsVoid() // The guest has not been asked since its RELEASE or NAK.
-	if !check.plan.isSameAs(c.renewalPlan) || isOutdated {
+	// The guest has not been asked since its RELEASE, NAK or DISCOVER.
+	isOutdated := c.standing.IsVoid() && !check.plan.standing.IsVoid() || !c.startedOver.IsZero() && check.plan.startedOver.IsZero()
+	if !check.plan.isSameAs(c.renewalPlan) || isKept && isOutdated {
 		return nil
 	}
 	if slices.Contains(check.requests, unanswered) {

@@ -30,6 +30,8 @@ type renewalPlan struct {
 	lease dhcp.Lease
 	// standing is that of lease when the plan was made.
 	standing standing.Standing
+	// startedOver is set while it is not known whether a client that has begun a new exchange still uses its address.
+	startedOver time.Time
 }
 
 // planRenewal returns when to apply decideLease to the lease of a guest or station.
@@ -40,23 +42,34 @@ func planRenewal(now time.Time, s watcher.State) renewalPlan {
 		return renewalPlan{}
 	case s.Lapsed.Is4() && s.Renewal.LapsedIdentity != "":
 		return renewalPlan{due: s.Opened, lease: lapsedLease(s), standing: standing.Lapsed}
-	case s.Lease.Expires.IsZero(), stands.IsVoid() && !s.Renewal.Doubted:
+	case !s.Lease.Addr.IsValid(), stands.IsVoid() && !s.Renewal.Doubted:
 		return renewalPlan{}
-	case s.Unseen && s.Lease.GuestIdentity == "":
-		return renewalPlan{} // The guest's DHCP bypasses the node, and a request under another identity could delete its name.
+	case s.Lease.GuestIdentity == "" && (s.Unseen || s.Lease.Expires.IsZero()):
+		return renewalPlan{} // The node has not seen the guest's DHCP, and a request under another identity could delete its name.
 	}
-	due := rebindingTime(s)
+	plan := renewalPlan{due: rebindingTime(s), lease: s.Lease, standing: stands}
 	switch {
 	case stands.IsVoid():
-		due = s.StartedOver.Add(OwnClientTime)
+		plan.due = s.StartedOver.Add(OwnClientTime)
+	case mayHaveMovedOn(s):
+		plan.startedOver = duetime.Latest(s.StartedOver, s.Opened)
+		plan.due = duetime.Earliest(plan.due, plan.startedOver.Add(OwnClientTime))
 	case isRefused(stands, s):
-		due = cmp.Or(s.Lease.Acquired, s.Opened)
+		plan.due = cmp.Or(s.Lease.Acquired, s.Opened)
 	case s.Renewal.Ended:
-		due = s.Lease.Expires
+		plan.due = s.Lease.Expires
 	case s.Renewal.Released:
-		due = duetime.Earliest(due, cmp.Or(s.Lease.Acquired, s.Opened).Add(shutdownTime))
+		plan.due = duetime.Earliest(plan.due, cmp.Or(s.Lease.Acquired, s.Opened).Add(shutdownTime))
 	}
-	return renewalPlan{due: duetime.Earliest(due, s.Lease.Expires), lease: s.Lease, standing: stands}
+	if plan.due = duetime.Earliest(plan.due, s.Lease.Expires); plan.due.IsZero() {
+		return renewalPlan{}
+	}
+	return plan
+}
+
+// mayHaveMovedOn reports whether a client that has used its lease has begun a new exchange, and may or may not have left its address.
+func mayHaveMovedOn(s watcher.State) bool {
+	return s.Confirmed && s.Phase == podnet.StateOpen && s.Renewal.Why != watcher.EndedByGuest
 }
 
 // isRefused reports whether a check has found that the server won't grant the address. The checks then come every refusedInterval.
@@ -64,7 +77,7 @@ func isRefused(stands standing.Standing, s watcher.State) bool {
 	if stands.HasLapsed() {
 		return s.Renewal.Why == watcher.EndedByRefusal
 	}
-	return !stands.IsVoid() && s.Renewal.Ended && s.Renewal.Why.IsByServer()
+	return !stands.IsVoid() && !mayHaveMovedOn(s) && s.Renewal.Ended && s.Renewal.Why.IsByServer()
 }
 
 // isUndisputed reports whether no RELEASE, NAK or check has called a lease into question. The node may then renew it before T2.
@@ -82,10 +95,12 @@ func MayRenewEarly(now time.Time, s watcher.State) bool {
 func rebindingTime(s watcher.State) time.Time {
 	start := cmp.Or(s.Lease.Acquired, s.Opened) // After a migration, only the arrival is known.
 	period := s.Lease.Expires.Sub(start)
-	if s.Lease.Rebind.IsZero() {
+	switch {
+	case s.Lease.Expires.IsZero():
+		return time.Time{}
+	case s.Lease.Rebind.IsZero():
 		return start.Add(period / 8 * 7)
-	}
-	if s.Lease.Acquired.IsZero() {
+	case s.Lease.Acquired.IsZero():
 		return s.Lease.Rebind
 	}
 	return duetime.Latest(s.Lease.Rebind, start.Add(period/3*2))

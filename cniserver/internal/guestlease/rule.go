@@ -164,10 +164,10 @@ func (f leaseFacts) decideSilence() (leaseStep, watcher.Ending) {
 // factsOf returns what a port's state says about its lease. attempts counts the earlier checks of the lease's term.
 // hasStartedOver says that the client has sent a DISCOVER in that term, as one does that has heard a NAK.
 func factsOf(now time.Time, s watcher.State, attempts int, hasStartedOver bool) leaseFacts {
-	const callsAfterRelease = 3
+	const calls = 3
 	f := leaseFacts{standing: StandingOf(now, s), isExpired: duetime.IsDue(now, s.Lease.Expires), ending: s.Renewal.Why}
-	f.isLastCall = f.isExpired || s.Renewal.Released && !f.standing.IsVoid() && attempts+1 >= callsAfterRelease
-	mayHaveLeft := !s.Confirmed || s.Renewal.Released || f.isExpired && s.Phase != podnet.StateBound || f.ending == watcher.EndedByGuest
+	f.isLastCall = f.isExpired || (s.Renewal.Released || mayHaveMovedOn(s)) && !f.standing.IsVoid() && attempts+1 >= calls
+	mayHaveLeft := !s.Confirmed || s.Renewal.Released || s.Phase != podnet.StateBound || f.ending == watcher.EndedByGuest
 	reliesOnGivenLease := now.Before(s.Renewal.GivenUntil) && !hasStartedOver
 	f.needsReply = mayHaveLeft && !reliesOnGivenLease
 	return f

@@ -87,28 +87,21 @@ func TestEntryHasTheNodesStanding(t *testing.T) {
 		// differences are the pairs of the node's standing and the entry's that differ.
 		differences []string
 	}{
-		"an ordinary lease": {first: usual},
-		"a short renewal":   {first: usual, more: []event{shortRenewal}},
-		// The entry has no GuestRenewal in the next two cases, and after a virtual function's lease has expired.
-		"a lease without end": {
-			first:       afterADD(func(l *dhcp.Lease) { l.Expires = time.Time{} }),
-			differences: []string{"InForce as Unconfirmed"},
-		},
+		"an ordinary lease":   {first: usual},
+		"a short renewal":     {first: usual, more: []event{shortRenewal}},
+		"a lease without end": {first: afterADD(func(l *dhcp.Lease) { l.Expires = time.Time{} })},
+		// Without an identity, the entry says only whether the lease is in use.
 		"a record without the guest's identity": {
 			first:       afterADD(func(l *dhcp.Lease) { l.GuestIdentity = "" }),
-			differences: []string{"InForce as Unconfirmed", "None as Lapsed", "Overdue as Unconfirmed", "Rejected as Unconfirmed", "Void as Unconfirmed"},
+			differences: []string{"None as Lapsed", "Rejected as Void"},
 		},
-		"a virtual function": {first: withVF, differences: []string{"InForce as Unconfirmed", "Void as Unconfirmed"}},
+		"a virtual function": {first: withVF, differences: []string{"Void as Unconfirmed"}},
 		// The node's part of an entry shows an adopted address only by a bound port.
 		"an adopted address": {
 			first:       usual.after(watcher.Ack{Lease: usual.grant()}).after(watcher.Adopted{Has: true}),
 			differences: []string{"GivenUp as Lapsed"},
 		},
-		// Doubted outlasts the lease that it was about.
-		"a lease in place of a declined one": {
-			first: usual, more: []event{replacement},
-			differences: []string{"InForce as Void", "Overdue as Void", "Unconfirmed as Void"},
-		},
+		"a lease in place of a declined one": {first: usual, more: []event{replacement}},
 	} {
 		states, _ := explore(test.first, slices.Concat(allEvents, test.more))
 		var got []string

@@ -178,14 +178,15 @@ func MigratedState(now time.Time, mac net.HardwareAddr, e podnet.Entry, toLeaseC
 // withInheritedRenewal returns the state of a migrated guest's port with what its previous node knew for renewals.
 func withInheritedRenewal(port watcher.State, stands standing.Standing, r podnet.GuestRenewal) watcher.State {
 	switch {
-	case r.Identity == "":
+	case r.Identity == "" && !r.Used && !r.Doubted:
 		return port
 	case stands.HasLapsed():
 		port.Lapsed = cmp.Or(r.Lapsed, port.Source)
 		port.Renewal = watcher.Renewal{LapsedIdentity: r.Identity, LapsedServer: r.LapsedServer, Doubted: r.Doubted}
-	case !port.Lease.Expires.IsZero():
+	default:
 		port.Lease.GuestIdentity = r.Identity
 		port.Renewal = watcher.Renewal{ByNode: r.ByNode, Doubted: r.Doubted, Released: r.Released, Ended: r.Ending != "" && !stands.IsVoid()}
+		port.Renewal.LeaseTime = time.Duration(r.LeaseTime) * time.Second
 		port.Void = stands.IsVoid()
 		port.Confirmed = stands == standing.InForce || stands == standing.Overdue
 		if r.Surplus > 0 {

@@ -144,6 +144,9 @@ func provokeReply(ctx context.Context, link *rawlink.Link, server netip.Addr) er
 			if !errors.Is(err, rawlink.ErrNoAnswer) {
 				return err
 			}
+			if framebudget.From(ctx).SendsOnce() {
+				break
+			}
 		}
 	}
 	return rawlink.ErrNoAnswer

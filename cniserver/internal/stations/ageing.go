@@ -49,9 +49,10 @@ func (l *liveness) noteSighting(now time.Time, seen watcher.Sighting) {
 
 func (s *station) hasLease() bool { return s.Admitted && s.Port.Lease.Addr.IsValid() && !s.Port.Void }
 
-// leaselessUntil returns when a station without a lease is removed, or the zero Time if it has one.
+// leaselessUntil returns when a station without a lease is removed, or the zero Time if it has one. After a NAK or a RELEASE,
+// the caller's check decides that.
 func (s *station) leaselessUntil() time.Time {
-	if s.hasLease() {
+	if s.hasLease() || s.Port.Void && s.Port.Renewal.Pending {
 		return time.Time{}
 	}
 	return s.lastLeased.Add(leaselessLimit)

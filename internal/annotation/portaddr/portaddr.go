@@ -60,7 +60,7 @@ var rules = [...]struct {
 	needsGrant bool
 	// shared means that several ports of one namespace may have the address.
 	shared bool
-	// followsLease means that the address is only as certain as the DHCPv4 client's state. Unless UsesLease holds, the
+	// followsLease means that the address is only as certain as the DHCPv4 client's state. Unless the client uses its lease, the
 	// claims of all other ports outrank it.
 	followsLease bool
 	// yieldsTo is what outranks the address on its segment.
@@ -155,19 +155,6 @@ type Client struct {
 func GuestSetsIPv4(isVM bool, status podnet.DHCPStatus) bool {
 	return isVM && status.Answer == nil && !status.IPv6Only
 }
-
-// UsesLease reports whether a client has taken its leased address, and is not known to have left it. A DISCOVER, a RELEASE or a NAK
-// opens a guest's port, but only its node can find out whether the guest has left the address.
-func UsesLease(isVM bool, status podnet.DHCPStatus) bool {
-	r := status.Renewal
-	if GuestSetsIPv4(isVM, status) && status.State != podnet.StateBound {
-		return status.State == podnet.StateOpen && (r.Used || r.Doubted) && r.Ending != EndingByGuest
-	}
-	return status.State != podnet.StateLost
-}
-
-// EndingByGuest is the podnet.GuestRenewal.Ending for a guest that has stopped using its address.
-const EndingByGuest = "guest"
 
 // OfNIC returns the addresses of an entry's own MAC address, without those of further stations.
 func OfNIC(e podnet.Entry, isVM bool) List {

@@ -33,6 +33,9 @@ const (
 	GivenUp
 )
 
+// endingByGuest is the podnet.GuestRenewal.Ending for a guest that has stopped using its address.
+const endingByGuest = "guest"
+
 // IsVoid reports whether the port still has an address that the server may give to another client.
 func (s Standing) IsVoid() bool { return s == Rejected || s == Void }
 
@@ -45,7 +48,7 @@ func OfEntry(now time.Time, e podnet.Entry) Standing {
 	hasLapsed := r.Lapsed.IsValid() || d.State == podnet.StateLost && !d.NeverLeased
 	isGiven := now.Before(d.Expires.Add(time.Duration(r.Surplus) * time.Second))
 	switch {
-	case hasLapsed && (d.State == podnet.StateBound || r.Doubted && r.Ending == "guest"):
+	case hasLapsed && (d.State == podnet.StateBound || r.Doubted && r.Ending == endingByGuest):
 		return GivenUp
 	case hasLapsed:
 		return Lapsed
@@ -61,6 +64,13 @@ func OfEntry(now time.Time, e podnet.Entry) Standing {
 		return InForce
 	}
 	return Overdue
+}
+
+// IsInUse reports whether a guest has taken the leased address of an entry, and is not known to have left it. A DISCOVER, a RELEASE
+// or a NAK opens its port, but only its node can find out whether it has left. The same goes for an expiry, so time doesn't matter.
+func IsInUse(e podnet.Entry) bool {
+	s := OfEntry(time.Time{}, e)
+	return (s == InForce || s.IsVoid()) && e.DHCP.Renewal.Ending != endingByGuest
 }
 
 // OfStation is like OfEntry for one of an entry's stations.

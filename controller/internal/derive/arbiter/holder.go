@@ -63,8 +63,7 @@ func (arb *Arbiter) anyOtherPortWithIP(k rowgroup.Key, network string, ip netip.
 func (arb *Arbiter) BelongsToOther(k rowgroup.Key, network string, ip netip.Addr) bool {
 	_, taken := arb.firstConflictingPort(k, network, arb.ports.ByIP.Get(ip.String()), func(other rowgroup.Key) bool {
 		_, e, ok := arb.objects.EntryOf(other)
-		c := e.ClientWithAddr(ip)
-		return !ok || !c.GuestSetsIPv4() || portaddr.UsesLease(c.IsVM, c.DHCPStatus) || slices.Contains(e.GrantedAddrs(), ip)
+		return !ok || !e.ClientWithAddr(ip).HasUnusedGuestLease() || slices.Contains(e.GrantedAddrs(), ip)
 	})
 	return taken || arb.isGatewayOrServer(k, network, ip)
 }
@@ -128,7 +127,7 @@ func (arb *Arbiter) claimOfIP(k rowgroup.Key, ip netip.Addr) addressClaim {
 		return addressClaim{has: arb.rows.Get(k).HasAddr(ip), weak: true}
 	}
 	e := nic.ClientWithMAC(a.MAC)
-	unconfirmed := a.FollowsLease() && (!portaddr.UsesLease(e.IsVM, e.DHCPStatus) || arb.usesOthersClientID(k, p, e))
+	unconfirmed := a.FollowsLease() && (a.Phase == portaddr.Lost || e.HasUnusedGuestLease() || arb.usesOthersClientID(k, p, e))
 	presumed := arb.isCopyOfSource(p, nic) || arb.objects.LocationOf(p) != input.InOurZone && !arb.objects.RecordedRow(p, nic).HasAddr(ip)
 	return addressClaim{wants: true, has: arb.hasIP(p, nic, ip), presumed: presumed, weak: unconfirmed || arb.isAbandoned(p, e)}
 }

@@ -7,6 +7,7 @@ import (
 	"net/netip"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/standing"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -29,6 +30,11 @@ func (e Entry) GuestSetsIPv4() bool { return portaddr.GuestSetsIPv4(e.IsVM, e.DH
 // HasUnconfirmedGuestAddress reports whether it is not yet confirmed which IPv4 address a guest uses, so that its port is open.
 func (e Entry) HasUnconfirmedGuestAddress() bool {
 	return e.GuestSetsIPv4() && e.State != podnet.StateBound
+}
+
+// HasUnusedGuestLease reports whether a guest has yet to take its leased address, or has left it.
+func (e Entry) HasUnusedGuestLease() bool {
+	return e.HasUnconfirmedGuestAddress() && (e.State == "" || !standing.IsInUse(podnet.Entry{Addrs: e.Addrs, DHCP: e.DHCPStatus}))
 }
 
 // PortAddresses returns the entry's addresses, followed by those of its stations.
