@@ -17,6 +17,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/ipv6"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/portsync"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/reachability"
@@ -36,13 +37,13 @@ func (s *simulation) startDaemon() {
 	d := s.newDaemon()
 	d.reconciler.Register(d.syncer.Checks()...)
 	d.reconciler.Register(d.announcer.Checks()...)
-	d.reconciler.Register(d.leaseWatch.Check(), d.site.Check(), d.site.SurveyCheck(), checkOf(s.t, d, checkProblems))
+	d.reconciler.Register(d.leaseWatch.Check(), d.site.Check(), d.site.SurveyCheck(), checkOf(s.t, d, checkProblems), checkOf(s.t, d, checkRejectedLease))
 	takeOver := checkOf(s.t, d, checkMigratedLease)
 	takeOver.Run = reconcile.Once(d.leases.Resume) // The daemon would first look for the interface.
 	d.reconciler.Register(takeOver)
 	d.reconciler.WatchRecords()
 	d.guests.ResumeAll()
-	followPods := func(ctx context.Context) error { return s.api.FollowPods(ctx, simNodeName, d.onPodUpdate) }
+	followPods := func(ctx context.Context) error { return s.api.FollowPods(ctx, s.nodeName, d.onPodUpdate) }
 	ctx := framebudget.NewContext(s.t.Context(), d.frames)
 	s.daemon = d
 	s.stopDaemon = s.inBackground(ctx, d.keeper.Run, d.guests.Run, d.retries.run, d.reconciler.Run, d.site.Run, followPods)
@@ -52,7 +53,7 @@ func (s *simulation) startDaemon() {
 func (s *simulation) newDaemon() *Server {
 	records, err := state.Open(filepath.Join(s.stateDir, "attachments"), s.log)
 	s.must(err)
-	d := &Server{attacher: &attacher{attachments: records, ovn: &ovnWaiter{}, log: s.log}, reconciler: reconcile.New(records, s.log)}
+	d := &Server{attacher: &attacher{attachments: records, log: s.log}, reconciler: reconcile.New(records, s.log)}
 	d.frames, err = framebudget.New(s.frameCap, nil)
 	s.must(err)
 	opener := s.node.Links()
@@ -71,20 +72,23 @@ func (s *simulation) newDaemon() *Server {
 	syncPort := func(ctx context.Context, key string, news portsync.News) (podnet.Entry, error) {
 		return d.syncer.Sync(ctx, key, news)
 	}
-	d.leases = leases.NewManager(leases.Config{Sync: syncPort, Keeper: d.keeper, Attachments: records, Pods: d.pods, Prober: prober, Log: s.log})
+	d.leases = leases.NewManager(leases.Config{
+		Sync: syncPort, Keeper: d.keeper, Attachments: records, Pods: d.pods, Prober: prober, Interfaces: podif.NewInterfaces(nil, nil), Log: s.log,
+	})
+	d.ovn = &ovnWaiter{pods: pods, leases: d.leases, attachments: records, log: s.log}
 	ports := state.Ports{Records: records, LeaseOf: d.leases.Get, HasKeeper: d.keeper.Holds}
 	d.syncer = &portsync.Syncer{Ports: ports, Filters: s.datapath, Switch: s.datapath, Interfaces: s.datapath, Pods: d.pods, Reconciler: d.reconciler, Log: s.log}
 	d.syncer.HasLeaseNews = d.keeper.HasUnreportedChange
-	d.updater = leases.NewUpdater(d.keeper, records, d.pods, d.syncer, simNodeName)
+	d.updater = leases.NewUpdater(d.keeper, records, d.pods, d.syncer, s.nodeName)
 	d.guests = guest.NewTracker(guest.Config{
 		ResumeLease: func(key string) { d.reconciler.Start(checkMigratedLease, key) },
 		Attachments: records, Pods: d.pods, Links: opener, Prober: prober, Switch: s.datapath, Keeper: d.keeper, Leases: d.leases, Releaser: releaser,
-		Sync: d.syncer.Sync, MACChecker: leases.NewMACChecker(pods, opener, prober, d.leases, simNodeName), Log: s.log,
+		Sync: d.syncer.Sync, MACChecker: leases.NewMACChecker(pods, opener, prober, d.leases, s.nodeName), Log: s.log,
 		IPv6: ipv6.NewTracker(records, d.pods, nil, d.leases, nil, d.syncer.Sync, d.reconciler, s.log).Guests(),
 	})
 	d.announcer = announce.New(records, opener, prober, d.reconciler, d.syncer.ExpectedEntry)
 	d.site = reachability.New(reachability.Config{
-		Node: simNodeName, Ports: ports, Links: opener, Prober: prober, Pods: d.pods, Log: s.log,
+		Node: s.nodeName, Ports: ports, Links: opener, Prober: prober, Pods: d.pods, Log: s.log,
 		IsSound: func(_ context.Context, a state.Attachment) outcome.Result {
 			isReplaced := slices.ContainsFunc(s.api.Versions(a.Pod), func(pod *corev1.Pod) bool { return pod.UID != a.UID })
 			return outcome.Of(!isReplaced)

@@ -47,6 +47,7 @@ type simulation struct {
 	log        *slog.Logger
 	api        *simnet.API
 	node       *simnet.Node
+	nodeName   string
 	booted     time.Time
 	stateDir   string
 	datapath   *simDatapath
@@ -72,7 +73,7 @@ func simulateSeed(t *testing.T, chosen uint64, noise simnet.Noise, scenario func
 	synctest.Test(t, func(t *testing.T) {
 		s := &simulation{
 			Segment: simnet.New(chosen, noise), api: simnet.NewAPI(chosen, noise), random: rand.New(rand.NewPCG(chosen, 0)),
-			t: t, seed: chosen, booted: time.Now(), stateDir: t.TempDir(), datapath: &simDatapath{},
+			t: t, seed: chosen, nodeName: simNodeName, booted: time.Now(), stateDir: t.TempDir(), datapath: &simDatapath{},
 		}
 		var log strings.Builder
 		s.log = slog.New(slog.NewTextHandler(&log, nil))

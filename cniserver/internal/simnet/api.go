@@ -70,6 +70,29 @@ func (a *API) put(pod *corev1.Pod) {
 	a.changed.Broadcast()
 }
 
+// Pod returns the present version of a pod at once, or nil.
+func (a *API) Pod(name string) *corev1.Pod {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.pod(name)
+}
+
+func (a *API) pod(name string) *corev1.Pod {
+	if i := slices.IndexFunc(a.pods, func(pod *corev1.Pod) bool { return pod.Name == name }); i >= 0 {
+		return a.pods[i]
+	}
+	return nil
+}
+
+// Update changes a pod at once.
+func (a *API) Update(name string, change func(*corev1.Pod)) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	pod := a.pod(name).DeepCopy()
+	change(pod)
+	a.put(pod)
+}
+
 // Versions returns all versions of a pod at once, the present one last.
 func (a *API) Versions(name string) (versions []*corev1.Pod) {
 	a.mu.Lock()
@@ -178,7 +201,7 @@ func (a *API) replace(old, pod *corev1.Pod) bool {
 	return true
 }
 
-// FollowPods calls changed for each pod of a node, and then for each new version, until ctx ends.
+// FollowPods calls changed for each pod of a node, and then for each new version, until ctx ends. "" stands for all nodes.
 func (a *API) FollowPods(ctx context.Context, node string, changed func(*corev1.Pod)) error {
 	defer context.AfterFunc(ctx, func() {
 		a.mu.Lock()
@@ -191,7 +214,7 @@ func (a *API) FollowPods(ctx context.Context, node string, changed func(*corev1.
 	a.mu.Unlock()
 	for ; ; next++ {
 		for _, pod := range pods {
-			if pod.Spec.NodeName == node {
+			if node == "" || pod.Spec.NodeName == node {
 				changed(pod)
 			}
 		}
@@ -218,7 +241,7 @@ func (a *API) awaitVersion(ctx context.Context, index int) (v podVersion, ok boo
 // CountNodes is an optional method of cniserver.Pods.
 func (a *API) CountNodes(context.Context) (int, error) { return int(a.Nodes.Load()), nil }
 
-// PodProblems returns none, since there is no controller.
+// PodProblems returns none, since no controller writes Events.
 func (*API) PodProblems(context.Context, string, string, time.Time) ([]string, error) {
 	return nil, nil
 }

@@ -172,7 +172,7 @@ func (h *Host) discover() {
 }
 
 func (h *Host) listenForDHCP(port uint16, handle func(*dhcpv4.DHCPv4)) {
-	h.onDHCP = func(d ether.Datagram) {
+	h.onDHCP = func(d ether.Datagram, _ []byte) {
 		if d.To != port {
 			return
 		}
@@ -187,12 +187,11 @@ func (h *Host) broadcastDHCP(m *dhcpv4.DHCPv4, err error) {
 	if err != nil {
 		panic(err)
 	}
-	all := netip.AddrFrom4([4]byte{255, 255, 255, 255})
 	from := netip.AddrPortFrom(netip.IPv4Unspecified(), dhcpv4.ClientPort)
-	to := netip.AddrPortFrom(all, dhcpv4.ServerPort)
+	to := netip.AddrPortFrom(everyone, dhcpv4.ServerPort)
 	if m.OpCode == dhcpv4.OpcodeBootReply {
 		from = netip.AddrPortFrom(netip.AddrFrom4([4]byte(m.ServerIdentifier().To4())), dhcpv4.ServerPort)
-		to = netip.AddrPortFrom(all, dhcpv4.ClientPort)
+		to = netip.AddrPortFrom(everyone, dhcpv4.ClientPort)
 	}
 	h.send(ether.UDPFrame(h.MAC, ether.Broadcast(), from, to, m.ToBytes()))
 }

@@ -22,6 +22,8 @@ type netInterface struct {
 	received  uint64
 	// fate decides about each frame that the interface sends. It is nil on a perfect cable.
 	fate func(frame []byte) (delay time.Duration, isLost bool)
+	// guard decides which frames a bridge forwards from and to the interface. It may be nil.
+	guard Guard
 }
 
 func (s *Segment) newCable() (a, b *netInterface) {
@@ -83,10 +85,13 @@ func (b *bridge) forward(from *netInterface, frame []byte) {
 	if b.intercept != nil && b.intercept(from, frame) {
 		return
 	}
+	if from.guard != nil && !from.guard.Admit(frame, func(reply []byte) { from.send(reply, nil) }) {
+		return
+	}
 	b.learned[[6]byte(frame[6:])] = from
 	known := b.learned[[6]byte(frame)]
 	for _, port := range b.ports {
-		if port != from && (known == nil || known == port) {
+		if port != from && (known == nil || known == port) && (port.guard == nil || port.guard.Deliver(frame)) {
 			port.send(frame, nil)
 		}
 	}

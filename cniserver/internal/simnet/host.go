@@ -30,7 +30,7 @@ type Host struct {
 	// pingReplies says for each echo request of the host whether it was answered.
 	pingReplies []bool
 	// onDHCP is the host's DHCP client or server, or nil.
-	onDHCP func(ether.Datagram)
+	onDHCP func(d ether.Datagram, frame []byte)
 
 	router      netip.Addr
 	anycastAddr netip.Addr
@@ -105,7 +105,7 @@ func (h *Host) receive(frame []byte) {
 		h.receiveARP(packet, isUnicast)
 	}
 	if d, ok := ether.ParseDatagram(frame); ok && h.onDHCP != nil {
-		h.onDHCP(d)
+		h.onDHCP(d, frame)
 	}
 	if message, from, ok := ether.IPPayload(frame, unix.IPPROTO_ICMP); ok {
 		h.receiveICMP(from, netip.AddrFrom4([4]byte(frame[ether.HeaderLen+16:])), message)

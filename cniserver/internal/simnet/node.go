@@ -87,6 +87,7 @@ func (n *Node) TakeFrames() []Frame {
 type Port struct {
 	nodeEnd, podEnd *netInterface
 	nodeEndMAC      net.HardwareAddr
+	isUnplugged     bool
 }
 
 // AddPort adds a port. ifname is the name of the node's end.
@@ -98,6 +99,36 @@ func (n *Node) AddPort(ifname string) *Port {
 	n.bridge.add(p.nodeEnd)
 	n.ports[ifname] = p
 	return p
+}
+
+// Guard takes the place of OVN at a Port. Its methods run with the Segment's lock.
+type Guard interface {
+	// Admit reports whether the bridge forwards a workload's frame. It may answer the frame.
+	Admit(frame []byte, answer func([]byte)) bool
+	// Deliver reports whether a frame reaches the workload.
+	Deliver(frame []byte) bool
+}
+
+// SetGuard sets the port's Guard.
+func (p *Port) SetGuard(g Guard) { p.nodeEnd.segment.locked(func() { p.nodeEnd.guard = g }) }
+
+// RemovePort removes a port, as a DEL does.
+func (n *Node) RemovePort(ifname string) {
+	n.segment.mu.Lock()
+	defer n.segment.mu.Unlock()
+	n.bridge.remove(n.ports[ifname].nodeEnd)
+	delete(n.ports, ifname)
+}
+
+// StopGuest leaves the port without any host, as the end of QEMU does.
+func (p *Port) StopGuest() { p.podEnd.segment.locked(func() { p.podEnd.receivers = nil }) }
+
+// Unplug removes the guest's NIC and the pod's bridge. The hosts behind the port must not send any more.
+func (p *Port) Unplug() {
+	p.podEnd.segment.mu.Lock()
+	defer p.podEnd.segment.mu.Unlock()
+	p.podEnd.receivers = nil
+	p.isUnplugged = true
 }
 
 // AddHost starts a pod, a guest or a station behind the port. The hosts of one port don't hear each other.

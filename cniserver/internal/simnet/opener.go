@@ -77,7 +77,10 @@ func (o opener) NewWatcher(cfg watcher.Config) *watcher.Watcher {
 func (o opener) CheckGuestAttached(a state.Attachment) error {
 	o.segment.mu.Lock()
 	defer o.segment.mu.Unlock()
-	if p := o.ports[a.HostIfName]; p == nil || len(p.podEnd.receivers) == 0 {
+	switch p := o.ports[a.HostIfName]; {
+	case p != nil && p.isUnplugged:
+		return podif.ErrUnplugged
+	case p == nil || len(p.podEnd.receivers) == 0:
 		return podif.ErrNoGuest
 	}
 	return nil

@@ -138,7 +138,7 @@ func (s *socket) LostFrames() uint64 {
 	return lost
 }
 
-// IsInterfaceGone is always false, since a Port is never removed.
+// IsInterfaceGone is always false, since a daemon has forgotten a Port before it is removed.
 func (s *socket) IsInterfaceGone() bool { return false }
 
 func (s *socket) Close() error {

@@ -1,0 +1,282 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package simnet
+
+import (
+	"bytes"
+	"cmp"
+	"maps"
+	"math/rand/v2"
+	"net"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/insomniacslk/dhcp/dhcpv4"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
+)
+
+// Policy has the points in which DHCP servers differ.
+type Policy struct {
+	// LeaseTime may be Forever.
+	LeaseTime time.Duration
+	// IsPair says that two servers share the leases. Each serves half of the clients, and those of its partner while that is away.
+	IsPair bool
+	// HasPool says that clients without a reservation get an address too.
+	HasPool bool
+	// WaitsForHolder says that a reservation has no effect while another client has a lease of the address, or after a DECLINE.
+	WaitsForHolder bool
+	// IgnoresUnknown says that a client for which there is no address gets no NAK.
+	IgnoresUnknown bool
+	// NeedsLease says that a renewal gets a NAK if the server has forgotten the lease.
+	NeedsLease bool
+}
+
+// Condition says which requests a server handles.
+type Condition int
+
+const (
+	// Healthy handles all requests.
+	Healthy Condition = iota
+	// Silent handles none.
+	Silent
+	// Lossy drops three in ten at random.
+	Lossy
+	// Overloaded drops nine in ten at random.
+	Overloaded
+	// Recovering only rejects requests for addresses of other subnets.
+	Recovering
+)
+
+func (c Condition) String() string {
+	return [...]string{"healthy", "silent", "lossy", "overloaded", "recovering"}[c]
+}
+
+// Exchange is a request that a server has handled, and not dropped.
+type Exchange struct {
+	At     time.Time
+	Server netip.Addr
+	Client string
+	// IsByClient is false if somebody else than a Client has sent the request.
+	IsByClient bool
+	// Reply is MessageTypeNone if the server has chosen to send none.
+	Request, Reply dhcpv4.MessageType
+	// Addr is the address that the request is about, or 0.0.0.0.
+	Addr netip.Addr
+	// Objects says that the server wouldn't have granted Addr, however the client had asked.
+	Objects      bool
+	IsRecovering bool
+}
+
+// Service is a DHCP server or a pair of them, for whose few addresses clients compete. It knows a client by its MAC address.
+type Service struct {
+	Policy
+	// Addrs are the addresses that it leases.
+	Addrs []netip.Addr
+
+	segment   *Segment
+	gateway   netip.Addr
+	random    *rand.Rand
+	servers   []*server
+	reserved  map[string]netip.Addr
+	leases    map[netip.Addr]binding
+	declined  map[netip.Addr]bool
+	exchanges []Exchange
+}
+
+type server struct {
+	*Host
+	condition Condition
+	since     time.Time
+}
+
+type binding struct {
+	client  string
+	expires time.Time
+}
+
+// ReplaceDHCP stops the Segment's DHCPServer, and starts a Service with some addresses.
+func (s *Segment) ReplaceDHCP(policy Policy, addresses int) *Service {
+	s.DHCP.SetPaused(true)
+	d := &Service{
+		Policy: policy, segment: s, gateway: s.Gateway.Addr(), random: rand.New(rand.NewPCG(s.seed, 1)),
+		reserved: map[string]netip.Addr{}, leases: map[netip.Addr]binding{}, declined: map[netip.Addr]bool{},
+	}
+	d.addServer()
+	if policy.IsPair {
+		d.addServer()
+	}
+	for range addresses {
+		d.Addrs = append(d.Addrs, s.NewAddr())
+	}
+	return d
+}
+
+func (d *Service) addServer() {
+	s := &server{Host: d.segment.AddHost(d.segment.NewMAC(), d.segment.NewAddr())}
+	d.segment.locked(func() {
+		d.servers = append(d.servers, s)
+		s.listenForDHCP(dhcpv4.ServerPort, func(request *dhcpv4.DHCPv4) { d.handle(s, request) })
+	})
+}
+
+// SetCondition changes the first server, or all of them.
+func (d *Service) SetCondition(c Condition, ofAll bool) {
+	d.segment.mu.Lock()
+	defer d.segment.mu.Unlock()
+	for i, s := range d.servers {
+		if (ofAll || i == 0) && s.condition != c {
+			s.condition = c
+			s.since = time.Now()
+		}
+	}
+}
+
+// AreAll reports whether all servers are in a condition.
+func (d *Service) AreAll(c Condition) (are bool) {
+	d.segment.locked(func() { are = !slices.ContainsFunc(d.servers, func(s *server) bool { return s.condition != c }) })
+	return are
+}
+
+// Reserve gives a client the reservation of an address, which any other client loses. The zero Addr deletes the client's reservation.
+func (d *Service) Reserve(client net.HardwareAddr, addr netip.Addr) {
+	d.segment.mu.Lock()
+	defer d.segment.mu.Unlock()
+	maps.DeleteFunc(d.reserved, func(_ string, other netip.Addr) bool { return other == addr })
+	d.reserved[client.String()] = addr
+}
+
+// ForgetLeases makes the servers forget all leases and DECLINEs.
+func (d *Service) ForgetLeases() {
+	d.segment.mu.Lock()
+	defer d.segment.mu.Unlock()
+	clear(d.leases)
+	clear(d.declined)
+}
+
+// Backs reports whether a client has a lease or the reservation of an address, and would be granted it.
+func (d *Service) Backs(client net.HardwareAddr, addr netip.Addr) bool {
+	d.segment.mu.Lock()
+	defer d.segment.mu.Unlock()
+	mac := client.String()
+	return d.wouldGrant(mac, addr) && (d.reserved[mac] == addr || d.holderOf(addr) == mac)
+}
+
+// TakeExchanges returns the exchanges since the last call.
+func (d *Service) TakeExchanges() (all []Exchange) {
+	d.segment.locked(func() { all, d.exchanges = d.exchanges, nil })
+	return all
+}
+
+func (d *Service) holderOf(addr netip.Addr) string {
+	if b := d.leases[addr]; time.Now().Before(b.expires) {
+		return b.client
+	}
+	return ""
+}
+
+func (d *Service) isFreeFor(client string, addr netip.Addr) bool {
+	return !d.declined[addr] && cmp.Or(d.holderOf(addr), client) == client
+}
+
+func (d *Service) wouldGrant(client string, addr netip.Addr) bool {
+	if own := d.reserved[client]; own.IsValid() && (!d.WaitsForHolder || d.isFreeFor(client, own)) {
+		return addr == own
+	}
+	isReserved := slices.Contains(slices.Collect(maps.Values(d.reserved)), addr)
+	return d.HasPool && slices.Contains(d.Addrs, addr) && !isReserved && d.isFreeFor(client, addr)
+}
+
+// offerFor returns the address for a client, or the zero Addr.
+func (d *Service) offerFor(client string, asked netip.Addr) netip.Addr {
+	own := slices.DeleteFunc(slices.Clone(d.Addrs), func(addr netip.Addr) bool { return d.leases[addr].client != client })
+	for _, addr := range slices.Concat(own, []netip.Addr{asked, d.reserved[client]}, d.Addrs) {
+		if addr.IsValid() && d.wouldGrant(client, addr) {
+			return addr
+		}
+	}
+	return netip.Addr{}
+}
+
+// serves reports whether a server is responsible for a client.
+func (d *Service) serves(s *server, client net.HardwareAddr) bool {
+	const takeoverTime = 20 * time.Second
+	own := d.servers[int(client[5])%len(d.servers)]
+	isAway := own.condition == Recovering || own.condition == Silent && time.Since(own.since) > takeoverTime
+	return s.condition != Recovering && (s == own || isAway)
+}
+
+func (d *Service) handle(s *server, request *dhcpv4.DHCPv4) {
+	loss := [...]float64{Silent: 1, Lossy: 0.3, Overloaded: 0.9, Recovering: 0}[s.condition]
+	if d.random.Float64() < loss {
+		return
+	}
+	x := Exchange{
+		At: time.Now(), Server: s.addrs[0], Client: request.ClientHWAddr.String(), Request: request.MessageType(),
+		IsByClient: bytes.HasPrefix(request.TransactionID[:], []byte(clientMark)), Addr: addrOf(request.ClientIPAddr), IsRecovering: s.condition == Recovering,
+	}
+	if asked := request.RequestedIPAddress(); asked != nil {
+		x.Addr = addrOf(asked)
+	}
+	selected := request.ServerIdentifier()
+	if selected != nil && addrOf(selected) != x.Server {
+		return
+	}
+	serves := d.serves(s, request.ClientHWAddr)
+	x.Objects = !serves || !d.wouldGrant(x.Client, x.Addr)
+	var given netip.Addr
+	switch {
+	case x.Request == dhcpv4.MessageTypeRequest && !Subnet.Contains(x.Addr):
+		x.Reply = dhcpv4.MessageTypeNak
+	case serves:
+		x.Reply, given = d.decide(x, selected != nil)
+	}
+	d.exchanges = append(d.exchanges, x)
+	if x.Reply != dhcpv4.MessageTypeNone {
+		s.send(Reply(request, x.Reply, s.MAC, x.Server, given, d.gateway, d.LeaseTime))
+	}
+}
+
+// decide changes the leases, and returns the type and the address of the reply.
+func (d *Service) decide(x Exchange, isSelected bool) (dhcpv4.MessageType, netip.Addr) {
+	offer := d.offerFor(x.Client, x.Addr)
+	isOwn := d.leases[x.Addr].client == x.Client
+	switch {
+	case x.Request == dhcpv4.MessageTypeDiscover && offer.IsValid():
+		return dhcpv4.MessageTypeOffer, offer
+	case x.Request == dhcpv4.MessageTypeRelease && isOwn:
+		delete(d.leases, x.Addr)
+	case x.Request == dhcpv4.MessageTypeDecline && isOwn:
+		delete(d.leases, x.Addr)
+		d.declined[x.Addr] = true
+	case x.Request != dhcpv4.MessageTypeRequest:
+	case !x.Objects && (isOwn || isSelected || !d.NeedsLease):
+		maps.DeleteFunc(d.leases, func(_ netip.Addr, b binding) bool { return b.client == x.Client })
+		d.leases[x.Addr] = binding{x.Client, x.At.Add(d.LeaseTime)}
+		return dhcpv4.MessageTypeAck, x.Addr
+	case offer.IsValid() || !d.IgnoresUnknown:
+		return dhcpv4.MessageTypeNak, netip.Addr{}
+	}
+	return dhcpv4.MessageTypeNone, netip.Addr{}
+}
+
+// Reply returns the frame with a server's reply, addressed as in RFC 2131, 4.1. A NAK needs no given address.
+func Reply(request *dhcpv4.DHCPv4, kind dhcpv4.MessageType, serverMAC net.HardwareAddr, server, given, gateway netip.Addr, period time.Duration) []byte {
+	m := &dhcpv4.DHCPv4{
+		OpCode: dhcpv4.OpcodeBootReply, HWType: request.HWType, TransactionID: request.TransactionID, Flags: request.Flags, ClientHWAddr: request.ClientHWAddr,
+		Options: dhcpv4.OptionsFromList(dhcpv4.OptMessageType(kind), dhcpv4.OptServerIdentifier(server.AsSlice())),
+	}
+	toMAC, to := ether.Broadcast(), everyone
+	if kind != dhcpv4.MessageTypeNak {
+		m.YourIPAddr = given.AsSlice()
+		m.UpdateOption(dhcpv4.OptSubnetMask(net.CIDRMask(Subnet.Bits(), 32)))
+		m.UpdateOption(dhcpv4.OptRouter(gateway.AsSlice()))
+		m.UpdateOption(dhcpv4.OptIPAddressLeaseTime(period))
+	}
+	if kind != dhcpv4.MessageTypeNak && !request.IsBroadcast() {
+		toMAC, to = request.ClientHWAddr, given
+	}
+	return ether.UDPFrame(serverMAC, toMAC, netip.AddrPortFrom(server, dhcpv4.ServerPort), netip.AddrPortFrom(to, dhcpv4.ClientPort), m.ToBytes())
+}

@@ -1,0 +1,417 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cniserver
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/netip"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	ktypes "k8s.io/apimachinery/pkg/types"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/simnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/dhcpidentity"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+var clusterNodes = [...]string{"node1", "node2"}
+
+// clusterNoise delays and fails writes to the API. Only the DHCP servers lose frames, so that it is known who has received what.
+var clusterNoise = simnet.Noise{APIDelay: 100 * time.Millisecond, LosesWrites: true}
+
+// cluster is a simulated segment with two nodes and their controllers. It plays the parts of KubeVirt and the container runtime.
+type cluster struct {
+	*simulation // It has no node.
+	nodes       [len(clusterNodes)]*clusterNode
+	dhcp        *simnet.Service
+	nad         string
+	isAnswered  bool
+	clients     []*client
+	// agenda is sorted by time.
+	agenda []appointment
+	// woken has a value if a port or a client's lease has changed.
+	woken chan struct{}
+	// beforeChange is called before a daemon starts or stops. onHandover is called when another daemon follows a guest.
+	beforeChange func()
+	onHandover   func(*client)
+}
+
+type clusterNode struct {
+	*simulation
+	zone   *simZone
+	isDown bool
+}
+
+type appointment struct {
+	at time.Time
+	do func()
+}
+
+// clientKind says how a workload gets and keeps its address.
+type clientKind string
+
+const (
+	ordinaryGuest clientKind = "an ordinary guest"
+	deafGuest     clientKind = "a guest that misses NAKs"
+	onceGuest     clientKind = "a guest that never renews"
+	staticGuest   clientKind = "a static guest"
+	stationGuest  clientKind = "a station that misses NAKs"
+	plainPod      clientKind = "a pod"
+)
+
+// client is a workload that wants one of the DHCP server's addresses.
+type client struct {
+	name string
+	kind clientKind
+	mac  net.HardwareAddr
+	// Client is nil until the workload has started. nic differs from its Host for a station.
+	*simnet.Client
+	nic *simnet.Host
+	// home is where the workload runs. pods are all that have not ended.
+	home                  *launcher
+	pods                  []*launcher
+	launched              int
+	isPaused, isUnplugged bool
+	// published is the lease in a plain pod's entry.
+	published simnet.Lease
+}
+
+// launcher is one pod of a client.
+type launcher struct {
+	name string
+	node *clusterNode
+	port *simnet.Port
+	key  string
+}
+
+func newCluster(t *testing.T, seed uint64, policy simnet.Policy, isAnswered, hasZones bool, log *slog.Logger) *cluster {
+	const addresses = 4
+	w := &cluster{isAnswered: isAnswered, woken: make(chan struct{}, 1), beforeChange: func() {}, onHandover: func(*client) {}}
+	w.simulation = &simulation{Segment: simnet.New(seed, clusterNoise), api: simnet.NewAPI(seed, clusterNoise), t: t, seed: seed, booted: time.Now(), log: log}
+	w.dhcp = w.ReplaceDHCP(policy, addresses)
+	answer := ""
+	if isAnswered {
+		answer = `,"answer":"ovn"`
+	}
+	w.nad = `{"cniVersion":"1.0.0","name":"lan","type":"ovn-k8s-cni-overlay","netAttachDefName":"ns/lan","topology":"localnet","ipam":{"type":"dhcp"` + answer + `}}`
+	zone := &simZone{changed: w.wake}
+	for i, name := range clusterNodes {
+		if hasZones {
+			zone = &simZone{name: name, changed: w.wake}
+		}
+		n := &clusterNode{simulation: new(*w.simulation), zone: zone}
+		n.node, n.nodeName, n.stateDir, n.datapath, n.log = w.AddNode(name), name, t.TempDir(), &simDatapath{}, log.With("node", name)
+		n.startDaemon()
+		w.nodes[i] = n
+		w.setController(zone, true)
+	}
+	return w
+}
+
+func (w *cluster) wake() {
+	select {
+	case w.woken <- struct{}{}:
+	default:
+	}
+}
+
+func (w *cluster) after(delay time.Duration, do func()) {
+	w.agenda = append(w.agenda, appointment{time.Now().Add(delay), do})
+	slices.SortStableFunc(w.agenda, func(a, b appointment) int { return a.at.Compare(b.at) })
+}
+
+// advance waits for the next change, but no longer than until a time. It then does what is due.
+func (w *cluster) advance(until time.Time) {
+	if len(w.agenda) > 0 && w.agenda[0].at.Before(until) {
+		until = w.agenda[0].at
+	}
+	select {
+	case <-w.woken:
+	case <-time.After(time.Until(until)):
+	}
+	for len(w.agenda) > 0 && !time.Now().Before(w.agenda[0].at) {
+		due := w.agenda[0]
+		w.agenda = w.agenda[1:]
+		due.do()
+	}
+	for _, c := range w.clients {
+		if c.kind == plainPod && c.Client != nil && c.Lease() != c.published {
+			w.publishPod(c)
+		}
+		for _, l := range c.pods {
+			if port := l.node.zone.portOf(l.name); port.name != "" && !port.isUp && l.node.zone.SetUp(port.name, true) == nil {
+				port.isUp = true
+			}
+		}
+	}
+	synctest.Wait()
+}
+
+func (w *cluster) setController(z *simZone, runs bool) {
+	switch {
+	case runs && z.stop == nil:
+		z.start(w.simulation, w.nad)
+	case !runs && z.stop != nil:
+		z.stop()
+		z.stop = nil
+	}
+}
+
+func (w *cluster) setDaemon(n *clusterNode, runs bool) {
+	if runs != n.isDown {
+		return
+	}
+	w.beforeChange()
+	n.isDown = !runs
+	if runs {
+		n.startDaemon()
+	} else {
+		n.stopDaemon()
+	}
+	for _, c := range w.clients {
+		if c.Client != nil && c.home.node == n {
+			w.onHandover(c)
+		}
+	}
+}
+
+// canAdd reports whether an ADD on a node would succeed.
+func (n *clusterNode) canAdd() bool { return !n.isDown && n.zone.stop != nil }
+
+func (w *cluster) addClient(kind clientKind) *client {
+	c := &client{name: string(rune('a' + len(w.clients))), kind: kind, mac: w.NewMAC()}
+	w.clients = append(w.clients, c)
+	return c
+}
+
+// launch creates a client's next pod, and its port.
+func (w *cluster) launch(c *client, n *clusterNode) *launcher {
+	c.launched++
+	l := &launcher{name: fmt.Sprint(c.name, c.launched), node: n}
+	pod := &corev1.Pod{
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace: "ns", Name: l.name, UID: ktypes.UID(l.name), CreationTimestamp: metav1.Now(),
+			Labels: map[string]string{}, Annotations: map[string]string{},
+		},
+		Spec: corev1.PodSpec{NodeName: n.nodeName}, Status: corev1.PodStatus{Phase: corev1.PodRunning},
+	}
+	if c.kind != plainPod {
+		pod.Labels["vm.kubevirt.io/name"] = c.name
+	}
+	if c.home != nil {
+		pod.Labels["kubevirt.io/migrationJobUID"] = l.name
+	}
+	w.api.Put(pod)
+	l.port = n.node.AddPort(l.name + "_0")
+	l.port.SetGuard(portSecurity{zone: n.zone, pod: l.name, isAnswered: w.isAnswered && c.kind != plainPod, gateway: w.Gateway.Addr()})
+	c.pods = append(c.pods, l)
+	return l
+}
+
+// start starts a workload on a node.
+func (w *cluster) start(c *client, n *clusterNode) {
+	if c.Client != nil || !n.canAdd() {
+		return
+	}
+	c.home = w.launch(c, n)
+	c.nic = c.home.port.AddHost(c.mac)
+	host := c.nic
+	var leased netip.Addr
+	switch c.kind {
+	case plainPod:
+	case stationGuest:
+		c.nic = c.home.port.AddHost(w.NewMAC(), w.NewAddr())
+		w.dhcp.Reserve(c.nic.MAC, c.nic.Addr())
+		w.add(c, c.home)
+	default:
+		leased = w.add(c, c.home)
+	}
+	missesNAK := c.kind == deafGuest || c.kind == stationGuest
+	c.Client = host.NewClient(simnet.Habits{MissesNAK: missesNAK, NeverRenews: c.kind == onceGuest, WantsBroadcast: c.kind == plainPod}, w.wake)
+	if c.kind == plainPod {
+		w.publishPod(c)
+	}
+	time.Sleep(time.Second)
+	switch {
+	case c.kind != staticGuest:
+		c.Restart()
+	case leased.IsValid():
+		c.AddAddr(leased)
+	}
+}
+
+// publishPod writes a plain pod's lease into its entry, as its node daemon would. The pod keeps a lease that the controller rejects.
+func (w *cluster) publishPod(c *client) {
+	c.published = c.Lease()
+	e := podnet.Entry{MAC: c.mac, IPAMMode: podnet.IPAMTypeDHCP, Role: podnet.RoleSecondary, DHCP: podnet.DHCPStatus{State: podnet.StateLost}}
+	if lease := c.published; lease.Addr.IsValid() {
+		e.Addrs = []netip.Prefix{netip.PrefixFrom(lease.Addr, simnet.Subnet.Bits())}
+		e.DHCP = podnet.DHCPStatus{State: podnet.StateBound, Server: lease.Server, Expires: lease.Expires.UTC().Truncate(time.Second)}
+	}
+	w.api.Update(c.home.name, func(pod *corev1.Pod) {
+		var err error
+		pod.Annotations[podnet.Annotation], err = podnet.WithEntry(pod.Annotations[podnet.Annotation], simNADKey, e)
+		w.must(err)
+	})
+}
+
+// add runs those steps of a VM's ADD that need no kernel, and returns the leased address.
+func (w *cluster) add(c *client, l *launcher) netip.Addr {
+	d := l.node.daemon
+	ctx := framebudget.NewContext(w.t.Context(), d.frames)
+	conf, err := podnet.ParseNetConf([]byte(w.nad))
+	w.must(err)
+	in := planInput{call: cniCall{containerID: l.name, ifname: "net1", netns: l.node.stateDir}, conf: conf, pod: w.api.Pod(l.name), mac: c.nic.MAC, now: time.Now()}
+	in.request.NADKey = simNADKey
+	in.guest, err = d.pods.FindGuest(ctx, in.pod, in.call.ifname, in.request.Request, conf)
+	w.must(err)
+	a, _, err := plan(in)
+	w.must(err)
+	if one := (podnet.Privileges{Stations: 1}); c.kind == stationGuest {
+		a.Static = &podnet.Static{Appliance: &podnet.Appliance{Privileges: one}, Grant: &podnet.Grant{Appliance: &podnet.ApplianceGrant{Privileges: one}}}
+	}
+	l.key = a.Key()
+	w.must(d.createRecord(ctx, a))
+	w.insist(func() error { return d.pods.PublishMAC(ctx, a) })
+	if a.Guest.Migrating {
+		w.must(d.leases.Acquire(ctx, a))
+	} else {
+		w.acquireFromNodePort(ctx, d, a)
+	}
+	unlock, err := d.attachments.Lock(ctx, l.key, nil)
+	w.must(err)
+	defer unlock()
+	w.must(d.guests.Track(ctx, a))
+	w.insist(func() error { return d.pods.PublishAddress(ctx, a) })
+	a.State, a.Reported = state.Live, true
+	w.must(d.attachments.Put(l.key, a.Attachment))
+	d.site.Added(a)
+	return a.Lease.Addr.Addr()
+}
+
+// acquireFromNodePort gets an ADD's lease without a network namespace. The VM starts without a lease if that takes too long.
+func (w *cluster) acquireFromNodePort(ctx context.Context, d *Server, a *state.Add) {
+	limited, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	lease, err := d.leases.Replace(limited, a.Attachment, dhcp.Lease{GuestIdentity: dhcpidentity.Encode(map[uint8][]byte{dhcpidentity.HostName: []byte(a.VM)})})
+	a.Offline = err != nil
+	if err == nil {
+		a.Lease = lease
+	}
+	switch {
+	case !a.OVNAnswersGuest():
+		a.Discovered = &a.Lease
+	case a.Offline:
+		w.must(d.keeper.Seek(ctx, a.Key(), dhcp.Client{Netns: a.Netns, IfName: a.IfName, Guest: true, Config: dhcp.Config{HardwareAddr: a.HWAddr}}))
+	}
+}
+
+// insist repeats a write that the noise has failed. That happens at most once in a minute.
+func (w *cluster) insist(write func() error) {
+	if write() != nil {
+		w.must(write())
+	}
+}
+
+// migration has the durations of a migration's phases.
+type migration struct {
+	// copying lasts until the switchover. From then on, QEMU lingers on the source, and KubeVirt takes its time for reporting the
+	// arrival and for ending the source pod.
+	copying, lingering, reporting, ending time.Duration
+	// sourceAway and targetAway say for how long a daemon is down from the start of the copying on.
+	sourceAway, targetAway time.Duration
+}
+
+// migrate begins to move a guest to the other node.
+func (w *cluster) migrate(c *client, m migration) {
+	source := c.home
+	other := w.nodes[1-slices.Index(w.nodes[:], source.node)]
+	if c.kind == plainPod || len(c.pods) > 1 || c.isUnplugged || !other.canAdd() {
+		return
+	}
+	target := w.launch(c, other)
+	w.add(c, target)
+	target.port.AddHost(c.mac).SetPaused(true) // QEMU waits there.
+	w.interrupt(source.node, m.sourceAway)
+	w.interrupt(target.node, m.targetAway)
+	time.Sleep(time.Second) // The ADD waits for OVN.
+	w.after(m.copying, func() {
+		w.beforeChange()
+		target.port.TakeOver(slices.Compact([]*simnet.Host{c.nic, c.Host})...)
+		source.port.AddHost(c.mac).SetPaused(true)
+		c.home = target
+		c.nic.SendRARP()
+		w.onHandover(c)
+		w.after(m.lingering, source.port.StopGuest)
+		w.after(m.reporting, func() {
+			w.api.Update(target.name, func(pod *corev1.Pod) { pod.Annotations["kubevirt.io/migration-target-ready-timestamp"] = "now" })
+			w.after(m.lingering+m.ending, func() { w.end(c, source) })
+		})
+	})
+}
+
+// interrupt stops a daemon for some time, unless that is 0.
+func (w *cluster) interrupt(n *clusterNode, away time.Duration) {
+	if away > 0 && !n.isDown {
+		w.setDaemon(n, false)
+		w.after(away, func() { w.setDaemon(n, true) })
+	}
+}
+
+// end completes the source pod of a migration, and repeats its DEL until the daemon runs.
+func (w *cluster) end(c *client, l *launcher) {
+	if w.api.Pod(l.name).Status.Phase != corev1.PodSucceeded {
+		w.api.Update(l.name, func(pod *corev1.Pod) { pod.Status.Phase = corev1.PodSucceeded })
+	}
+	if l.node.isDown {
+		w.after(10*time.Second, func() { w.end(c, l) })
+		return
+	}
+	d := l.node.daemon
+	ctx := framebudget.NewContext(w.t.Context(), d.frames)
+	unlock, err := d.attachments.Lock(ctx, l.key, nil)
+	w.must(err)
+	defer unlock()
+	a, _ := d.attachments.Get(l.key)
+	a.State = state.Leaving
+	w.must(d.attachments.Put(l.key, a))
+	w.must(d.guests.Forget(ctx, a))
+	w.must(d.keeper.Forget(ctx, l.key))
+	w.insist(func() error {
+		_, err := d.pods.RemoveEntry(ctx, a)
+		return err
+	})
+	w.must(d.attachments.Delete(l.key))
+	l.node.node.RemovePort(l.name + "_0")
+	c.pods = slices.DeleteFunc(c.pods, func(other *launcher) bool { return other == l })
+}
+
+func (c *client) setPaused(isPaused bool) {
+	c.isPaused = isPaused
+	c.SetPaused(isPaused)
+	c.nic.SetPaused(isPaused)
+}
+
+// unplug removes a guest's NIC. No DEL follows.
+func (c *client) unplug() {
+	c.isUnplugged = true
+	c.setPaused(true)
+	c.home.port.Unplug()
+}
+
+// sender returns what the client may send where it runs.
+func (c *client) sender() sender { return c.home.node.zone.portOf(c.home.name).senders[c.mac.String()] }
+
+func (c *client) mayUse(addr netip.Addr) bool { return slices.Contains(c.sender().addrs, addr) }

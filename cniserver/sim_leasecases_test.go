@@ -1,0 +1,116 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cniserver
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/simnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/seed"
+)
+
+// These histories have once broken a rule of the judge.
+
+const caseLeaseTime = 3 * time.Minute
+
+// historyOf starts clients, each with a reservation and on the nodes in turn, before some steps.
+func historyOf(kinds []clientKind, steps ...step) history {
+	h := history{policy: simnet.Policy{LeaseTime: caseLeaseTime}}
+	for i, kind := range kinds {
+		h.clients = append(h.clients, actor{kind: kind, node: i % 2, hasReservation: true, isQuiet: true})
+		h.steps = append(h.steps, step{act: startWorkload, client: i, wait: 20 * time.Second})
+	}
+	h.steps = slices.Concat(h.steps, steps)
+	return h
+}
+
+// passes plays a history with several seeds, since some faults need an unlucky loss of frames.
+func (h history) passes(t *testing.T, name string, seeds int) {
+	t.Run(name, func(t *testing.T) {
+		seed.Each(t, seeds, func(t *testing.T, chosen uint64) {
+			h.seed = chosen
+			if v := play(t, h, true); v.rule != "" {
+				t.Errorf("%v\n%v\nThe log:\n%s", v, h, v.log)
+			}
+		})
+	})
+}
+
+var (
+	// moveReservation gives the first client's address to the second, which takes it at once.
+	moveReservation = []step{{act: reserve, client: 1}, {act: restartClient, client: 1, wait: 20 * time.Second}}
+	longOutage      = step{act: impairServer, condition: simnet.Silent, ofAll: true, wait: 2 * caseLeaseTime}
+)
+
+func TestNewcomerWaitsForEndOfLease(t *testing.T) {
+	for name, opening := range map[string]act{"NAK": renewEarly, "DISCOVER": strayDiscover} {
+		for _, kind := range []clientKind{deafGuest, stationGuest} {
+			h := historyOf([]clientKind{kind, ordinaryGuest}, append(moveReservation, step{act: opening, wait: caseLeaseTime})...)
+			h.passes(t, name+" of "+string(kind), 1)
+			h.policy.LeaseTime = simnet.Forever
+			h.passes(t, name+" of "+string(kind)+" with a lease without end", 1)
+		}
+	}
+}
+
+func TestNoDeclineAgainstExpiredLease(t *testing.T) {
+	h := historyOf([]clientKind{staticGuest, ordinaryGuest}, step{act: restartDaemon, lasts: 3 * caseLeaseTime}, step{act: reserve, client: 1, wait: 4 * caseLeaseTime})
+	h.policy.WaitsForHolder = true
+	h.passes(t, "static guest", 1)
+}
+
+func TestSourceOfMigrationEndsNoAddress(t *testing.T) {
+	late := migration{copying: time.Second, lingering: time.Second, reporting: time.Minute, ending: 2 * time.Minute, targetAway: 2 * time.Minute}
+	migrate := step{act: migrateGuest, migration: late, wait: 4 * time.Minute}
+	h := historyOf([]clientKind{onceGuest}, longOutage, migrate)
+	h.passes(t, "overdue", 1)
+	h.isAnswered = true
+	h.passes(t, "answered by OVN", 1)
+	historyOf([]clientKind{stationGuest}, step{act: forgetLeases}, step{act: strayRelease}, migrate).passes(t, "station after a RELEASE", 1)
+}
+
+func TestRandomLossEndsNoAddress(t *testing.T) {
+	overload := step{act: impairServer, condition: simnet.Overloaded, ofAll: true, wait: 5 * time.Minute}
+	h := historyOf([]clientKind{staticGuest}, longOutage, overload)
+	h.bystanders = 20
+	h.passes(t, "ignored", 1)
+	h = historyOf([]clientKind{staticGuest}, longOutage, step{act: forgetLeases}, overload)
+	h.bystanders = 6
+	h.policy.NeedsLease = true
+	h.passes(t, "refused", 2)
+}
+
+func TestUnpluggedNICIsNotRenewed(t *testing.T) {
+	h := historyOf([]clientKind{ordinaryGuest}, step{act: unplugNIC, wait: 3 * caseLeaseTime})
+	h.passes(t, "guest", 1)
+	h.isAnswered = true
+	h.passes(t, "answered by OVN", 1)
+}
+
+func TestStrayDiscoverLeavesPortPinned(t *testing.T) {
+	for name, leaseTime := range map[string]time.Duration{"long lease": time.Hour, "lease without end": simnet.Forever} {
+		h := historyOf([]clientKind{ordinaryGuest}, step{act: strayDiscover, wait: 2 * time.Minute})
+		h.policy.LeaseTime = leaseTime
+		h.passes(t, name, 1)
+	}
+}
+
+func TestUnseenRenewalIsAssumed(t *testing.T) {
+	refuse := step{act: reserve, addr: 2, wait: 2 * caseLeaseTime}
+	historyOf([]clientKind{deafGuest}, step{act: restartDaemon, lasts: 270 * time.Second, wait: 265 * time.Second}, refuse).passes(t, "restart", 1)
+	away := migration{copying: 265 * time.Second, reporting: time.Second, sourceAway: 10 * time.Minute}
+	historyOf([]clientKind{deafGuest}, step{act: migrateGuest, migration: away, wait: 260 * time.Second}, refuse).passes(t, "migration", 1)
+}
+
+func TestRecoveryOfServerIsAssumed(t *testing.T) {
+	recovery := step{act: impairServer, condition: simnet.Recovering, ofAll: true, wait: 2 * time.Minute}
+	for name, handover := range map[string]step{
+		"restart":   {act: restartDaemon, lasts: time.Second, wait: 5 * time.Minute},
+		"migration": {act: migrateGuest, migration: migration{copying: time.Second, reporting: time.Second}, wait: 5 * time.Minute},
+	} {
+		historyOf([]clientKind{staticGuest}, longOutage, recovery, handover).passes(t, name, 1)
+	}
+}
