@@ -34,3 +34,14 @@ func TestGuestWithoutLeaseInForce(t *testing.T) {
 		}
 	}
 }
+
+func TestUnpluggedNICMissesNoLease(t *testing.T) {
+	pod := healthy().Subject
+	pod.Annotations[podnet.Annotation] = strings.Replace(lost, `"dhcp":`, `"node_problems":{"problems":[{"reason":"NICUnplugged","advisory":true}]},"dhcp":`, 1)
+	networks, _ := podnet.ParseNetworks(pod.Annotations[podnet.Annotation])
+	key := networks.Keys()[0]
+	e, _, _ := networks.Entry(key)
+	if got := Recorded(RecordOf(pod, key, e)); len(got) != 1 || got[0].Reason != "NICUnplugged" {
+		t.Errorf("got %v, want only NICUnplugged", got)
+	}
+}
