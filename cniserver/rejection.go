@@ -23,6 +23,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/diag"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/standing"
@@ -195,8 +196,8 @@ const (
 	holderKeeps   holderState = iota // the holder keeps what the ADD wants
 	holderLeaving                    // it has it, but is probably about to release it
 	holderGone                       // it no longer has it
-	// holderUndecided is a guest whose lease has ended, and whose node has yet to end the address. A DECLINE would make the server
-	// withhold the address from both, even if it is reserved.
+	// holderUndecided is a guest whose lease has ended or is refused, and whose node has yet to end the address. A DECLINE would make
+	// the server withhold the address from both, even if it is reserved.
 	holderUndecided
 )
 
@@ -242,12 +243,14 @@ func clientWithAddr(e podnet.Entry, addr netip.Addr) podnet.Entry {
 	return e
 }
 
-// awaitsDecision reports whether a guest's node is about to end an address that a server has leased to another client. It isn't
+// awaitsDecision reports whether a guest's node is going to end an address that a server has leased to another client. It isn't
 // if it has reported that the guest is overdue at another server.
 func awaitsDecision(now time.Time, holder podnet.Entry, server netip.Addr, problems []entryproblem.Problem) bool {
 	stands := standing.OfEntry(now, holder)
 	isKept := slices.ContainsFunc(problems, func(p entryproblem.Problem) bool { return p.Reason == podevent.DHCPLeaseOverdue })
-	return stands.IsVoid() || stands == standing.Overdue && (holder.DHCP.Server == server || !isKept)
+	r := holder.DHCP.Renewal
+	isRefused := watcher.Ending(r.Ending).IsByServer() || holder.DHCP.Answer != nil && r.Refusal.Server.IsValid()
+	return stands.IsVoid() || isRefused || stands == standing.Overdue && (holder.DHCP.Server == server || !isKept)
 }
 
 // entryHas reports whether an attachment or one of its stations has what a rejection is about.

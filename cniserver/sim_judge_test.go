@@ -99,7 +99,7 @@ type ledger struct {
 	// given is the end of the lease that the guest was given for held.
 	given time.Time
 	// isObjectedTo says that the lease's server has refused or ignored a request for held since it has last granted one.
-	// isRefused says that it has sent a NAK. reconciled is when an ACK has last ended the objection.
+	// isRefused says that it has sent a NAK or another offer. reconciled is when an ACK has last ended the objection.
 	isObjectedTo, isRefused bool
 	reconciled              time.Time
 	// hasStartedOver says that the guest has sent a DISCOVER or RELEASE since it has last got a lease itself.
@@ -115,7 +115,7 @@ type ledger struct {
 
 type grant struct {
 	simnet.Lease
-	// isSeen says that the client's daemon was running. isPending says that a node has got it, and may have yet to record it.
+	// isSeen says that the client's node could see it. isPending says that a node has got it, and may have yet to record it.
 	isSeen, isPending bool
 }
 
@@ -247,17 +247,18 @@ func (j *judge) readWire() {
 		case x.Reply == dhcpv4.MessageTypeAck:
 			j.checkRenewal(c, x)
 			lease := simnet.Lease{Addr: x.Addr, Server: x.Server, Granted: x.At, Expires: x.At.Add(j.dhcp.LeaseTime)}
-			l.grants[x.Addr] = grant{Lease: lease, isSeen: !x.IsByClient || c.kind == plainPod || !c.home.node.isDown, isPending: !x.IsByClient}
+			isWatched := !c.home.node.isDown && (c.kind != stationGuest || c.home.node.canAdd()) // The controller has to admit a station first.
+			l.grants[x.Addr] = grant{Lease: lease, isSeen: !x.IsByClient || c.kind == plainPod || isWatched, isPending: !x.IsByClient}
 			if x.Addr == l.held && l.grants[x.Addr].isSeen && l.isObjectedTo {
 				l.isObjectedTo, l.isRefused, l.reconciled = false, false, x.At
 			}
 			l.awaitsRecovery = false
-		case x.Request != dhcpv4.MessageTypeRequest, x.Addr != l.held, !x.Objects:
+		case x.Request == dhcpv4.MessageTypeRelease, x.Addr != l.held, !x.Objects:
 		case x.IsRecovering && l.awaitsRecovery:
 		default:
 			// "Is silent, even if a server with another IP address refuses". The node may not have heard of the last grant.
 			l.isObjectedTo = l.isObjectedTo || x.Server == l.grants[x.Addr].Server || !l.isCertain(x.Addr)
-			l.isRefused = l.isObjectedTo && x.Reply == dhcpv4.MessageTypeNak
+			l.isRefused = l.isObjectedTo && x.Reply != dhcpv4.MessageTypeNone
 		}
 	}
 }
@@ -423,7 +424,7 @@ func (j *judge) checkDecline(c *client, x simnet.Exchange) {
 		l := j.ledgers[other]
 		isNear := func(t time.Time) bool { return x.At.Sub(t) < writeTime }
 		g := l.grants[x.Addr]
-		return other != c && g.Addr.IsValid() && (isNear(g.Expires) || isNear(l.given) || g.Server != x.Server || j.mayKeep(other, x.Addr) && l.isObjectedTo)
+		return other != c && g.Addr.IsValid() && (isNear(g.Expires) || isNear(l.given) || g.Server != x.Server)
 	})
 	if !isHeld {
 		j.fail("the node declines only an address that another client keeps", "it has declined %s for %s", j.nameOf(x.Addr), c.name)

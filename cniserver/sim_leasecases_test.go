@@ -60,6 +60,8 @@ func TestNoDeclineAgainstExpiredLease(t *testing.T) {
 	h := historyOf([]clientKind{staticGuest, ordinaryGuest}, step{act: restartDaemon, lasts: 3 * caseLeaseTime}, step{act: reserve, client: 1, wait: 4 * caseLeaseTime})
 	h.policy.WaitsForHolder = true
 	h.passes(t, "static guest", 1)
+	h.clients[0].kind = onceGuest
+	h.passes(t, "guest that may have renewed", 1)
 }
 
 func TestSourceOfMigrationEndsNoAddress(t *testing.T) {
@@ -113,4 +115,12 @@ func TestRecoveryOfServerIsAssumed(t *testing.T) {
 	} {
 		historyOf([]clientKind{staticGuest}, longOutage, recovery, handover).passes(t, name, 1)
 	}
+}
+
+func TestLeaseWithoutEndOfAnsweredGuestMigrates(t *testing.T) {
+	migrate := step{act: migrateGuest, migration: migration{copying: time.Second, reporting: time.Second}, wait: 10 * time.Minute}
+	h := historyOf([]clientKind{ordinaryGuest}, step{act: reserve, addr: 2}, migrate)
+	h.isAnswered = true
+	h.policy.LeaseTime = simnet.Forever
+	h.passes(t, "refused", 1)
 }

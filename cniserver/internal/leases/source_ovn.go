@@ -71,6 +71,9 @@ func (s ovnAnsweredGuestSource) resumeLease(ctx context.Context, a state.Attachm
 	if !lease.Addr.IsValid() {
 		return s.m.Reacquire(ctx, a, cfg)
 	}
+	if lease.Expires.IsZero() { // The Keeper would take that for an unknown end, and allow only minutes.
+		lease.Expires = s.m.Now().Add(unconfirmedInfiniteLease)
+	}
 	return s.m.resumeInKeeper(ctx, a, clientForOVNAnsweredGuest(a, cfg), lease)
 }
 
