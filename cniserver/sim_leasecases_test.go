@@ -124,3 +124,11 @@ func TestLeaseWithoutEndOfAnsweredGuestMigrates(t *testing.T) {
 	h.policy.LeaseTime = simnet.Forever
 	h.passes(t, "refused", 1)
 }
+
+func TestStrayDiscoverEndsNoRefusedAddress(t *testing.T) {
+	h := historyOf([]clientKind{onceGuest},
+		step{act: reserve, addr: 2, wait: 25 * time.Minute}, step{act: restartClient, wait: 7 * time.Minute}, step{act: strayDiscover, wait: time.Minute})
+	h.isAnswered = true
+	h.policy.LeaseTime = time.Hour
+	h.passes(t, "answered by OVN", 1)
+}

@@ -80,6 +80,8 @@ func (a *attachment) unconfirmed(format string, args ...any) Result {
 // answeringHost says who has answered whom.
 func (a *attachment) answeringHost() Result {
 	switch {
+	case a.Node.Reachability.IsGuestSilent && a.isRecorded(podevent.NICUnplugged):
+		return ok("the site answers the node, and the NIC has been unplugged from the guest")
 	case a.Node.Reachability.IsGuestSilent:
 		return unknown("the site answers the node, but the guest doesn't answer ARP for its address on this NIC").
 			advise("check that the guest is running, and that it still has the address")

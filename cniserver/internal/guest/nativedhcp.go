@@ -48,6 +48,10 @@ func (g *Tracker) handleGuestDHCP(ctx context.Context, key string, dhcpMessage w
 		return g.keeper.Decline(ctx, key, seen.Addr)
 	case watcher.Request:
 		return g.answerRequest(a, seen)
+	case watcher.Discover:
+		if lease, _ := g.keeper.Lease(key); lease.IsRefused() && g.prober.AskPairing(ctx, a, a.HardwareAddr(), lease.Addr) == probe.Yes {
+			return nil // The guest has not left the address. It may run a second client, or monitor the server.
+		}
 	}
 	return g.keeper.ReplaceRefused(ctx, key)
 }
