@@ -17,16 +17,13 @@ const droppedTTL = time.Hour
 // leaseOf returns what the node knows about an attachment's lease, or nil if there is none.
 func (c *Collector) leaseOf(a state.Attachment) *evidence.Lease {
 	lease, ok := c.leases.Get(a)
-	isGranted := lease.Server.IsValid()
 	if a.UsesObservedGuestAddress() {
 		lease = a.Watched.State.Lease
-		isGranted = lease.GuestIdentity != "" && !a.Watched.State.Void
 	}
 	if !ok || !lease.Addr.IsValid() {
 		return nil
 	}
 	out := &evidence.Lease{Stored: !a.OnStoredLease.IsZero() && !lease.Acquired.After(a.OnStoredLease)}
-	out.Infinite = isGranted && lease.Expires.IsZero()
 	if !a.IsVM() || a.OVNAnswersGuest() && !a.AwaitsMigration() {
 		out.Expires = c.leases.WallClock(lease.Expires)
 		out.Renews = c.leases.WallClock(lease.Renew)

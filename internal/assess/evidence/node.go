@@ -133,8 +133,6 @@ type Lease struct {
 	// Expires and Renews are zero unless the node renews the lease itself.
 	Expires time.Time `json:"expires,omitzero"`
 	Renews  time.Time `json:"renews,omitzero"`
-	// Infinite says that the server has granted the lease without an end. Expires is then zero too.
-	Infinite bool `json:"infinite,omitempty"`
 	// Stored says that a virtual machine has started on its stored lease, and that no server was seen to confirm it.
 	Stored bool `json:"stored,omitempty"`
 }
