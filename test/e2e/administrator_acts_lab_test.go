@@ -32,6 +32,7 @@ var adminActs = []adminAct{
 	{name: "replace", outlastsLease: true, do: (*adminSide).replaceServer},
 	{name: "replace-and-renumber", needs: adminCell.lacksPool, outlastsLease: true, do: (*adminSide).replaceAndRenumber},
 	{name: "expire-reservation", needs: adminCell.lacksPool, outlastsLease: true, do: (*adminSide).deleteReservations},
+	{name: "reassign-reservation", needs: adminCell.lacksPool, outlastsLease: true, do: (*adminSide).reassignReservations},
 	{name: "fail-over", needs: adminCell.canFailOver, outlastsLease: true, prepare: (*adminSide).startPartner, do: (*adminSide).stopServer},
 	{name: "add-reservation", needs: adminCell.usesPool, do: (*adminSide).addReservations},
 	{name: "delete-and-add-reservation", needs: adminCell.lacksPool, do: (*adminSide).deleteReservations, repair: (*adminSide).addReservations},
@@ -166,6 +167,9 @@ func (s *adminSide) addReservations()    { s.edit(s.reserveForAll) }
 func (s *adminSide) changeReservations() { s.edit(func() { s.reserveFrom(otherReservations) }) }
 func (s *adminSide) deleteReservations() { s.edit(func() { s.keepOnlyReservationOf(neighborTwin) }) }
 func (s *adminSide) movePool()           { s.edit(func() { s.scope.Pools[0] = s.poolAt(otherPool) }) }
+
+// reassignReservations gives each host the address that the one before it is using. The first gets a free address.
+func (s *adminSide) reassignReservations() { s.edit(func() { s.reserveFrom(firstReservations - 1) }) }
 
 // choosePoolsByClass leaves the pool to the guests, and gives clients without their vendor class another.
 func (s *adminSide) choosePoolsByClass() {

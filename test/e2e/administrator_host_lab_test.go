@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -120,6 +121,21 @@ func (h *twin) reservedAddr() netip.Addr {
 // isServed reports whether the server has an address that the twin would use.
 func (h *twin) isServed() bool {
 	return h.reservedAddr().IsValid() || h.side.cell.hasPool && h.kind != staticTwin
+}
+
+// isReassigned reports whether the twin's address is reserved for another client.
+func (h *twin) isReassigned() bool {
+	addr := h.lastSeen().addr
+	return slices.ContainsFunc(h.side.scope.Reservations, func(r lab.Reservation) bool { return r.Addr == addr && !bytes.Equal(r.MAC, h.mac) })
+}
+
+// awaitsHolder reports whether the twin has taken an address, and another host of its side that had it has got no other yet.
+func (h *twin) awaitsHolder() bool {
+	own := h.lastSeen()
+	return !own.hasAnswered && slices.ContainsFunc(h.side.hosts, func(other *twin) bool {
+		theirs := other.lastSeen().history
+		return other != h && len(theirs) > 0 && theirs[len(theirs)-1] == own.addr
+	})
 }
 
 func (h *twin) boot(netns string) {

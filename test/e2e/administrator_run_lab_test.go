@@ -108,7 +108,7 @@ func (r *adminRun) act() {
 	r.onBothSides(r.cell.act.do)
 	switch {
 	case r.cell.act.outlastsLease:
-		r.forEachPair((*twins).allowEndIfUnserved)
+		r.forEachPair((*twins).allowEndIfRefused)
 		time.Sleep(r.ours.scope.LeaseTime + nodeReactionTime)
 	case r.ours.scope.T1 == earlyT1:
 		r.onBothSides((*adminSide).renewUdhcpc)

@@ -36,7 +36,8 @@ var twinKinds = []string{lab.Networkd, lab.NetworkManager, lab.Dhclient, lab.Dhc
 // twins are the same workload on the bridge and on our network. The gateways probe both all the time. While the one on the
 // bridge answers, these are differences:
 //
-//   - Ours has an address, and doesn't answer for more than five seconds.
+//   - Ours has an address, and doesn't answer for more than five seconds. If the port of another of our hosts may still have that
+//     address, ours may wait for it until the end of the step.
 //   - Ours was without its address for more than five seconds, and the one on the bridge never was.
 //   - At the end of a step, ours gets no address, or has changed its address more often or to another pool or reservation.
 //     The clients' timers are random, so each has catchUpRounds to do what its twin has done.

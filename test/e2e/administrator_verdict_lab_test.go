@@ -26,6 +26,7 @@ const (
 	twinLacksAddress = "NO-ADDRESS"
 	twinMoved        = "OTHER-ADDRESS"
 	twinInterrupted  = "INTERRUPTED"
+	twinAwaitsHolder = "ADDRESS-IN-USE"
 	failedADD        = "ADD-FAILS"
 	endedWithLease   = "expired"
 )
@@ -108,6 +109,7 @@ func (p *twins) isOVNPrompt() bool {
 }
 
 func (p *twins) finishRound() (difference string) {
+	awaitsHolder := p.onOurs.awaitsHolder()
 	p.verdict.Lock()
 	defer p.verdict.Unlock()
 	p.verdict.rounds++
@@ -118,6 +120,9 @@ func (p *twins) finishRound() (difference string) {
 		p.verdict.description = text
 	}
 	p.verdict.difference = differenceOf(onBridge, onOurs)
+	if awaitsHolder && p.verdict.difference == twinCutOff {
+		p.verdict.difference = twinAwaitsHolder
+	}
 	return p.verdict.difference
 }
 
@@ -142,10 +147,11 @@ func (p *twins) waitForAgreement() {
 	}
 }
 
-// allowEndIfUnserved makes the only exception: an address may end after its lease, if the lease's own server refuses or ignores
-// this client while it serves the neighbor.
-func (p *twins) allowEndIfUnserved() {
-	if p.onOurs.isServed() {
+// allowEndIfRefused makes an exception: an address may end after its lease, if the lease's own server refuses or ignores
+// this client while it serves the neighbor, or has reserved a static guest's address for another client.
+func (p *twins) allowEndIfRefused() {
+	isReassigned := p.kind == staticTwin && p.onOurs.isReassigned()
+	if p.onOurs.isServed() && !isReassigned {
 		return
 	}
 	entry, _ := p.entry(p.pod, "default/lan")
