@@ -99,7 +99,7 @@ type ledger struct {
 	// given is the end of the lease that the guest was given for held.
 	given time.Time
 	// isObjectedTo says that the lease's server has refused or ignored a request for held since it has last granted one.
-	// isRefused says that it has sent a NAK or another offer. reconciled is when an ACK has last ended the objection.
+	// isRefused says that this has begun with a NAK or another offer. reconciled is when an ACK has last ended the objection.
 	isObjectedTo, isRefused bool
 	reconciled              time.Time
 	// hasStartedOver says that the guest has sent a DISCOVER or RELEASE since it has last got a lease itself.
@@ -255,9 +255,10 @@ func (j *judge) readWire() {
 			l.awaitsRecovery = false
 		case x.Request == dhcpv4.MessageTypeRelease, x.Addr != l.held, !x.Objects:
 		case x.IsRecovering && l.awaitsRecovery:
+		case l.isObjectedTo:
 		default:
 			// "Is silent, even if a server with another IP address refuses". The node may not have heard of the last grant.
-			l.isObjectedTo = l.isObjectedTo || x.Server == l.grants[x.Addr].Server || !l.isCertain(x.Addr)
+			l.isObjectedTo = x.Server == l.grants[x.Addr].Server || !l.isCertain(x.Addr)
 			l.isRefused = l.isObjectedTo && x.Reply != dhcpv4.MessageTypeNone
 		}
 	}

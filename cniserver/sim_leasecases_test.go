@@ -132,3 +132,8 @@ func TestStrayDiscoverEndsNoRefusedAddress(t *testing.T) {
 	h.policy.LeaseTime = time.Hour
 	h.passes(t, "answered by OVN", 1)
 }
+
+func TestMigrationAfterNAKInLastMinute(t *testing.T) {
+	migrate := step{act: migrateGuest, migration: migration{copying: time.Second, reporting: time.Second}, wait: time.Minute}
+	historyOf([]clientKind{deafGuest}, step{act: reserve, addr: 2, wait: 110 * time.Second}, step{act: renewEarly}, migrate).passes(t, "guest", 1)
+}

@@ -254,6 +254,14 @@ func (s State) expiryTime() time.Time {
 	return s.Lease.Expires
 }
 
+// publishedExpiry returns the end of the lease for the entry, which can show the lease that the guest was given only as a surplus.
+func (s State) publishedExpiry() time.Time {
+	if given := s.Renewal.GivenUntil; s.Void && given.After(s.StartedOver) {
+		return duetime.Earliest(s.Lease.Expires, given.Add(-time.Second))
+	}
+	return s.Lease.Expires
+}
+
 // publishedRenewal returns what the node to which the guest migrates needs to go on renewing.
 func (s State) publishedRenewal() podnet.GuestRenewal {
 	r := podnet.GuestRenewal{Doubted: s.Renewal.Doubted, Ending: string(s.Renewal.Why), Refusal: s.Renewal.Refusal}
@@ -271,7 +279,7 @@ func (s State) publishedRenewal() podnet.GuestRenewal {
 	r.ByNode = s.Renewal.ByNode
 	r.Released = s.Renewal.Released
 	r.LeaseTime = uint32(s.Renewal.LeaseTime / time.Second)
-	r.Surplus = uint32(min(max(s.Renewal.GivenUntil.Sub(s.Lease.Expires), 0), infiniteTime) / time.Second)
+	r.Surplus = uint32(min(max(s.Renewal.GivenUntil.Sub(s.publishedExpiry()), 0), infiniteTime) / time.Second)
 	if !s.Lease.Rebind.IsZero() && s.Lease.Rebind.Before(s.Lease.Expires) {
 		r.Margin = uint32(s.Lease.Expires.Sub(s.Lease.Rebind) / time.Second)
 	}

@@ -142,7 +142,7 @@ func (s State) Publication() Publication {
 		Server:      s.Lease.Server,
 		ServerRoute: s.Lease.ServerRoute(),
 		ClientID:    hex.EncodeToString(s.Lease.ClientID),
-		Expires:     s.Lease.Expires,
+		Expires:     s.publishedExpiry(),
 		Renewal:     s.publishedRenewal(),
 	}
 }
