@@ -411,6 +411,7 @@ func (j *judge) checkGets(c *client) {
 	addr := c.Addr()
 	g := l.grants[addr]
 	hasLease := g.isSeen && time.Now().Before(g.Expires) && l.handedOver.Sub(g.Granted).Abs() > rounding
+	hasLease = hasLease && !(c.kind == stationGuest && l.hasStartedOver) // A station that has given up its lease is removed.
 	asksAgain := addr == l.held && j.isBusy(c) && c.kind != stationGuest && !j.isAnswered
 	isDue := addr.IsValid() && !c.isPaused && (hasLease || asksAgain) && j.dhcp.Backs(c.mac, addr) && j.disturbed.Before(time.Now())
 	isTaken := slices.ContainsFunc(j.clients, func(other *client) bool { return other != c && j.mayKeep(other, addr) })

@@ -137,3 +137,9 @@ func TestMigrationAfterNAKInLastMinute(t *testing.T) {
 	migrate := step{act: migrateGuest, migration: migration{copying: time.Second, reporting: time.Second}, wait: time.Minute}
 	historyOf([]clientKind{deafGuest}, step{act: reserve, addr: 2, wait: 110 * time.Second}, step{act: renewEarly}, migrate).passes(t, "guest", 1)
 }
+
+func TestOVNAnswersRefusedGuestWithoutController(t *testing.T) {
+	h := historyOf([]clientKind{ordinaryGuest}, step{act: deleteReservation}, step{act: restartController, lasts: 4 * time.Minute, wait: 6 * time.Minute})
+	h.isAnswered = true
+	h.passes(t, "guest", 1)
+}

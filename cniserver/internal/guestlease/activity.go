@@ -26,6 +26,8 @@ type activity struct {
 	wasRebound                             bool
 	claimed                                netip.Addr
 	lastUse, lastHeld                      time.Time
+	// ackedUntil is the end of the lease in the latest ACK to the client.
+	ackedUntil time.Time
 	// hasStartedOver says that the client has sent a DISCOVER since it last tried to renew.
 	hasStartedOver bool
 	// isUnicast says that the client's latest request was not broadcast.
@@ -84,7 +86,9 @@ func (c *activity) NoteFrame(now time.Time, s watcher.State, seen watcher.Sighti
 		} else {
 			c.requests = c.requests.With(now)
 		}
-	case watcher.Ack, watcher.UnprovenAck:
+	case watcher.Ack:
+		c.requests, c.ackedUntil = leaserules.Series{}, seen.Lease.Expires
+	case watcher.UnprovenAck:
 		c.requests = leaserules.Series{}
 	case watcher.Nak:
 		c.renewals = leaserules.Series{} // They were answered.

@@ -15,6 +15,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/standing"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/duetime"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -22,6 +23,9 @@ import (
 // and the lease lasts for as long as one that OVN has given the guest just before. withClient lends the guest's Client, if it has one.
 func (k Checker) RunAnswered(ctx context.Context, a state.Attachment, lease dhcp.Lease, isFirst bool, renew func(context.Context) error,
 	withClient func(func(*Client, time.Time))) dhcp.Verdict {
+	if lease.IsRefused() { // OVN goes on answering while the controller is down.
+		withClient(func(client *Client, _ time.Time) { lease.Expires = duetime.Latest(lease.Expires, client.ackedUntil) })
+	}
 	c := &Check{lease: lease, mac: a.HardwareAddr(), isFirst: isFirst, recorded: podnet.Refusal(lease.Refusal)}
 	c.leaseFacts = factsOf(k.Now(), watcher.State{Phase: podnet.StateBound, Lease: lease, Confirmed: true, Renewal: watcher.Renewal{Pending: true}}, 0, false)
 	c.server = dhcpservers.Server{Segment: a.Segment(), Addr: lease.Server}
@@ -47,7 +51,7 @@ func (k Checker) RunAnswered(ctx context.Context, a state.Attachment, lease dhcp
 		// The next check comes soon, to look for another host with the address.
 		return dhcp.Verdict{Refusal: refusal, Expires: now.Add(podapi.GuestLeaseTime(lease)), NextCheck: now.Add(renewalInterval)}
 	case lease.IsRefused() && c.standing == standing.InForce && why != watcher.EndedByConflict:
-		return dhcp.Verdict{Refusal: refusal, Expires: lease.Expires, NextCheck: now.Add(refusedInterval)}
+		return dhcp.Verdict{Refusal: refusal, Expires: lease.Expires, NextCheck: duetime.Earliest(now.Add(refusedInterval), lease.Expires)}
 	}
 	return dhcp.Verdict{LossCause: c.describe(why), NextCheck: k.Servers.NextTurn(c.server, c.mac.String())}
 }
