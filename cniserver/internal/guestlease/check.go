@@ -42,7 +42,8 @@ type Check struct {
 	others []netip.Addr
 	// hasAsked says that the client has tried to renew or replace the lease.
 	hasAsked bool
-	// isFirst says that this is the first check of the lease's term.
+	// isFirst says that this is the first check of the lease's term, or the first after a DISCOVER, a NAK or a RELEASE in a term
+	// without unanswered checks.
 	isFirst bool
 	// knowsOffer says that a recent check has found what the server offers in place of the address.
 	knowsOffer bool

@@ -148,7 +148,7 @@ func (c *Client) Begin(now time.Time, s watcher.State, addrs []netip.Addr, start
 	check.others = slices.DeleteFunc(addrs, func(addr netip.Addr) bool { return addr == c.lease.Addr.Addr() || !dhcp.IsHost(addr) })
 	check.hasAsked = c.renewals.Count+c.requests.Count > 0
 	check.knowsOffer = now.Before(c.offerOutdated)
-	check.isFirst = c.attempts == 0
+	check.isFirst = c.attempts == 0 && c.rebindings.Count == 0
 	check.suspectsRival = c.hasDuplicate
 	c.began = now
 	c.isUsed = false

@@ -39,3 +39,34 @@ func TestFrameOutdatesRunningCheck(t *testing.T) {
 		}
 	}
 }
+
+// runCheck begins a check, lets it end with some answers of the server, and returns it.
+func runCheck(client *Client, m moment, requests ...serverAnswer) (check *Check) {
+	client.Follow(m.now, &m.State)
+	client.Begin(m.now, m.State, nil, func(c *Check) context.CancelFunc {
+		check = c
+		return func() {}
+	})
+	check.requests = requests
+	client.Finish(m.now, &m.State, check, nil)
+	return check
+}
+
+func TestGuestCannotSkipTurnsInOutage(t *testing.T) {
+	for _, seen := range []watcher.Sighting{watcher.Discover{}, watcher.Release{Addr: leased}} {
+		var client Client
+		m := afterADD(func(*dhcp.Lease) {})
+		m = m.after(watcher.Ack{Lease: m.grant()})
+		if !runCheck(&client, m, unanswered).isFirst {
+			t.Error("the first check of a lease waits for its turn")
+		}
+		m = m.after(seen).later()
+		if runCheck(&client, m, unanswered).isFirst {
+			t.Errorf("the check after a %T doesn't wait for its turn", seen)
+		}
+		m = m.after(watcher.Ack{Lease: m.grant()})
+		if !runCheck(&client, m).isFirst {
+			t.Errorf("after a %T, the first check of the next lease waits for its turn", seen)
+		}
+	}
+}
