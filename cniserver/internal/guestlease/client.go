@@ -15,6 +15,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/standing"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/duetime"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -37,6 +38,8 @@ type Client struct {
 	// attempts counts the checks that have ended, and retry is when the next may begin.
 	attempts int
 	retry    time.Time
+	// ranOut is the end that the lease had when it ceased to be in force. A RELEASE can move the end in the state, but not this one.
+	ranOut time.Time
 	// cancel ends the check that is under way, and is nil if there is none.
 	cancel context.CancelFunc
 	// began is when the last check began, under any plan.
@@ -83,6 +86,12 @@ func (c *Client) follow(plan renewalPlan) {
 		c.attempts = 0
 		c.silentServer = nil
 		c.retry = c.began.Add(renewalInterval)
+	}
+	if isNew || plan.standing == standing.InForce || plan.standing == standing.Rejected {
+		c.ranOut = time.Time{}
+	}
+	if plan.standing == standing.Overdue || plan.standing == standing.Void {
+		c.ranOut = cmp.Or(c.ranOut, plan.lease.Expires)
 	}
 	c.renewalPlan = plan
 }
@@ -145,6 +154,7 @@ func (c *Client) Due(s watcher.State, servers *dhcpservers.Table) time.Time {
 func (c *Client) Begin(now time.Time, s watcher.State, addrs []netip.Addr, start func(*Check) context.CancelFunc) {
 	c.noteLease(now, s)
 	check := &Check{leaseFacts: factsOf(now, s, c.attempts, c.hasStartedOver), plan: c.renewalPlan, lease: c.lease, mac: c.MAC, recorded: s.Renewal.Refusal}
+	check.lease.Expires = duetime.Earliest(c.lease.Expires, c.ranOut)
 	check.others = slices.DeleteFunc(addrs, func(addr netip.Addr) bool { return addr == c.lease.Addr.Addr() || !dhcp.IsHost(addr) })
 	check.hasAsked = c.renewals.Count+c.requests.Count > 0
 	check.knowsOffer = now.Before(c.offerOutdated)

@@ -6,6 +6,7 @@ package guestlease
 import (
 	"context"
 	"testing"
+	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
@@ -69,4 +70,30 @@ func TestGuestCannotSkipTurnsInOutage(t *testing.T) {
 			t.Errorf("after a %T, the first check of the next lease waits for its turn", seen)
 		}
 	}
+}
+
+// The time for which a migration protects an address counts from the expiry of a check's lease.
+func TestExpiryThatACheckCountsFrom(t *testing.T) {
+	var client Client
+	m := afterADD(func(*dhcp.Lease) {})
+	m = m.after(watcher.Ack{Lease: m.grant()})
+	step := func(name string, wait time.Duration, seen watcher.Sighting, want time.Time) {
+		t.Helper()
+		client.Follow(m.now, &m.State)
+		m.now = m.now.Add(wait)
+		client.Follow(m.now, &m.State)
+		m = m.after(seen)
+		if got := runCheck(&client, m).lease.Expires; !got.Equal(want) {
+			t.Errorf("%s: the lease ends at %v, want %v", name, got, want)
+		}
+	}
+	given := m.Lease.Expires
+	step("a NAK", 0, watcher.Nak{Addr: leased}, m.now.Add(time.Minute))
+	step("use after the NAK", 2*time.Minute, watcher.Kept{}, given)
+	step("the expiry", time.Hour, watcher.Tick{}, given)
+	for range 2 {
+		step("a RELEASE", 50*time.Minute, watcher.Release{Addr: leased}, given)
+		step("use after the RELEASE", time.Minute, watcher.Kept{}, given)
+	}
+	step("an ACK", 0, watcher.Ack{Lease: m.grant()}, m.now.Add(time.Hour))
 }
