@@ -13,6 +13,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/dhcpnak"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/neigh"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -49,8 +50,14 @@ func (g *Tracker) handleGuestDHCP(ctx context.Context, key string, dhcpMessage w
 	case watcher.Request:
 		return g.answerRequest(a, seen)
 	case watcher.Discover:
-		if lease, _ := g.keeper.Lease(key); lease.IsRefused() && g.prober.AskPairing(ctx, a, a.HardwareAddr(), lease.Addr) == probe.Yes {
-			return nil // The guest has not left the address. It may run a second client, or monitor the server.
+		lease, _ := g.keeper.Lease(key)
+		if !lease.IsRefused() {
+			return nil
+		}
+		addr := lease.Addr.Addr()
+		answers, err := g.prober.AskGuest(ctx, probe.GuestQuestion{Path: probe.To(a), Addrs: []netip.Addr{addr}, Runs: true, Policy: neigh.GuestAddress})
+		if err != nil || answers[addr] == probe.Yes {
+			return err // The guest keeps the address. It may run a second client, or monitor the server.
 		}
 	}
 	return g.keeper.ReplaceRefused(ctx, key)
