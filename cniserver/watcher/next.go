@@ -367,7 +367,7 @@ func (n *stateTransition) onARP(sender netip.Addr) {
 		n.recordARPClaim(sender, fmt.Sprintf("guest claims %s by ARP, but has not adopted it: port security drops what it sends from the claimed address", sender))
 	case n.Phase == podnet.StateBound && !n.hasAddress(sender):
 		n.recordARPClaim(sender, fmt.Sprintf("guest claims %s by ARP, but its lease is for %s: port security drops what it sends from the claimed address", sender, n.Lease.Addr.Addr()))
-	case n.Phase == podnet.StateBound:
+	case n.Phase == podnet.StateBound && n.Renewal.Why != EndedByGuest:
 	case !n.hasAddress(sender) || n.Void:
 		n.recordARPClaim(sender, "")
 	case n.now.Sub(n.StartedOver) >= exchangeTime:

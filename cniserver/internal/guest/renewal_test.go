@@ -21,6 +21,9 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/standing"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -220,4 +223,31 @@ func TestRefusedAddressIsRequestedRarelyUntilDecline(t *testing.T) {
 			t.Errorf("minutes of the requests (-want +got):\n%s", diff)
 		}
 	})
+}
+
+func TestEntrySaysWhetherUnpluggedNICUsesLease(t *testing.T) {
+	for name, change := range map[string]func(*dhcp.Lease){
+		"an ordinary lease":   func(*dhcp.Lease) {},
+		"a lease without end": func(l *dhcp.Lease) { l.Rebind, l.Expires = time.Time{}, time.Time{} },
+	} {
+		withLease := func(p *guestPort) {
+			withGuestLease(p)
+			change(&p.state.Lease)
+		}
+		runPorts(t, withLease, func(f *followed) {
+			isInUse := func() bool {
+				return standing.IsInUse(podapi.GuestEntry(state.Attachment{}, f.stateAfter(time.Minute).Published))
+			}
+			f.update("vm", func(p *guestPort, now time.Time) {
+				p.onRecordedProblems(now, []entryproblem.Problem{{Reason: podevent.NICUnplugged}})
+			})
+			if isInUse() {
+				t.Errorf("%s: an unplugged NIC counts as using it", name)
+			}
+			f.handleSighting(watcher.ARP{Sender: netip.MustParseAddr("192.0.2.10")})
+			if !isInUse() {
+				t.Errorf("%s: a guest that has returned to the address doesn't count as using it", name)
+			}
+		})
+	}
 }

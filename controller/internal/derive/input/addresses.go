@@ -34,7 +34,9 @@ func (e Entry) HasUnconfirmedGuestAddress() bool {
 
 // HasUnusedGuestLease reports whether a guest has yet to take its leased address, or has left it.
 func (e Entry) HasUnusedGuestLease() bool {
-	return e.HasUnconfirmedGuestAddress() && (e.State == "" || !standing.IsInUse(podnet.Entry{Addrs: e.Addrs, DHCP: e.DHCPStatus}))
+	own := podnet.Entry{Addrs: e.Addrs, DHCP: e.DHCPStatus}
+	hasOnlyAdopted := e.State == podnet.StateBound && !own.Leased().IsValid()
+	return e.GuestSetsIPv4() && !hasOnlyAdopted && (e.State == "" || !standing.IsInUse(own))
 }
 
 // PortAddresses returns the entry's addresses, followed by those of its stations.
