@@ -80,6 +80,13 @@ type judge struct {
 	// disturbed is the last time at which a daemon or controller was down, or a server impaired. acted is that of the last step
 	// that was no restart or migration.
 	disturbed, acted time.Time
+	// mayBeRecovering has the servers that have been impaired, and have served no client of a node since.
+	mayBeRecovering map[serverOfNode]bool
+}
+
+type serverOfNode struct {
+	server netip.Addr
+	node   *clusterNode
 }
 
 type condition struct {
@@ -143,6 +150,7 @@ func play(t *testing.T, h history, isLogged bool) (v verdict) {
 
 func newJudge(t *testing.T, h history, log *slog.Logger) *judge {
 	j := &judge{cluster: newCluster(t, h.seed, h.policy, h.isAnswered, h.hasZones, log), history: h, ledgers: map[*client]*ledger{}, since: map[condition]time.Time{}}
+	j.mayBeRecovering = map[serverOfNode]bool{}
 	j.beforeChange = j.readWire
 	j.onHandover = j.noteHandover
 	for i, a := range h.clients {
@@ -253,6 +261,7 @@ func (j *judge) readWire() {
 				l.isObjectedTo, l.isRefused, l.reconciled = false, false, x.At
 			}
 			l.awaitsRecovery = false
+			delete(j.mayBeRecovering, serverOfNode{x.Server, c.home.node})
 		case x.Request == dhcpv4.MessageTypeRelease, x.Addr != l.held, !x.Objects:
 		case x.IsRecovering && l.awaitsRecovery:
 		case l.isObjectedTo:
@@ -274,6 +283,9 @@ func (l *ledger) isCertain(addr netip.Addr) bool {
 func (j *judge) follow(c *client) {
 	l := j.ledgers[c]
 	addr := c.Addr()
+	if !j.dhcp.AreAll(simnet.Healthy) {
+		j.mayBeRecovering[serverOfNode{l.grants[addr].Server, c.home.node}] = true
+	}
 	if !c.isUnplugged {
 		l.attended = time.Now()
 	}
@@ -394,7 +406,9 @@ func (j *judge) mayKeep(c *client, addr netip.Addr) bool {
 	if assumed := l.handedOver.Add(j.dhcp.LeaseTime); c.kind != staticGuest && !j.isAnswered && assumed.After(end) {
 		end = assumed // "After a restart of the daemon or a migration, the node assumes that the guest has just renewed."
 	}
-	return wasGranted && c.mayUse(addr) && (time.Now().Before(end) || j.dhcp.Backs(c.mac, addr)) && !j.hasLeft(c, addr)
+	// A server counts as silent if it "has returned from an outage, until it serves a client of the node, or for an hour".
+	isSilent := j.mayBeRecovering[serverOfNode{g.Server, c.home.node}] && !l.isRefused && c.Addr() == addr
+	return wasGranted && c.mayUse(addr) && (time.Now().Before(end) || isSilent || j.dhcp.Backs(c.mac, addr)) && !j.hasLeft(c, addr)
 }
 
 // hasLeft reports whether a guest has given up an address in a way that its node has seen.
