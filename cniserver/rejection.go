@@ -196,10 +196,14 @@ const (
 	holderKeeps   holderState = iota // the holder keeps what the ADD wants
 	holderLeaving                    // it has it, but is probably about to release it
 	holderGone                       // it no longer has it
-	// holderUndecided is a guest whose lease has ended or is refused, and whose node has yet to end the address. A DECLINE would make
+	// holderUndecided is a guest whose lease has ended or is about to, and whose node has yet to end the address. A DECLINE would make
 	// the server withhold the address from both, even if it is reserved.
 	holderUndecided
 )
+
+// longestHolderWait is how much of a refused holder's lease a new workload waits for. No DHCP message says whether an address is
+// reserved, and only a DECLINE makes every server lease another address from its pool.
+const longestHolderWait = 5 * time.Minute
 
 // checkHolder reads the pod that a rejection names as the holder. If it names no pod, the conflict lasts. server has leased the
 // rejected address, if there is one.
@@ -243,14 +247,17 @@ func clientWithAddr(e podnet.Entry, addr netip.Addr) podnet.Entry {
 	return e
 }
 
-// awaitsDecision reports whether a guest's node is going to end an address that a server has leased to another client. It isn't
+// awaitsDecision reports whether a guest's node is about to end an address that a server has leased to another client. It isn't
 // if it has reported that the guest is overdue at another server.
 func awaitsDecision(now time.Time, holder podnet.Entry, server netip.Addr, problems []entryproblem.Problem) bool {
 	stands := standing.OfEntry(now, holder)
 	isKept := slices.ContainsFunc(problems, func(p entryproblem.Problem) bool { return p.Reason == podevent.DHCPLeaseOverdue })
 	r := holder.DHCP.Renewal
-	isRefused := watcher.Ending(r.Ending).IsByServer() || holder.DHCP.Answer != nil && r.Refusal.Server.IsValid()
-	return stands.IsVoid() || isRefused || stands == standing.Overdue && (holder.DHCP.Server == server || !isKept)
+	if stands == standing.Rejected || watcher.Ending(r.Ending).IsByServer() || holder.DHCP.Answer != nil && r.Refusal.Server.IsValid() {
+		end := holder.DHCP.Expires.Add(time.Duration(r.Surplus) * time.Second)
+		return !holder.DHCP.Expires.IsZero() && end.Sub(now) <= longestHolderWait
+	}
+	return stands == standing.Void || stands == standing.Overdue && (holder.DHCP.Server == server || !isKept)
 }
 
 // entryHas reports whether an attachment or one of its stations has what a rejection is about.
