@@ -273,7 +273,11 @@ func (s State) publishedRenewal() podnet.GuestRenewal {
 	}
 	r.Used = s.Confirmed && s.Phase == podnet.StateOpen
 	if s.Lease.GuestIdentity == "" {
-		return podnet.GuestRenewal{Used: r.Used, Doubted: r.Doubted && s.Void}
+		r = podnet.GuestRenewal{Used: r.Used, Doubted: r.Doubted && s.Void}
+		if s.Renewal.Why == EndedByGuest && s.Confirmed {
+			r.Ending = string(EndedByGuest)
+		}
+		return r
 	}
 	r.Identity = s.Lease.GuestIdentity
 	r.ByNode = s.Renewal.ByNode

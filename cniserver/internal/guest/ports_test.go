@@ -215,7 +215,7 @@ func TestGuestPortsTriesAgain(t *testing.T) {
 			"1.1s bound 192.0.2.20 release 192.0.2.10",
 			"3.2s bound 192.0.2.20 release 192.0.2.10")
 		f.handleSighting(watcher.Discover{})
-		f.want(t, 50*time.Second, "5s open 192.0.2.20 release 192.0.2.10", "6.1s open 192.0.2.20 release 192.0.2.10", "27s DHCPLeaseGivenUp")
+		f.want(t, 50*time.Second, "5s open 192.0.2.20 release 192.0.2.10", "6.1s open 192.0.2.20 release 192.0.2.10", "27s DHCPLeaseGivenUp open 192.0.2.20")
 	})
 }
 

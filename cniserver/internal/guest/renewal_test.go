@@ -251,3 +251,48 @@ func TestEntrySaysWhetherUnpluggedNICUsesLease(t *testing.T) {
 		})
 	}
 }
+
+func TestStrayDiscoverOfGuestWithoutRenewals(t *testing.T) {
+	learned := func(p *guestPort) {
+		p.state = watcher.Migrated(time.Now(), podnet.StateBound, dhcp.Lease{Addr: netip.MustParsePrefix("192.0.2.10/24")})
+		p.state.Chooses = true
+	}
+	secondLease := func(p *guestPort) {
+		withGuestLease(p)
+		p.state.Second = guestLease("192.0.2.20")
+	}
+	for name, test := range map[string]struct {
+		port         func(*guestPort)
+		keepsAddress bool
+	}{
+		"learned address":              {learned, true},
+		"learned address that it left": {learned, false},
+		"second lease":                 {secondLease, true},
+	} {
+		runPorts(t, func(*guestPort) {}, func(f *followed) {
+			f.noting.Lock()
+			f.keepsAddress = test.keepsAddress
+			f.noting.Unlock()
+			askGuest := func(ctx context.Context, q probe.GuestQuestion) (probe.Answers, error) {
+				if test.keepsAddress {
+					f.handleSighting(watcher.ARP{Sender: q.Addrs[0]}) // The watcher sees the reply too.
+				}
+				return f.answer(ctx, q)
+			}
+			f.update("vm", func(p *guestPort, _ time.Time) {
+				f.askGuest = askGuest
+				test.port(p)
+			})
+			f.stateAfter(time.Minute)
+			f.handleSighting(watcher.Discover{})
+			s := f.stateAfter(time.Minute)
+			isInUse := standing.IsInUse(podapi.GuestEntry(state.Attachment{}, s.Published))
+			if isBound := s.Phase == podnet.StateBound; isBound != test.keepsAddress || isInUse != test.keepsAddress {
+				t.Errorf("%s: the port is %s, and the address is in use: %t", name, s.Phase, isInUse)
+			}
+			if len(f.renewals) > 0 {
+				t.Errorf("%s: the node has asked a server at %v", name, f.renewals)
+			}
+		})
+	}
+}

@@ -115,6 +115,9 @@ func (k Checker) checkLease(ctx context.Context, a state.Attachment, c *Check) (
 			if !c.isInUse() && k.repliesOnSibling(ctx, a, c) {
 				c.guest = guestReplies
 			}
+			if c.isInUse() && isLearned(c.lease) {
+				return keepAddress, watcher.RenewalEnded{}
+			}
 			c.turn = k.takeTurn(c)
 		case askOtherHosts:
 			found := k.FindOtherHost(ctx, a, c.mac, c.lease.Addr.Addr())

@@ -44,7 +44,7 @@ func planRenewal(now time.Time, s watcher.State) renewalPlan {
 		return renewalPlan{due: s.Opened, lease: lapsedLease(s), standing: standing.Lapsed}
 	case !s.Lease.Addr.IsValid(), stands.IsVoid() && !s.Renewal.Doubted:
 		return renewalPlan{}
-	case s.Lease.GuestIdentity == "" && (s.Unseen || s.Lease.Expires.IsZero()):
+	case s.Lease.GuestIdentity == "" && s.Unseen, isLearned(s.Lease) && !mayHaveMovedOn(s):
 		return renewalPlan{} // The node has not seen the guest's DHCP, and a request under another identity could delete its name.
 	}
 	plan := renewalPlan{due: rebindingTime(s), lease: s.Lease, standing: stands}
@@ -66,6 +66,9 @@ func planRenewal(now time.Time, s watcher.State) renewalPlan {
 	}
 	return plan
 }
+
+// isLearned reports whether the node knows of no DHCP exchange for an address. A check then asks only the guest.
+func isLearned(lease dhcp.Lease) bool { return lease.GuestIdentity == "" && lease.Expires.IsZero() }
 
 // mayHaveMovedOn reports whether a client that has used its lease has begun a new exchange, and may or may not have left its address.
 func mayHaveMovedOn(s watcher.State) bool {
