@@ -230,7 +230,7 @@ func newAttachment(record assess.Record) Attachment {
 		a.VirtualMACs = e.Static.Privileges().VirtualMACs
 		a.RoutedPrefixes = podnet.Texts(e.Static.Privileges().RoutedPrefixes)
 	}
-	if e.DHCP.Server.IsValid() {
+	if e.DHCP.Server.IsValid() && !leaseend.MayBeChosen(e, a.VM != "") {
 		a.Server = e.DHCP.Server.String()
 	}
 	if resolver := e.DHCP.Resolver; resolver != nil {

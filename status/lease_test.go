@@ -52,6 +52,21 @@ func TestStartWithoutLeaseIsNoLoss(t *testing.T) {
 	}
 }
 
+// TestLearnedAddressHasNoServer has entries that name a server. That of a learned address is left from the lease before it.
+func TestLearnedAddressHasNoServer(t *testing.T) {
+	for dhcp, want := range map[string]string{
+		`"state":"bound"`: "",
+		`"state":"bound","renewal":{"identity":"ff"}`:      "10.1.192.1",
+		`"state":"bound","expires":"2026-01-02T04:04:05Z"`: "10.1.192.1",
+	} {
+		p := pod("vm", "default/lan", `{"default/lan":{"ip_addresses":["10.1.192.9/24"],"mac_address":"7e:c9:bb:84:00:55","ipam_mode":"dhcp","dhcp":{"server":"10.1.192.1",`+dhcp+`}}}`)
+		p.Labels = map[string]string{"vm.kubevirt.io/name": "db"}
+		if got := Of(p, served, Problems{})[0].Server; got != want {
+			t.Errorf("%s: got the server %q, want %q", dhcp, got, want)
+		}
+	}
+}
+
 func TestTimeLeftOfOverdueLease(t *testing.T) {
 	a := Attachment{Expiry: "exact", Expires: now, Problems: []Problem{{Reason: podevent.DHCPLeaseOverdue}}}
 	if got := timeLeft(a, now); got != "overdue" {

@@ -146,6 +146,9 @@ func (a *attachment) isLeaseOverdue() bool {
 
 func (a *attachment) lease() string {
 	text := a.entry.Leased().String()
+	if leaseend.MayBeChosen(a.entry, podnet.VMName(a.Subject) != "") && a.entry.DHCP.Server.IsValid() {
+		return text + "; no lease of this address is recorded, so the guest may have chosen it"
+	}
 	if server := a.entry.DHCP.Server; server.IsValid() {
 		text += " from " + server.String()
 	}

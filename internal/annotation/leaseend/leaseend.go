@@ -49,6 +49,14 @@ func Of(e podnet.Entry, guest bool) End {
 	return End{Kind: AtLeast, Time: d.Expires} // an older daemon's entry, or a guest whose exchanges were not seen
 }
 
+// MayBeChosen reports whether an entry's address is one that a guest uses without a recorded lease, as when the controller has
+// learned it from ARP. The entry's server is then that of an earlier lease.
+func MayBeChosen(e podnet.Entry, guest bool) bool {
+	d := e.DHCP
+	isWithoutTimes := d.Expires.IsZero() && d.Renews.IsZero()
+	return guest && d.State == podnet.StateBound && isWithoutTimes && Of(e, guest).Kind == Unknown
+}
+
 // At returns what is still known at a later time.
 func (e End) At(now time.Time) End {
 	switch {
