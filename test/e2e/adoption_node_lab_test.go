@@ -504,7 +504,7 @@ func (w *world) testAnsweredGuestAddsAddress(hosts string) {
 		w.must(os.WriteFile(hosts, []byte(v.mac.String()+",10.1.192.77\n"), 0o644))
 		w.must(w.Lab.DHCP.Reload())
 		w.waitForRefusal(v.pod, w.Lab.Phys.Host(77))
-		w.sendDiscover(v.guest, v.mac)
+		w.startOver(v.guest, v.pod, w.hostPrefix(77))
 		w.waitForPodEvent(v.pod, podevent.DHCPAddressChanged, "10.1.192.77")
 		w.must(w.checkNoPingReply(v.guest.Netns, "-I", leased.Addr.Addr().String(), gateway))
 		w.must(w.StopNode(0, syscall.SIGTERM))

@@ -184,7 +184,7 @@ func TestRemedyForEndedLease(t *testing.T) {
 	w.vm.addr = w.hostPrefix(77)
 	w.configureServer("192.0.2.53", fmt.Sprintf("%s,%s\n", w.vm.mac, w.vm.addr.Addr()))
 	w.waitForRefusal(w.vm.pod, w.vm.addr.Addr())
-	w.sendDiscover(w.guest, w.vm.mac)
+	w.startOver(w.guest, w.vm.pod, w.vm.addr)
 	w.waitForRemedy(m, m.arpRequest(w.gateway), "whose lease has ended", "restart the guest's DHCP client")
 	poll.Eventually(t, poll.True("OVN to answer with the new address", func() bool {
 		w.seen["bound"]++

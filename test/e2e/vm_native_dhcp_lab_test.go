@@ -252,13 +252,7 @@ func (w *answeringWorld) testChangedLease() {
 	w.must(w.guest.Signal(syscall.SIGSTOP)) // Its client must not renew yet.
 	w.reserveOther(w.hostPrefix(77), "192.0.2.54")
 	w.must(w.StopController(0, syscall.SIGKILL))
-	w.sendDiscover(w.guest, w.vm.mac)
-	w.eventually(func() string {
-		if e, _ := w.entry(w.vm.pod, "default/lan"); e.Leased() != w.vm.addr {
-			return fmt.Sprintf("annotation entry %+v", e)
-		}
-		return ""
-	})
+	w.startOver(w.guest, w.vm.pod, w.vm.addr)
 	w.assertOldAddressBlocked("without a controller")
 	w.must(w.StartController())
 	w.waitForDHCPOptions("192.0.2.54")
@@ -295,10 +289,20 @@ func (w *world) waitForRefusal(pod *corev1.Pod, addr netip.Addr) {
 	})
 }
 
-// sendDiscover makes a guest ask for a new lease, while it keeps its addresses.
-func (w *world) sendDiscover(g *lab.Guest, mac net.HardwareAddr) {
+// startOver makes a guest seem to leave its refused address: it sends a DISCOVER, and answers no ARP until its node has leased
+// the address on offer. The guest keeps the old address configured, so that a test can try to send from it afterwards.
+func (w *world) startOver(g *lab.Guest, pod *corev1.Pod, offered netip.Prefix) {
 	w.t.Helper()
-	w.send(w.openStation(g.Netns, "eth0", mac, netip.Addr{}), broadcast, w.discoverFrame(mac))
+	const setting = " >/proc/sys/net/ipv4/conf/eth0/arp_ignore"
+	w.runIn(g.Netns, "sh", "-c", "echo 8"+setting)
+	w.send(w.openStation(g.Netns, "eth0", g.MAC, netip.Addr{}), broadcast, w.discoverFrame(g.MAC))
+	w.eventually(func() string {
+		if e, _ := w.entry(pod, "default/lan"); e.Leased() != offered {
+			return fmt.Sprintf("annotation entry %+v", e)
+		}
+		return ""
+	})
+	w.runIn(g.Netns, "sh", "-c", "echo 0"+setting)
 }
 
 // assertOldAddressBlocked checks that the guest, which still has its old address, can't speak from it.
