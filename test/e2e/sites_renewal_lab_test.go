@@ -10,6 +10,7 @@ import (
 	"slices"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
@@ -76,8 +77,8 @@ func (w *siteWorld) testRenewalForGuests(config lab.SiteConfig) {
 	w.must(w.StartNode(w.t.Context(), 1))
 	outlive()
 	outlive()
-	for _, v := range sources {
-		if end := w.leaseEnd(v); !end.IsZero() {
+	for _, v := range sources { // The node that a guest has left neither renews its lease nor ends its address.
+		if end := w.leaseEnd(v); end.After(time.Now()) {
 			w.t.Errorf("the guest has left %s, which still has a lease until %v", v.pod.Name, end)
 		}
 	}
