@@ -42,6 +42,8 @@ var migrated = map[string][]*regexp.Regexp{
 		unusedRangeGuard,
 	},
 	"1ce64497": {unusedRangeGuard},
+	// The recording was made on OVN 23.03. A later OVN doesn't need this ACL against the gratuitous ARP of a migration's source.
+	"5d86734f": {regexp.MustCompile(`(^ACL|acls: \[uuid) 058bac31-`)},
 }
 
 // unusedRangeGuard matches the ACL with the static ranges of the network "imported", on which no guest chooses its address.
