@@ -88,16 +88,23 @@ func TestMACSecurity(t *testing.T) {
 		layer2 + `"role": "Secondary", "macSecurity": {"mode": "Disabled"}}`:            "macSecurity.mode Disabled needs ipam.mode Disabled",
 		layer2 + `"role": "Primary", "macSecurity": {"mode": "Enabled"}}`:               "macSecurity is for role Secondary only",
 	} {
-		object := &unstructured.Unstructured{}
-		err := object.UnmarshalJSON([]byte(`{"apiVersion": "k8s.ovn.org/v1", "kind": "ClusterUserDefinedNetwork", "metadata": {"name": "lan"},
-			"spec": {"namespaceSelector": {}, "network": {` + network + `}}}`))
-		if err != nil {
-			t.Fatal(err)
-		}
-		_, err = verdict{object: object}.send(t.Context(), server.Dynamic)
-		if (err == nil) != (refusal == "") || err != nil && !strings.Contains(err.Error(), refusal) {
-			t.Errorf("%s: got %v, want %q", network, err, refusal)
-		}
+		checkNetworkSpec(t, server, network, refusal)
+	}
+}
+
+// checkNetworkSpec checks that the API server refuses a ClusterUserDefinedNetwork with these fields of spec.network, with an
+// error that contains refusal. If that is empty, the server must accept it.
+func checkNetworkSpec(t *testing.T, server *kube.ControlPlane, network, refusal string) {
+	t.Helper()
+	object := &unstructured.Unstructured{}
+	err := object.UnmarshalJSON([]byte(`{"apiVersion": "k8s.ovn.org/v1", "kind": "ClusterUserDefinedNetwork", "metadata": {"name": "lan"},
+		"spec": {"namespaceSelector": {}, "network": {` + network + `}}}`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = verdict{object: object}.send(t.Context(), server.Dynamic)
+	if (err == nil) != (refusal == "") || err != nil && !strings.Contains(err.Error(), refusal) {
+		t.Errorf("%s: got %v, want %q", network, err, refusal)
 	}
 }
 

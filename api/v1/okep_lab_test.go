@@ -6,10 +6,7 @@
 package v1
 
 import (
-	"strings"
 	"testing"
-
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
 )
@@ -28,15 +25,6 @@ func TestOKEPValidationRules(t *testing.T) {
 		localnet + `"role": "Secondary", "subnets": ["192.0.2.0/24"]}`: "subnets is required when ipam.mode is Enabled or unset, and forbidden otherwise",
 		layer2 + `"role": "Secondary"}`:                                "ipam.mode DHCP is for topology Localnet only",
 	} {
-		object := &unstructured.Unstructured{}
-		err := object.UnmarshalJSON([]byte(`{"apiVersion": "k8s.ovn.org/v1", "kind": "ClusterUserDefinedNetwork", "metadata": {"name": "lan"},
-			"spec": {"namespaceSelector": {}, "network": {` + network + `}}}`))
-		if err != nil {
-			t.Fatal(err)
-		}
-		_, err = verdict{object: object}.send(t.Context(), server.Dynamic)
-		if (err == nil) != (refusal == "") || err != nil && !strings.Contains(err.Error(), refusal) {
-			t.Errorf("%s: got %v, want %q", network, err, refusal)
-		}
+		checkNetworkSpec(t, server, network, refusal)
 	}
 }
