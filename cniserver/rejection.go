@@ -238,7 +238,7 @@ func (o *ovnWaiter) checkHolder(ctx context.Context, rejected podevent.Fact, ser
 func clientWithAddr(e podnet.Entry, addr netip.Addr) podnet.Entry {
 	for _, s := range e.Stations {
 		if addr.IsValid() && s.Addr.Addr() == addr {
-			return podnet.Entry{Addrs: []netip.Prefix{s.Addr}, DHCP: podnet.DHCPStatus{State: s.State, Server: s.Server, Expires: s.Expires, Renewal: s.Renewal}}
+			return standing.StationAsEntry(s)
 		}
 	}
 	if e.Leased().Addr() != addr {

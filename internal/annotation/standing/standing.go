@@ -74,6 +74,9 @@ func IsInUse(e podnet.Entry) bool {
 }
 
 // OfStation is like OfEntry for one of an entry's stations.
-func OfStation(now time.Time, s podnet.Station) Standing {
-	return OfEntry(now, podnet.Entry{Addrs: []netip.Prefix{s.Addr}, DHCP: podnet.DHCPStatus{State: s.State, Expires: s.Expires, Renewal: s.Renewal}})
+func OfStation(now time.Time, s podnet.Station) Standing { return OfEntry(now, StationAsEntry(s)) }
+
+// StationAsEntry returns an entry that has only a station's lease.
+func StationAsEntry(s podnet.Station) podnet.Entry {
+	return podnet.Entry{Addrs: []netip.Prefix{s.Addr}, DHCP: podnet.DHCPStatus{State: s.State, Server: s.Server, Expires: s.Expires, Renewal: s.Renewal}}
 }
