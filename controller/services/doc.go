@@ -16,4 +16,10 @@
 //
 // Because the Writer doesn't read OVN, it can list an address that OVN doesn't allow while a pod's annotation is unreadable
 // or a NAD is rejected.
+//
+// A Service lists the addresses that fit its ipFamilies, except link-local ones and virtual IPs, without zones or topology
+// hints. A migrating VM stays ready. An address whose lease is lost or whose owner is unclear is left out, so a tenant can
+// remove another's address by getting it too: with a copied client identifier, or on another network that it then renames.
+// A Service that loses both annotations, or gets a spec.selector, loses its slices. In a namespace with a primary
+// user-defined network, OVN-Kubernetes ignores these slices.
 package services
