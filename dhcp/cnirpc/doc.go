@@ -11,5 +11,14 @@
 // the network configuration which device reaches the network once the pod's interface is gone (uplink.go).
 //
 // Unlike the stock daemon, it takes a provided option 50 only as the preferred address, and ignores provided options 52, 53
-// and 54. If an ADD is repeated with a new interface, it releases the old lease and acquires another.
+// and 54. If an ADD is repeated with a new interface, it releases the old lease and acquires another. These things differ too:
+//
+//   - To request only the stock daemon's options, set ipam.request to
+//     [{"skipDefault": true}, {"option": "subnet-mask"}, {"option": "routers"}].
+//   - If option 121 has no default route, the result has no gateway, and the plugin sbr adds no default route.
+//   - If the plugin tuning changes the MAC address, the lease is renewed with the new one, and may get another IP address.
+//   - It releases leases in a way that servers accept.
+//
+// Behind OVN-Kubernetes (at c192e876), expect a VM on a DPU's host to get no lease, because the MAC address of a virtual
+// function that is passed through there is not set.
 package cnirpc

@@ -14,7 +14,8 @@ import (
 
 // appliedConfigs is the directory on the host in which the SR-IOV Network Operator has a file for each physical
 // function that it manages, named by the PCI address. That holds in its systemd mode and for externally managed
-// functions too.
+// functions too. After the operator is uninstalled, an administrator must delete the directory, or the functions still
+// count as managed.
 const appliedConfigs = "etc/sriov-operator/pci"
 
 // Operator says whether the SR-IOV Network Operator manages a physical function, as far as the node can tell. The zero

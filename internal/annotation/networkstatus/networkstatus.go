@@ -7,7 +7,8 @@
 // Multus writes the annotation once, after the ADDs of all networks. Its dynamic networks controller rewrites the whole
 // list at each hot-plug, from a copy that can be stale. Both take the list's elements for the interfaces that exist,
 // and so does KubeVirt, which also reads their MAC addresses and devices. So this package never adds or removes an
-// element, and changes only the field ips.
+// element, and changes only the field ips. That field lists no virtual IPs, and the status of a
+// VirtualMachineInstance is not updated.
 package networkstatus
 
 import (
