@@ -95,7 +95,7 @@ spec:
           capabilities: {drop: [ALL], add: [NET_ADMIN, NET_BROADCAST, NET_RAW, SYS_ADMIN]}
           seccompProfile: {type: RuntimeDefault}
         volumeMounts:
-        # docs/installation/kubernetes.md#the-node-daemon says what each directory is for. None of them contains the container runtime's socket.
+        # deploy/README.md says what each directory is for. None of them contains the container runtime's socket.
         - {name: run-cni, mountPath: /run/cni, readOnly: true}
         - {name: var-run-netns, mountPath: /var/run/netns, mountPropagation: HostToContainer}
         - {name: var-run-openvswitch, mountPath: /var/run/openvswitch, readOnly: true}
