@@ -94,7 +94,7 @@ func TestAddressOfHostOnFabricIsClaimedOnlyWhenFree(t *testing.T) {
 	})
 }
 
-// TestPromisedFrameRateOnStandby checks docs/getting-started/network-team.md: "a node stays below 20 frames of each kind per second".
+// TestPromisedFrameRateOnStandby checks docs/getting-started/network-team.md: a node normally stays below 20 frames of each kind per second.
 func TestPromisedFrameRateOnStandby(t *testing.T) {
 	const guests, limit = 40, 20
 	simulate(t, 1, simnet.Noise{}, func(s *simulation) {

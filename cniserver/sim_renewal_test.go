@@ -15,8 +15,8 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// TestPromisedRenewal checks docs/concepts/leases.md: "If a guest has used its address and hasn't renewed by the rebinding
-// time (T2), the node renews". TestKeeperRenews and TestKeeperRebinds in package dhcp check T1 and T2 for pods.
+// TestPromisedRenewal checks docs/concepts/leases.md: if a running VM hasn't renewed its lease by the rebinding
+// time (T2), the node does so instead. TestKeeperRenews and TestKeeperRebinds in package dhcp check T1 and T2 for pods.
 func TestPromisedRenewal(t *testing.T) {
 	const (
 		leaseTime = 4 * time.Minute

@@ -129,7 +129,7 @@ func (n ourNetwork) detach(w *world, s *podSandbox, ifname string) {
 // waitForPort doesn't wait, because the port has to work after the ADD.
 func (ourNetwork) waitForPort(*world, *podSandbox, string) {}
 
-// waitForRemoval allows for a difference in docs/reference/limits.md: OVN answers ARP for a port until its flows are gone.
+// waitForRemoval allows for a difference from a bridge: OVN answers ARP for a port until its flows are gone.
 func (ourNetwork) waitForRemoval(w *world, s *podSandbox) {
 	node := w.nodeOf(s.pod)
 	poll.Eventually(w.t, poll.True("the removal of the ports of pod "+s.pod.Name, func() bool {

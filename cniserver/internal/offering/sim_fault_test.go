@@ -10,7 +10,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/noderesource"
 )
 
-// These deadlines are from docs/guides/scheduling.md.
+// These deadlines are from this package's README.md.
 const toWithholdUnready, toOfferWhenReady = 40 * time.Second, 30 * time.Second
 
 func TestNodeThatCannotAttachPodsWithholds(t *testing.T) {
