@@ -18,7 +18,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// promisedVerdict is from docs/reference/diagnostics.md: "`status -o wide` shows the result within a minute of a change".
+// promisedVerdict is from docs/reference/diagnostics.md: `status -o wide` shows a failed gateway or VLAN within a minute.
 const promisedVerdict = time.Minute
 
 // switchFault is a fault of the node's switch port that cuts all workloads off.
