@@ -135,11 +135,11 @@ func (s *Server) resultOfRepeatedAdd(ctx context.Context, a state.Attachment, co
 	lease, ok := s.leases.Get(a)
 	callNotesOf(ctx).setAttachment(a, lease)
 	if !ok {
-		// Remedy: Check the DHCP server, because the pod has lost its lease.
+		// Remedy: Check the DHCP server.
 		return nil, cnierr.WithCode(types.ErrTryAgainLater, fmt.Errorf("pod %s/%s has no lease on network %s at this moment", a.Namespace, a.Pod, a.Network))
 	}
 	if a.LacksIPv6() {
-		// Remedy: Check the IPv6 router or the DHCPv6 server, because the pod's IPv6 addresses have expired.
+		// Remedy: Check the IPv6 router or the DHCPv6 server.
 		return nil, cnierr.WithCode(types.ErrTryAgainLater, fmt.Errorf("pod %s/%s has no IPv6 address on network %s at this moment", a.Namespace, a.Pod, a.Network))
 	}
 	routes, err := podif.RoutesInPod(a, lease)

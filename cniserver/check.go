@@ -76,7 +76,7 @@ func (s *Server) checkForTrace(ctx context.Context, a state.Attachment) *evidenc
 func (s *Server) liveAttachment(c cniCall) (state.Attachment, error) {
 	a, ok := s.attachments.Get(c.key())
 	if !ok || a.State != state.Live {
-		// Remedy: If the pod is still running, recreate it, because the node daemon has no record of the pod's interface.
+		// Remedy: If the pod is still running, recreate it.
 		return a, cnierr.WithCode(types.ErrUnknownContainer, fmt.Errorf("container %q has no interface %q of this plugin", c.containerID, c.ifname))
 	}
 	return a, nil

@@ -55,8 +55,7 @@ func (e *conflictError) Error() string {
 	if !e.server.IsValid() {
 		return fmt.Sprintf("another pod has the address: %q", e.problem)
 	}
-	// Remedy: Look for a DHCP reservation of the contested address, a second DHCP server, or a DHCP server that has lost its
-	// lease database.
+	// Remedy: Look for a wrong DHCP reservation, a second DHCP server, or a server that has lost its leases.
 	return fmt.Sprintf("DHCP server %s has leased an address that another pod has: %q", e.server, e.problem)
 }
 

@@ -102,8 +102,7 @@ func (h *declineHistory) explain(a *state.Add, err error) error {
 	return err
 }
 
-// Remedy: Another host uses the address that the DHCP server offered. Stop that host, or reserve another address for the pod.
-// Then delete the declined lease on the DHCP server.
+// Remedy: Stop the other host that uses the offered address, and delete the declined lease on the DHCP server.
 var errNoLeaseAfterDecline = errors.New("no lease was granted since the node declined the last one")
 
 // leaseProblems returns the problems with an attachment's leases, and the conflict that has left a VM without one.

@@ -155,8 +155,7 @@ func withCause(err error, all dependency.States) error {
 	// Error: the node daemon has no working ovs-vswitchd
 	// Error: the node daemon can't use the database of Open vSwitch
 	// Error: the node daemon has no usable chassis
-	// Remedy: Repair Open vSwitch or ovn-controller on the pod's node. `kubectl ovn-dhcp health` shows which service has
-	// failed.
+	// Remedy: Repair Open vSwitch or ovn-controller on the pod's node.
 	err = fmt.Errorf("the node daemon %s: %s; %w", causes[0].Name.Problem(), causes[0].LastError, err)
 	return cnierr.WithReason(assess.ReasonOfDependency(causes[0].Name), err)
 }

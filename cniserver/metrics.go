@@ -33,7 +33,7 @@ func newServerMetrics() serverMetrics {
 	return serverMetrics{
 		calls: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name: "ovn_dhcp_ipam_node_cni_duration_seconds", Buckets: durations,
-			Help: "Time of CNI calls, by command and CNI error code; code 0 is success.",
+			Help: "Duration of CNI calls; code 0 is success.",
 		}, []string{"command", "code"}),
 		steps: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name: "ovn_dhcp_ipam_node_step_duration_seconds", Buckets: durations,
@@ -57,7 +57,7 @@ func (s *Server) registerMetrics(with prometheus.Registerer) error {
 					one(a.State)
 				})
 			}),
-		metrics.NewCensus("ovn_dhcp_ipam_node_leases", "Leases of the node's pods and guests, by physical network and state: bound, open or lost.",
+		metrics.NewCensus("ovn_dhcp_ipam_node_leases", "Leases of the node's pods and VMs, by state: bound, open or lost.",
 			[]string{"physical_network", "state"}, func(one func(...string)) {
 				s.attachments.Survey(func(a state.Attachment) {
 					if a.State == state.Live {
@@ -73,7 +73,7 @@ func (s *Server) registerMetrics(with prometheus.Registerer) error {
 					}
 				})
 			}),
-		metrics.NewCensus("ovn_dhcp_ipam_node_unfiltered_attachments", "Pod interfaces that lack some of the node's nftables rules, by physical network.",
+		metrics.NewCensus("ovn_dhcp_ipam_node_unfiltered_attachments", "Pod interfaces that lack some of the node's nftables rules.",
 			[]string{"physical_network"}, func(one func(...string)) {
 				s.attachments.Survey(func(a state.Attachment) {
 					if s.filters.Failure(a.Key()) != nil {
@@ -83,7 +83,7 @@ func (s *Server) registerMetrics(with prometheus.Registerer) error {
 			}),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "ovn_dhcp_ipam_node_waiting_adds",
-			Help: "CNI ADD calls that are queued behind other starting pods on the node.",
+			Help: "Pod interfaces that wait to be created behind other starting pods on the node.",
 		}, func() float64 { return float64(s.adds.waitingCount()) }))
 }
 

@@ -48,8 +48,7 @@ func (p *addPreparer) completeNADName(ctx context.Context, pod *corev1.Pod, c cn
 	// If the element has an interface already, one of the two is for a default network with the same configuration.
 	case len(found) == 0 || isShifted && p.attachments.FreeNADKey(c.containerID, c.ifname, found[0].NADKey) != found[0].NADKey:
 		// Error: annotation … selects no NetworkAttachmentDefinition with the network … for interface …
-		// Remedy: If pods get the network by default, as with Multus' `defaultNetworks`, set `netAttachDefName` in the
-		// network's configuration. Otherwise add the NAD to the pod's annotation.
+		// Remedy: Add the NAD to the pod's annotation. For a network that Multus attaches by default, set `netAttachDefName` in its configuration.
 		return invalidRequest(pod, fmt.Errorf("annotation %s selects no NetworkAttachmentDefinition with the network %s for interface %q: select one there, or set netAttachDefName in the configuration",
 			podnet.SelectionAnnotation, config.Conf.Name, c.ifname))
 	}
@@ -105,7 +104,7 @@ func (p *addPreparer) checkNADName(ctx context.Context, pod *corev1.Pod, ifname 
 		case nad != conf.NADName && stored.NADName == conf.NADName:
 			return selection.WrongNADName(conf.NADName, nad), nil
 		case nad == conf.NADName && stored.Name != conf.Name:
-			// Remedy: Correct `netAttachDefName` in the configuration that Multus or the runtime attaches by default.
+			// Remedy: Correct `netAttachDefName` in the network's configuration.
 			return fmt.Errorf("netAttachDefName: Invalid value: %q: that NetworkAttachmentDefinition has the network %s, but this configuration has %s",
 				nad, stored.Name, conf.Name), nil
 		}

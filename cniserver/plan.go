@@ -235,7 +235,7 @@ func checkDevice(device *vfio.Device, guest bool) error {
 		return errors.New("it is not a virtual function")
 	case device.Driver == vfio.DriverVFIO && !guest:
 		// Error: deviceID: Invalid value: …: it is bound to vfio-pci, which is for virtual machines only
-		// Remedy: Request a virtual function that has a NIC driver, because only VMs can use `vfio-pci`.
+		// Remedy: Request a virtual function that has a NIC driver.
 		return fmt.Errorf("it is bound to %s, which is for virtual machines only, and this pod has none", vfio.DriverVFIO)
 	case device.Driver == vfio.DriverVFIO:
 		return nil

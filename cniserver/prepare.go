@@ -184,8 +184,8 @@ func invalidRequest(pod *corev1.Pod, err error) error {
 func (p *addPreparer) reservePort(ctx context.Context, a state.Attachment) error {
 	warning, err := p.ports.Reserve(ctx, a)
 	if err != nil {
-		// Remedy: If the node has reached its [port limit](limits.md#ports-per-node), run the pod on another node. Otherwise
-		// check Open vSwitch and ovn-controller on the node.
+		// Remedy: If the node has reached its [port limit](limits.md#ports-per-node), run the pod on another node. Otherwise check Open vSwitch and
+		// ovn-controller.
 		return cnierr.WithCode(types.ErrTryAgainLater, fmt.Errorf("reserve a port on network %s: %w", a.Network, err))
 	}
 	if warning != "" {
@@ -230,7 +230,7 @@ func (p *addPreparer) findPod(ctx context.Context, c cniCall) (*corev1.Pod, erro
 	pod, err := p.pods.GetPod(ctx, name.Namespace, name.Name)
 	switch {
 	case apierrors.IsNotFound(err):
-		// Remedy: A deleted pod needs no action. If the daemons read their objects from files (`--objects`), check the pod's file.
+		// Remedy: Unless the pod was deleted, check its file in the daemons' `--objects` directory.
 		return nil, cnierr.WithCode(types.ErrUnknownContainer, fmt.Errorf("CNI_ARGS: pod %s does not exist: %w", name, err))
 	case err != nil:
 		return nil, fmt.Errorf("read pod %s: %w", name, err)
@@ -257,7 +257,7 @@ func openPodNetns(c cniCall) (*podif.Netns, error) {
 		return nil, cnierr.WithCode(types.ErrInvalidNetNS, fmt.Errorf("CNI_NETNS %q: %w%s", c.netns, err, netnsMountAdvice(c.netns)))
 	}
 	if own, err := netns.IsHost(); own || err != nil {
-		// Remedy: Remove `hostNetwork` from the pod, because a pod in the node's network can't join a DHCP network.
+		// Remedy: Remove `hostNetwork` from the pod.
 		err = cnierr.WithCode(types.ErrInvalidNetNS, errors.Join(fmt.Errorf("CNI_NETNS %q: it is the node's own network namespace, or can't be compared with it", c.netns), err))
 		return nil, errors.Join(err, netns.Close())
 	}
@@ -282,7 +282,6 @@ func netnsMountAdvice(netns string) string {
 		return ""
 	}
 	// Error: the node daemon can't see the directory …
-	// Remedy: Set the chart value [`paths.netns`](chart-values.md) to the directory in the message. With kustomize, mount that
-	// directory in the node daemon's container.
+	// Remedy: Set the chart value [`paths.netns`](chart-values.md) to the directory in the message, or mount that directory in the node daemon's container.
 	return fmt.Sprintf("; the node daemon can't see the directory %s: mount it, with paths.netns in the chart", dir)
 }

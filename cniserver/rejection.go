@@ -178,8 +178,7 @@ func portRejectionError(rejection *podapi.Rejection) error {
 		// Remedy: Use `fromArg` in the NAD's `ipam.provide` to give each pod its own identifier.
 		return cnierr.WithCode(code, fmt.Errorf("the pod needs a DHCP client identifier of its own; %w: %q", diag.ErrReportedOnPod, rejection.Text))
 	}
-	// Remedy: Change or remove `mac` in the pod's annotation `k8s.v1.cni.cncf.io/networks`, or `macAddress` in the VM. To share
-	// a MAC address for VRRP, [request a virtual MAC address](../guides/appliances.md#share-a-virtual-mac-address).
+	// Remedy: Change or remove `mac` in the pod's annotation `k8s.v1.cni.cncf.io/networks`, or `macAddress` in the VM.
 	return cnierr.WithCode(code, fmt.Errorf("the pod needs a MAC address of its own; %w: %q", diag.ErrReportedOnPod, rejection.Text))
 }
 

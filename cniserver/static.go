@@ -40,8 +40,7 @@ func asksForStations(request *podnet.Static) bool {
 func checkStatic(a *state.Add) error {
 	if a.StaticOnly && a.LeasesIPv4() {
 		// Error: network … has no DHCP server (ipam.ipv4 is static), so the pod needs a static IPv4 address
-		// Remedy: Give the pod a [static address](../guides/static-addresses.md#ask-for-an-address). If the network does have a
-		// DHCP server, remove `ipam.ipv4` from the NAD.
+		// Remedy: Give the pod a [static address](../guides/static-addresses.md#ask-for-an-address).
 		return fmt.Errorf("network %s has no DHCP server (ipam.ipv4 is static), so the pod needs a static IPv4 address: request one for %s in the annotation %s", a.Network, a.NADKey, selection.StaticAnnotation)
 	}
 	all := a.Static.All()

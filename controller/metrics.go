@@ -42,19 +42,19 @@ func newLoopMetrics() loopMetrics {
 		}),
 		claims: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "ovn_dhcp_ipam_controller_adoption_claims_total",
-			Help: "Requests of VMs to keep (adopt) an address that is configured in their guest, by result: granted or rejected.",
+			Help: "Requests to reserve a guest's static address for its VM, by result: granted or rejected.",
 		}, []string{"result"}),
 		reported: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "ovn_dhcp_ipam_controller_problems_total",
-			Help: "Problems reported on objects, counted when they begin or change, by the object's kind and the reason.",
+			Help: "Problems of Kubernetes objects, counted when they begin or change.",
 		}, []string{"kind", "reason"}),
 		nodeAttachments: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "ovn_dhcp_ipam_controller_node_attachments",
-			Help: "Pod interfaces on DHCP networks on each node of the OVN zone, without those of terminating pods.",
+			Help: "Pod interfaces on DHCP networks on each node, without those of terminating pods.",
 		}, []string{bynetwork.NodeLabel}),
 		problems: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "ovn_dhcp_ipam_controller_problems",
-			Help: "Objects that have a problem now, by their kind and the reason.",
+			Help: "Kubernetes objects that have a problem now.",
 		}, []string{"kind", "reason"}),
 	}
 }
@@ -99,7 +99,7 @@ func (l *loop) zoneMetric() prometheus.Collector {
 func (l *loop) unpublishedLeasesMetric() prometheus.Collector {
 	return prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "ovn_dhcp_ipam_controller_unpublished_leases",
-		Help: "DHCP leases of VMs whose latest change the controller has not yet saved in the Kubernetes API for other OVN zones.",
+		Help: "Changed DHCP leases of VMs that the controller has not yet saved in the Kubernetes API.",
 	}, func() float64 {
 		if l.publishing.store == nil {
 			return 0

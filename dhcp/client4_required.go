@@ -25,8 +25,7 @@ type OtherAddressError struct {
 
 // Error names both addresses and the server.
 func (e *OtherAddressError) Error() string {
-	// Remedy: [Reserve the requested address](../guides/fixed-address.md) on the DHCP server, or correct the address and prefix
-	// length in the pod's `ips`.
+	// Remedy: [Reserve the requested address](../guides/fixed-address.md) on the DHCP server, or correct the pod's `ips`.
 	text := fmt.Sprintf("requested %s, but DHCP server %s offers %s", e.Required, e.Server, e.Offered)
 	if e.Conflict != "" {
 		text += " (" + e.Conflict + ")"

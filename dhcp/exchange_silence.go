@@ -42,9 +42,8 @@ func (e *SilenceError) Unwrap() error { return e.Err }
 // Error describes all fields in one line.
 func (e *SilenceError) Error() string {
 	var b strings.Builder
-	// Remedy: Look for the pod's MAC address in the DHCP server's log. If the DHCP server saw no request, check the VLAN and
-	// the node's uplink. If the server has replied, check that it honors the broadcast flag, and read in the error why the node
-	// rejected the reply.
+	// Remedy: Look for the pod's MAC address in the DHCP server's log. If no request arrived, check the VLAN. If the server replied, check that it honors
+	// the broadcast flag.
 	fmt.Fprintf(&b, "no lease on %s in %s: sent %d DISCOVER and %d REQUEST", e.Interface, e.Elapsed.Round(time.Millisecond), e.Discovers, e.Requests)
 	switch {
 	case e.NAKs > 0:

@@ -87,7 +87,7 @@ func New(cfg Config) (*Handoffs, error) {
 	}
 	h := &Handoffs{cfg: cfg, journal: journal, write: writeFile, took: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 		Name:    "ovn_dhcp_ipam_vfio_handoff_duration_seconds",
-		Help:    "Time to hand virtual functions over from vfio-pci or back to it, by result: success or error.",
+		Help:    "Time to switch an SR-IOV virtual function from or to the driver vfio-pci, by result: success or error.",
 		Buckets: prometheus.ExponentialBuckets(0.1, 2, 9),
 	}, []string{"result"})}
 	return h, metrics.Register(cfg.Metrics, h.took)

@@ -69,8 +69,7 @@ func (h *Handoffs) checkProc() error {
 	}
 	if pids != hostPIDs {
 		// Error: can't see which process has it open: …
-		// Remedy: [Enable VFIO](../guides/sr-iov.md#enabling-vfio), which gives the node daemon the host's PID namespace and
-		// the capabilities that it needs.
+		// Remedy: [Enable VFIO](../guides/sr-iov.md#enabling-vfio) in the installation.
 		return fmt.Errorf("can't see which process has it open: %s shows the processes of PID namespace %q, not the host's, %s; that needs hostPID, %s", h.cfg.Proc, pids, hostPIDs, remedy)
 	}
 	return nil

@@ -186,7 +186,7 @@ func (l *loan) run(r record, decide func(state) (step, error)) error {
 			return err
 		}
 		if next == last {
-			// Remedy: Run `dmesg` on the node to see why the virtual function's driver didn't change.
+			// Remedy: Run `dmesg` on the node.
 			return fmt.Errorf("%s: it had no effect; the kernel log may say why", next)
 		}
 		if err := l.do(next, d, r); err != nil {

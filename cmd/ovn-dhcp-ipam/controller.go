@@ -33,16 +33,16 @@ func runController(ctx context.Context, args []string) error {
 	var elect, withNetworks, sparseConditions bool
 	election := kube.Election{Name: installation.Election}
 	flags.set.StringVar(&cfg.Zone, "zone", "", "serve only the nodes of this OVN `zone`; set it if each zone has its own northbound database")
-	flags.set.BoolVar(&sparseConditions, "sparse-conditions", false, "with --zone, write a status condition to a policy or NetworkQoS only if the object selects a pod in this OVN zone or has a problem")
+	flags.set.BoolVar(&sparseConditions, "sparse-conditions", false, "with --zone, write no status condition to a healthy policy or NetworkQoS that selects no pod in this OVN zone")
 	var vmLabelPrefixes vmlabels.Prefixes
-	flags.set.Func(vmlabels.Flag, "comma-separated `prefixes` of label keys, such as security.example.com/; for these keys, selectors see the labels of a VirtualMachine in place of those of its pods; this flag can be repeated", func(list string) error {
+	flags.set.Func(vmlabels.Flag, "comma-separated `prefixes` of the label keys that policies, QoS and NetworkGrants read from a VirtualMachine instead of its pod, such as security.example.com/", func(list string) error {
 		more, err := vmlabels.Parse(list)
 		vmLabelPrefixes = append(vmLabelPrefixes, more...)
 		return err
 	})
-	flags.set.BoolVar(&withNetworks, "networks", true, "create NetworkAttachmentDefinitions from ClusterUserDefinedNetworks in the Kubernetes API; set it to false if OVN-Kubernetes' cluster manager creates them")
-	flags.set.BoolVar(&elect, "leader-elect", true, "elect a leader among the controllers; has no effect with --objects")
-	flags.set.StringVar(&election.Namespace, "leader-elect-resource-namespace", defaultNamespace, "`namespace` of the controllers' Kubernetes Lease objects, which elect the leader and store the addresses that virtual machines have adopted")
+	flags.set.BoolVar(&withNetworks, "networks", true, "create NetworkAttachmentDefinitions from ClusterUserDefinedNetworks; set it to false if OVN-Kubernetes creates them")
+	flags.set.BoolVar(&elect, "leader-elect", true, "elect a leader among the controllers")
+	flags.set.StringVar(&election.Namespace, "leader-elect-resource-namespace", defaultNamespace, "`namespace` of the controllers' Kubernetes Lease objects, which elect the leader and record the static addresses of imported virtual machines")
 	flags.set.DurationVar(&election.Duration, "leader-elect-lease-duration", 15*time.Second, "how long to wait before replacing an unresponsive leader")
 	log, err := flags.parse(args)
 	if err != nil {
@@ -142,7 +142,7 @@ func together(run ...func(context.Context) error) func(context.Context) error {
 
 func addControllerFlags(flags *common) *controller.Config {
 	cfg := &controller.Config{ACLLoggingRateLimit: controller.DefaultACLLoggingRateLimit}
-	flags.set.Var((*lineRate)(&cfg.ACLLoggingRateLimit), "acl-logging-rate-limit", "how many `lines` per second each ACL of a policy may log on each node, in namespaces with the annotation k8s.ovn.org/acl-logging")
+	flags.set.Var((*lineRate)(&cfg.ACLLoggingRateLimit), "acl-logging-rate-limit", "how many `lines` per second each ACL of a policy may log on each node")
 	flags.set.StringVar(&cfg.NB, "nb", cmp.Or(os.Getenv("OVN_NB_DB"), "unix:/var/run/ovn/ovnnb_db.sock"), "comma-separated `endpoints` of the northbound database: unix:PATH, tcp:HOST:PORT or ssl:HOST:PORT; add cid:UUID to accept only servers of that cluster; $OVN_NB_DB sets the default")
 	flags.set.StringVar(&cfg.SB, "sb", os.Getenv("OVN_SB_DB"), "`endpoints` of the southbound database, in the same format as --nb; if empty, the controller doesn't learn addresses from ARP or check port bindings; $OVN_SB_DB sets the default")
 	flags.set.StringVar(&cfg.Socket, "socket", cli.ControllerSocket, "Unix `socket` for queries from \"ovn-dhcp-ipam trace\"; start it with @ for an abstract socket, or leave empty to disable")

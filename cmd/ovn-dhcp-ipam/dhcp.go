@@ -13,7 +13,7 @@ import (
 )
 
 // probeUsage is the help of the flag --probe.
-const probeUsage = "check each newly leased address with ARP, and decline it if another host uses it; this adds half a second to a pod's start"
+const probeUsage = "check a pod's new address with ARP, and decline it if another host uses it; the check adds half a second to the pod's start"
 
 // runDHCP runs the daemon for the CNI plugin dhcp.
 func runDHCP(ctx context.Context, args []string) error {

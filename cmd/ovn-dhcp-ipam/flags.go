@@ -93,7 +93,7 @@ func (c *common) addSource(kubernetes bool) {
 }
 
 func (c *common) addAnnotationKey() {
-	c.set.StringVar((*string)(&c.annotationKey), "annotation-key", "", "`key` of the pod annotation that stores the addresses: k8s.ovn.org/pod-networks or ovn-dhcp-ipam/pod-networks; use the same value for node daemons and controllers (default: ovn-dhcp-ipam/pod-networks in new installations beside OVN-Kubernetes, otherwise k8s.ovn.org/pod-networks)")
+	c.set.StringVar((*string)(&c.annotationKey), "annotation-key", "", "`key` of the pod annotation that stores the addresses: k8s.ovn.org/pod-networks or ovn-dhcp-ipam/pod-networks; use the same value for all daemons (default: chosen at the controller's first start)")
 }
 
 func (c *common) addPluginType() {

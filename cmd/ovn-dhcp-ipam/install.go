@@ -22,7 +22,7 @@ func runInstall(ctx context.Context, args []string) error {
 	flags.addPluginType()
 	flags.addInstallation()
 	var folder, node string
-	flags.set.StringVar(&node, "node-name", os.Getenv("NODE_NAME"), "`name` of this node in Kubernetes; if it is set, the check of --form looks for OVN-Kubernetes only on this node; $NODE_NAME sets the default")
+	flags.set.StringVar(&node, "node-name", os.Getenv("NODE_NAME"), "`name` of this node in Kubernetes, for the check of --form; $NODE_NAME sets the default")
 	flags.set.StringVar(&folder, "cni-bin-dir", "/opt/cni/bin", "`directory` of the container runtime's CNI plugins")
 	log, err := flags.parse(args)
 	if err != nil {

@@ -27,10 +27,10 @@ func runNode(ctx context.Context, args []string) error {
 	flags := newFlags("node", "Run the node daemon, which handles the CNI plugin's calls on this node.")
 	flags.addSource(true)
 	cfg, metrics := addNodeFlags(flags), flags.addMetrics()
-	flags.set.StringVar(&metrics.secure, "metrics-secure-bind-address", "", "also serve metrics over HTTPS on `HOST:PORT`, to clients whose Kubernetes token is authorized to get /metrics; leave empty to disable")
-	flags.set.StringVar(&metrics.certDir, "metrics-cert-dir", "", "`directory` with tls.crt and tls.key for --metrics-secure-bind-address, which are read for each connection (default: use a self-signed certificate)")
-	scheduling := flags.set.Bool("scheduling", true, "tell the scheduler which networks this node can reach, as the extended resources that NADs name; set it to false if the daemon lacks the rights for that")
-	dhcpSocket := flags.set.String("dhcp-socket", cnirpc.DefaultSocket, "Unix `socket` of the CNI dhcp plugin's daemon; unless --dhcp is internal, the node daemon is ready only while that daemon listens; leave empty to skip the check")
+	flags.set.StringVar(&metrics.secure, "metrics-secure-bind-address", "", "also serve metrics over HTTPS on `HOST:PORT`, to clients whose Kubernetes token may get /metrics")
+	flags.set.StringVar(&metrics.certDir, "metrics-cert-dir", "", "`directory` with tls.crt and tls.key for --metrics-secure-bind-address (default: a self-signed certificate)")
+	scheduling := flags.set.Bool("scheduling", true, "tell the scheduler which networks this node can reach, as extended resources")
+	dhcpSocket := flags.set.String("dhcp-socket", cnirpc.DefaultSocket, "Unix `socket` of the CNI dhcp plugin's daemon, which the readiness check tests if --dhcp is not internal; leave empty to skip the test")
 	log, err := flags.parse(args)
 	if err != nil {
 		return err
@@ -58,13 +58,13 @@ func runNode(ctx context.Context, args []string) error {
 func addNodeFlags(flags *common) *cniserver.Config {
 	cfg := &cniserver.Config{}
 	flags.set.StringVar(&cfg.Socket, "cni-socket", "", "Unix `socket` to listen on (default: the socket that the plugin of --plugin-type connects to)")
-	flags.set.StringVar(&cfg.StateDir, "state-dir", "/var/lib/ovn-dhcp-ipam", "`directory` in which the node daemon stores its leases and its records of interfaces and virtual functions")
+	flags.set.StringVar(&cfg.StateDir, "state-dir", "/var/lib/ovn-dhcp-ipam", "`directory` in which the node daemon stores its leases and other state")
 	flags.set.StringVar(&cfg.NodeName, "node-name", "", "`name` of this node in Kubernetes (default: the hostname)")
 	flags.set.StringVar(&cfg.ClusterID, "cluster-id", "", "cluster `ID` used to derive MAC addresses (default: the UID of the kube-system namespace, or the machine ID with --objects)")
 	flags.set.StringVar(&cfg.OVSDB, "ovs-db", "unix:/var/run/openvswitch/db.sock", "`endpoint` of the Open_vSwitch database")
 	flags.set.IntVar(&cfg.MaxPorts, "max-ports", 0, "maximum `number` of ports on one VLAN of this node, or -1 for no limit (default: the limit for the node's OVN version)")
-	flags.set.StringVar(&cfg.OVNRunDir, "ovn-run-dir", "", "`directory` of ovn-controller's control socket, used to read OVN's version (default: the directory of --ovs-db, then ovn and ovn-ic next to it)")
-	flags.set.DurationVar(&cfg.AddTimeout, "add-timeout", 45*time.Second, "how long the node may take to attach a pod to a network, plus up to 3 minutes of waiting for --max-frame-rate; must be longer than --install-timeout")
+	flags.set.StringVar(&cfg.OVNRunDir, "ovn-run-dir", "", "`directory` of ovn-controller's control socket (default: search the directory of --ovs-db, and ovn and ovn-ic next to it)")
+	flags.set.DurationVar(&cfg.AddTimeout, "add-timeout", 45*time.Second, "how long the node may take to attach a pod to a network, not counting waits for --max-frame-rate; must be longer than --install-timeout")
 	flags.set.DurationVar(&cfg.InstallTimeout, "install-timeout", 20*time.Second, "how long a starting pod waits for OVN to set up the pod's port")
 	flags.set.Func("dhcp", "DHCP `client` for pods: internal (the default), external (the CNI dhcp plugin with its daemon), or the path of such a plugin", func(value string) error {
 		switch {
@@ -81,8 +81,8 @@ func addNodeFlags(flags *common) *cniserver.Config {
 	})
 	flags.addMaxFrameRate(&cfg.MaxFrameRate)
 	flags.set.BoolVar(&cfg.Probe, "probe", false, probeUsage+"; applies to pods, not to virtual machines")
-	flags.set.BoolVar(&cfg.NoSiteProbes, "no-site-probes", false, "send probes to the physical network only for trace; the node then doesn't report an unreachable network, or check its connection before a virtual machine migrates to it")
-	flags.set.BoolVar(&cfg.UpdateNetworkStatus, "update-network-status", false, "keep the addresses in Multus' network-status annotation current; the admission policy must allow it, so use the chart value updateNetworkStatus or the kustomize component network-status")
+	flags.set.BoolVar(&cfg.NoSiteProbes, "no-site-probes", false, "send no periodic probes to the physical network, so the node doesn't notice an unreachable network, even when a virtual machine migrates to it")
+	flags.set.BoolVar(&cfg.UpdateNetworkStatus, "update-network-status", false, "keep the addresses in Multus' network-status annotation current; turn this on with the chart value updateNetworkStatus or the kustomize component network-status, which also grant the permission")
 	flags.set.Func("trunk-namespaces", "comma-separated `namespaces` whose NADs any virtual machine may use as VLANs of a trunk; use Multus' globalNamespaces, or * if its namespace isolation is off (default: only the virtual machine's own namespace)", func(value string) (err error) {
 		cfg.TrunkNamespaces, err = trunk.ParseSharedNamespaces(value)
 		return err
@@ -96,8 +96,8 @@ func addNodeFlags(flags *common) *cniserver.Config {
 		cfg.Representors[pci] = ifname
 		return nil
 	})
-	flags.set.String("pod-resources", podresources.DefaultSocket, "Unix `socket` of the kubelet's PodResources API, used to verify that a device belongs to the pod; without this socket, the daemon trusts the network configuration")
-	flags.set.StringVar(&cfg.PluginDir, "cni-bin-dir", "/opt/cni/bin", "`directory` of the container runtime's CNI plugins, where \"ovn-dhcp-ipam trace\" looks for the plugin")
+	flags.set.String("pod-resources", podresources.DefaultSocket, "Unix `socket` of the kubelet's PodResources API, used to verify that an SR-IOV device belongs to the pod; leave empty to skip the check")
+	flags.set.StringVar(&cfg.PluginDir, "cni-bin-dir", "/opt/cni/bin", "`directory` of the container runtime's CNI plugins, which trace checks")
 	flags.set.StringVar(&cfg.Sysfs, "sysfs", "/sys", "`directory` where the node's sysfs is mounted")
 	flags.set.StringVar(&cfg.Proc, "proc", "/proc", "`directory` where a procfs with all of the node's processes is mounted; required for virtual functions bound to vfio-pci")
 	flags.set.BoolVar(&cfg.AllowBorrowingManagedVFs, "allow-borrowing-managed-vfs", false, "honor ipam.borrowVF: always even for virtual functions that the SR-IOV Network Operator manages; anyone who can write a NAD can then cause the operator to drain the node")

@@ -36,12 +36,11 @@ func TestReference(t *testing.T) {
 
 const metricsIntroduction = `# Metrics
 
-The daemons serve these metrics on ~/metrics~. [Set up Prometheus](../operations/prometheus.md) explains how to collect them, and [Alerts](../operations/monitoring.md) says
-what to do about each alert. The metrics ~go_…~, ~process_…~ and ~rest_client_requests_total~ are the standard ones of Go and
-the Kubernetes client.
+The daemons serve these metrics on ~/metrics~, besides the standard ones of Go and the Kubernetes client.
+[Set up Prometheus](../operations/prometheus.md) to collect the metrics.
 
 The label ~physical_network~ is a name from the nodes' ~ovn-bridge-mappings~, or ~topology:layer2~ for all layer2 networks.
-Tenants can influence label values only in the metrics with the label ~segment~, whose [number of series is limited](../operations/monitoring.md#findings).
+The label ~segment~ names a VLAN or a layer2 network, and its [number of values is limited](../operations/monitoring.md#findings).
 
 | Metric | Labels | Description |
 | --- | --- | --- |
@@ -62,7 +61,7 @@ const daemonsIntroduction = `# Daemons and their flags
 The program ~ovn-dhcp-ipam~ runs each daemon on this page as ~ovn-dhcp-ipam COMMAND~. The [commands of the kubectl plugin](plugin-commands.md) have their own page.
 
 To pass a flag to a daemon in a cluster, add the flag to the [chart value](chart-values.md) ~node.args~, ~controller.args~ or ~services.args~.
-The [shared flags](#shared-flags) at the end of this page apply to several daemons. You can write a flag with one dash or two.
+The [shared flags](#shared-flags) apply to several daemons.
 `
 
 const pluginIntroduction = `# Commands of the kubectl plugin
@@ -86,8 +85,8 @@ func pluginPage(t *testing.T) string {
 	for _, path := range paths {
 		owners.add(strings.Join(path, " "), readHelp(t, path...).flags)
 	}
-	// A reader finds a flag more easily beside its command, so only those that most commands have are listed once.
-	maps.DeleteFunc(owners, func(_ flagHelp, commands []string) bool { return len(commands) <= len(paths)/3 })
+	// A reader finds a flag more easily beside its command, so only those that many commands have are listed once.
+	maps.DeleteFunc(owners, func(_ flagHelp, commands []string) bool { return len(commands) <= len(paths)/4 })
 	var page strings.Builder
 	page.WriteString(withBackticks(pluginIntroduction))
 	for _, path := range paths {

@@ -8,18 +8,17 @@ import "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 var checkFindings = []Row{{
 	Reason: podevent.InterfaceBroken, Subject: Workload, Impact: Outage,
 	Place: PlaceInterface, Rechecked: ByNode, Traits: CutsOff, breaks: theInterface,
-	Meaning: "The pod's interface or its Open vSwitch port is down, missing or modified, or is not connected to OVN or to the VM's guest.",
-	Remedy:  "Undo the change to the interface or its port, or recreate the pod. `trace` shows what has changed on the interface.",
+	Meaning: "The pod's interface or its Open vSwitch port is down, missing or modified.",
+	Remedy:  "Undo the change that `trace` shows, or recreate the pod.",
 }, {
 	Reason: podevent.RenewalNotSent, Subject: Workload, Impact: AtRisk,
 	Place: PlaceLease, Rechecked: ByNode, breaks: theWay, followsFrom: theInterface,
-	Meaning: "The node can't send the request that renews a pod's lease, so the pod will lose its address. The error \"No buffer space available\" usually means that " +
-		"a packet filter in the pod drops the request.",
-	Remedy: "Fix the send error on the node or in the pod; the DHCP server is not the cause.",
+	Meaning: "The node can't send the request that renews a pod's lease, so the pod will lose its address.",
+	Remedy:  "Fix the send error on the node, or look for a packet filter in the pod; the DHCP server is not the cause.",
 }, {
 	Reason: podevent.DHCPRenewalUnanswered, Subject: Workload, Impact: AtRisk,
 	Place: PlaceLease, Traits: WhileLeased, breaks: theServer, followsFrom: onTheNode | theWay,
-	Meaning: "The DHCP server [doesn't answer requests to renew a lease](diagnostics.md#leases). The pod or VM still has its address.",
+	Meaning: "The DHCP server [doesn't answer requests to renew a lease](diagnostics.md#leases) that is still valid.",
 	Remedy:  "Before the lease ends, check the DHCP server and the path to it.",
 }, {
 	Reason: podevent.DHCPNoLease, Subject: Workload, Impact: Outage,
@@ -33,7 +32,7 @@ var checkFindings = []Row{{
 	Remedy:  "Check the DHCP server and the path to it.",
 }, {
 	Reason: podevent.NoGatewayNode, Subject: Network, Impact: Outage, Place: PlaceGatewayNode, Rechecked: ByController, breaks: theUplink,
-	Meaning: "Pods on a layer2 network can't reach the physical network, because none of the network's gateway nodes is ready, known to OVN and connected to the physical network.",
+	Meaning: "A layer2 network is cut off from the physical network, because none of its gateway nodes works.",
 	Remedy:  "Correct `ipam.relay.nodes`, or check those nodes, their ovn-controller and their `ovn-bridge-mappings`.",
 }, {
 	Reason: podevent.NetworkNotFound, Subject: Network, Impact: AtRisk, Place: PlaceNetwork, breaks: theUpdates,
@@ -41,36 +40,36 @@ var checkFindings = []Row{{
 	Remedy:  "Create the NAD, or correct its name in the pod's annotation `k8s.v1.cni.cncf.io/networks`.",
 }, {
 	Reason: podevent.NodeDaemonNotReady, Subject: Node, Impact: AtRisk, Place: PlaceDaemon, Rechecked: ByNode, breaks: theADD,
-	Meaning: "The node daemon on the pod's node is missing, or [can't use](../operations/monitoring.md#ovndhcpdependencyfailing) the Kubernetes API or its disk.",
+	Meaning: "The node daemon on the pod's node is missing or [not ready](../operations/monitoring.md#ovndhcpdependencyfailing).",
 	Remedy:  "Read the log and the Events of the daemon's pod. If the node has none, check the nodeSelector and tolerations of the DaemonSet.",
 }, {
 	Reason: podevent.ControllerNotReady, Subject: Node, Impact: AtRisk,
 	Place: PlaceController, Rechecked: ByController, Traits: BlocksStarts, breaks: theUpdates,
-	Meaning: "The controller that serves the pod's node is down or not ready, so changes may not reach OVN.",
+	Meaning: "The controller is down or not ready, so changes may not reach OVN.",
 	Remedy:  "Read the log and the Events of the controller's pod.",
 }, {
 	Reason: podevent.PodNotRunning, Subject: Workload, Impact: Advice, Traits: NothingAttached,
 	Meaning: "The pod that you traced doesn't exist, has ended, or isn't scheduled yet.",
-	Remedy:  "Check the pod's name and namespace. For a pending pod, `kubectl describe pod` shows what the scheduler waits for.",
+	Remedy:  "Check the pod's name and namespace. For a pending pod, run `kubectl describe pod`.",
 }, {
 	Reason: podevent.PodStarting, Subject: Workload, Impact: Advice, Traits: NothingAttached,
 	Meaning: "The pod is still starting, and has no address yet.",
 	Remedy:  "Wait for the pod to start, and run `trace` again.",
 }, {
 	Reason: podevent.TraceMisdirected, Subject: Workload, Impact: Advice, Traits: NothingAttached,
-	Meaning: "`trace` could not check the pod, because it asked the daemon of another node, or because `--network` names a NAD that doesn't exist.",
+	Meaning: "`trace` was given the socket of the wrong node, or a NAD that doesn't exist.",
 	Remedy:  "Correct `--network` or `--node-socket`, or run `trace` on the pod's node.",
 }, {
 	Reason: podevent.NoNodeForNetwork, Subject: Workload, Impact: Outage, Traits: NothingAttached,
-	Meaning: "The pod can't be scheduled, because no suitable node [offers all of the pod's networks to the scheduler](../guides/scheduling.md).",
-	Remedy:  "Repair the nodes' connection to the network, or add nodes. `trace` shows why each node doesn't offer the network.",
+	Meaning: "The pod [can't be scheduled](../guides/scheduling.md), because no suitable node reaches all of its networks.",
+	Remedy:  "Repair the nodes' connection to the network, or add nodes. `trace` shows what each node lacks.",
 }, {
 	Reason: podevent.ResourceNotRequested, Subject: Workload, Impact: Advice,
 	Meaning: "The pod doesn't request the [extended resource that its NAD names](../guides/scheduling.md), so the scheduler may choose a node without that network.",
 	Remedy:  "Add the resource to a container's `resources.limits`, or install the network resources injector. For a VM, `trace` names the fix.",
 }, {
 	Reason: podevent.AwaitsMigration, Subject: Workload, Impact: Advice,
-	Meaning: "The pod's interface waits for a VM's live migration, because the NIC was hot-plugged or the VM still runs in another pod.",
+	Meaning: "The pod's interface won't work until the VM has migrated, for example after a NIC was hot-plugged.",
 	Remedy:  "Wait for the migration. If KubeVirt starts none for a hot-plugged NIC, run `virtctl migrate`.",
 }, {
 	Reason: podevent.OpenVSwitchUnavailable, Subject: Node, Impact: AtRisk, breaks: theUpdates,
@@ -78,11 +77,11 @@ var checkFindings = []Row{{
 	Remedy:  "Check that ovsdb-server and ovs-vswitchd are running on the node, and read their logs.",
 }, {
 	Reason: podevent.OVNControllerUnavailable, Subject: Node, Impact: AtRisk, breaks: theADD | theUpdates,
-	Meaning: "No new pod can start on the node, because its ovn-controller is stopped, can't reach OVN's southbound database, or has the wrong `system-id`.",
+	Meaning: "New pods can't start on the node, because its ovn-controller is stopped, disconnected or misconfigured.",
 	Remedy:  "Check the node's ovn-controller and its log, and `ovn-remote` and `system-id` in Open vSwitch's `external_ids`.",
 }, {
 	Reason: podevent.NorthdUnavailable, Subject: Node, Impact: AtRisk, Traits: BlocksStarts, breaks: theUpdates,
-	Meaning: "New pods can't start, because ovn-northd doesn't pass changes on to OVN's southbound database.",
+	Meaning: "New pods can't start, because ovn-northd isn't working.",
 	Remedy:  "Check that ovn-northd is running, and read its log.",
 }, {
 	Reason: podevent.NorthboundUnavailable, Subject: Node, Impact: AtRisk, Traits: BlocksStarts, breaks: theUpdates,
@@ -103,7 +102,7 @@ var checkFindings = []Row{{
 }, {
 	Reason: podevent.IsolatedByPolicy, Subject: Workload, Impact: Advice,
 	Meaning: "MultiNetworkPolicies deny all of the pod's incoming or outgoing connections.",
-	Remedy:  "No action is needed if the pod should be isolated. Otherwise add a rule to a policy that selects the pod.",
+	Remedy:  "Unless the pod should be isolated, add a rule to a policy that selects it.",
 }, {
 	Reason: podevent.UndeclaredPort, Subject: Workload, Impact: Advice,
 	Meaning: "A policy's [named port](../guides/policies.md#named-ports) allows no traffic, because no destination pod declares a port of that name.",
@@ -111,23 +110,23 @@ var checkFindings = []Row{{
 }, {
 	Reason: podevent.DropsUnknown, Subject: Workload, Impact: Advice,
 	Meaning: "The node can't observe which of the pod's packets OVN drops.",
-	Remedy:  "Fix the error that the message names on the node. Meanwhile, the node daemon keeps trying to observe the drops.",
+	Remedy:  "Fix the error that the message names on the node.",
 }, {
 	Reason: podevent.NoAddressSeen, Subject: Workload, Impact: Advice, followsFrom: anyPart,
-	Meaning: "The node has not seen the pod or VM use an address, or an IPv6 address, on this interface.",
-	Remedy:  "No action is needed if the interface needs no such address. Otherwise check the guest's DHCP client, or the IPv6 router.",
+	Meaning: "The node has not seen the pod or VM use an IPv4 or IPv6 address.",
+	Remedy:  "If the interface needs an address, check the guest's DHCP client or the IPv6 router.",
 }, {
 	Reason: podevent.AddressChanging, Subject: Workload, Impact: Advice, followsFrom: anyPart,
 	Meaning: "A VM has released its address, or may be taking another address.",
-	Remedy:  "Wait a minute. If the VM then has no address, check whether its DHCP client gets an answer.",
+	Remedy:  "If the VM has no address after a minute, check its DHCP client.",
 }, {
 	Reason: podevent.ClaimUnanswered, Subject: Workload, Impact: Outage, breaks: theAddress,
-	Meaning: "The controller has not decided yet whether a VM may [keep](../guides/import-vms.md) the static address that is configured in its guest.",
-	Remedy:  "If the controller doesn't decide within seconds, read its log, and check that it may watch and create Leases in its namespace.",
+	Meaning: "A VM is waiting for the controller to [approve](../guides/import-vms.md) the static address inside its guest.",
+	Remedy:  "Read the controller's log, and check that it may watch and create Leases in its namespace.",
 }, {
 	Reason: podevent.FirstLeaseSlow, Subject: Workload, Impact: Advice, followsFrom: anyPart,
 	Meaning: "The pod waited ten seconds or more for its first lease.",
-	Remedy:  "Check whether a switch blocks the node's port for a while after the link comes up, and make that port an edge port (portfast).",
+	Remedy:  "Make the node's switch port an edge port (portfast), so that it forwards as soon as the link is up.",
 }, {
 	Reason: podevent.RestartNeeded, Subject: Workload, Impact: Outage, breaks: theAddress,
 	Meaning: "The NAD or the pod's annotations have changed in a way that doesn't apply to a running pod.",
@@ -138,12 +137,12 @@ var checkFindings = []Row{{
 	Remedy:  "Check that the nodes' switch ports have the new VLAN. If the new VLAN has another subnet, recreate the pod or restart the VM.",
 }, {
 	Reason: podevent.StationNotBound, Subject: Workload, Impact: Advice, followsFrom: anyPart,
-	Meaning: "A [DHCP client behind a VM's NIC](../guides/appliances.md#bridge-further-stations) is not admitted to the network, or has no address.",
-	Remedy:  "Fix the cause that `trace` names. DHCP clients behind a VM need a NIC without SR-IOV, on a network without `learn: off`.",
+	Meaning: "A [DHCP client behind a VM's NIC](../guides/appliances.md#bridge-further-stations), such as a nested VM, has no access to the network.",
+	Remedy:  "Fix the cause that `trace` names.",
 }, {
 	Reason: podevent.AuditPending, Subject: Workload, Impact: Advice,
 	Meaning: "A NetworkGrant puts the pod in [audit mode](../guides/audit-mode.md), but the node still enforces port security.",
-	Remedy:  "If audit mode doesn't begin, read the node daemon's log. Audit mode needs the node's nftables rules, and doesn't work with SR-IOV.",
+	Remedy:  "If audit mode doesn't begin, read the node daemon's log. Audit mode needs nftables, and doesn't work with SR-IOV.",
 }, {
 	Reason: podevent.AuditNotReady, Subject: Workload, Impact: Advice,
 	Meaning: "A pod or VM in audit mode has sent frames that port security would drop.",
@@ -151,7 +150,7 @@ var checkFindings = []Row{{
 }, {
 	Reason: podevent.NoSubnetRoute, Subject: Workload, Impact: Advice,
 	Meaning: "The pod has no route to its own IPv4 subnet.",
-	Remedy:  "Unless you removed the route on purpose, add it to the pod's interface again, or recreate the pod.",
+	Remedy:  "Add the route to the pod's interface again, or recreate the pod.",
 }, {
 	Reason: podevent.CNICheckFails, Subject: Workload, Impact: AtRisk, followsFrom: anyPart,
 	Meaning: "The pod's interface, routes or Open vSwitch port have changed since the pod started.",
@@ -170,7 +169,7 @@ var checkFindings = []Row{{
 	Remedy:  "Make the DHCP server's scope and reservations agree with the NAD's `subnets` and gateway.",
 }, {
 	Reason: podevent.NextHopSilent, Subject: Network, Impact: AtRisk, breaks: theWay, followsFrom: onTheNode,
-	Meaning: "A host outside the cluster doesn't answer ARP: a layer2 network's `nextHop` or DHCP server, or the gateway that `trace network` has checked.",
+	Meaning: "A gateway, or the `nextHop` or DHCP server of a layer2 network, doesn't answer ARP.",
 	Remedy:  "Check that the silent host is up, that its address is right, and that the nodes' switch ports have the VLAN.",
 }, {
 	Reason: podevent.ZoneUnreachable, Subject: Network, Impact: Outage, breaks: theUplink,
@@ -187,13 +186,13 @@ var checkFindings = []Row{{
 }, {
 	Reason: podevent.PacketUnanswered, Subject: Workload, Impact: Advice, followsFrom: anyPart,
 	Meaning: "A test packet of `trace --packet` leaves the pod, but gets no reply.",
-	Remedy:  "Check the host to which the test packet was sent, and the switches on the way.",
+	Remedy:  "Check the packet's destination, and the switches on the way.",
 }, {
 	Reason: podevent.CheckWarned, Subject: Workload, Impact: Advice, followsFrom: anyPart,
-	Meaning: "A check of `trace` has given a warning that has no reason of its own.",
+	Meaning: "One of the checks of `trace` has given a warning.",
 	Remedy:  "Do what `trace` prints below the warning.",
 }, {
 	Reason: podevent.NoWorkloadStarts, Subject: Workload, Impact: Outage, followsFrom: anyPart,
-	Meaning: "Several pods on one node and VLAN fail to start, and none succeeds. `NoWorkloadStarts` appears only in the metric `ovn_dhcp_ipam_findings`.",
+	Meaning: "All new pods on one node and VLAN fail to start.",
 	Remedy:  "Fix the cause that `kubectl ovn-dhcp health` names for the waiting pods.",
 }}

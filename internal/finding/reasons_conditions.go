@@ -25,17 +25,17 @@ var networkConditions = []Row{{
 
 var policyConditions = []Row{{
 	Reason: podevent.Success, Status: "True", On: "MultiNetworkPolicy, NetworkQoS",
-	Meaning: "OVN has the rules of the policy or NetworkQoS. A NetworkQoS has rules only while one of its pods has an address.",
+	Meaning: "OVN has the rules of the policy or NetworkQoS.",
 	Remedy:  "No action is needed.",
 }, {
 	Reason: podevent.Failed, Status: "False", On: "MultiNetworkPolicy, NetworkQoS",
 	Meaning: "The policy or NetworkQoS has a problem.",
-	Remedy:  "Run `kubectl describe` on the policy or NetworkQoS, and look up the reasons that it shows in the [index](#index).",
+	Remedy:  "Run `kubectl describe` on the object, and look up the reasons of its Events in the [index](#index).",
 }}
 
 var grantConditions = []Row{{
 	Reason: podevent.Granted, Status: "True", On: "NetworkGrant",
-	Meaning: "The namespaces that the NetworkGrant names may use its addresses and privileges. `kubectl get networkgrants -o wide` lists the namespaces, and says which don't exist.",
+	Meaning: "The NetworkGrant is in effect.",
 	Remedy:  "No action is needed.",
 }, {
 	Reason: podevent.InvalidSpec, Status: "False", On: "NetworkGrant",
@@ -47,6 +47,6 @@ var grantConditions = []Row{{
 	Remedy:  "Create the network, or [correct its name](grants.md#name-the-network) in the NetworkGrant.",
 }, {
 	Reason: podevent.ConflictingGrant, Status: "False", On: "NetworkGrant",
-	Meaning: "The NetworkGrant has no effect, because it [contradicts](grants.md#mistakes) another NetworkGrant, a `static-ranges` annotation or the flag `--static-ranges`.",
+	Meaning: "The NetworkGrant has no effect, because it [contradicts](grants.md#mistakes) another grant of static addresses.",
 	Remedy:  "Correct one of the two grants that the message names.",
 }}

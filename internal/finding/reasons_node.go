@@ -8,7 +8,7 @@ import "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 var nodeEvents = []Row{{
 	Reason: podevent.DHCPServerSilent, Subject: Segment, Impact: Outage, Event: "Warning", On: "Pod",
 	Place: PlaceServer, Rechecked: ByNode, breaks: theServer, followsFrom: onTheNode | theWay,
-	Meaning: "No DHCP server answers the node on the pod's network. `kubectl ovn-dhcp health` lists the [likely causes](diagnostics.md#why-no-dhcp-server-answers).",
+	Meaning: "[No DHCP server answers](diagnostics.md#why-no-dhcp-server-answers) on the pod's network.",
 	Remedy:  "If the network has never worked, check its `vlanID` and the node's switch port. Otherwise check that the DHCP server and its relay are running.",
 }, {
 	Reason: podevent.NoDHCPOffer, Subject: Segment, Impact: Outage, Event: "Warning", On: "Pod",
@@ -18,7 +18,7 @@ var nodeEvents = []Row{{
 }, {
 	Reason: podevent.NotAttached, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
 	Place: PlaceCall, Rechecked: ByNode, breaks: theADD, followsFrom: anyPart,
-	Meaning: "The pod is not attached to the network, because an error occurred at the pod's start, the pod started without the network, or the pod has `hostNetwork`.",
+	Meaning: "The pod has no interface on a DHCP network that it asks for.",
 	Remedy:  "Correct what the error names; the container runtime tries again by itself. The [list of errors](errors.md) has further advice.",
 }, {
 	Reason: podevent.NoBridgeMapping, Subject: Segment, Impact: Outage, Event: "Warning", On: "Pod",
@@ -28,16 +28,16 @@ var nodeEvents = []Row{{
 }, {
 	Reason: podevent.DHCPAddressChanged, Subject: Workload, Impact: Advice, Event: "Normal", On: "Pod",
 	Meaning: "The pod or VM has got a new address, or has regained a lost one.",
-	Remedy:  "No action is needed if the change of address was intended.",
+	Remedy:  "No action is needed.",
 }, {
 	Reason: podevent.SiteUnreachable, Subject: Segment, Impact: Outage, Event: "Warning", On: "Node, Pod",
 	Place: PlaceGateway, Rechecked: ByProbes, Traits: Measured | CutsOff, breaks: theWay, followsFrom: onTheNode,
 	Meaning: "No host on the physical network answers [the node's probes](diagnostics.md#reachability).",
-	Remedy:  "Check the node's uplink, that its switch port has the VLAN, and that the gateway is up. `trace` also tests the network from other nodes.",
+	Remedy:  "Check the node's uplink, that its switch port has the VLAN, and that the gateway is up.",
 }, {
 	Reason: podevent.LargePacketsLost, Subject: Segment, Impact: Outage, Event: "Warning", On: "Node",
 	Place: PlaceMTU, Rechecked: ByProbes, Traits: Measured | CutsOff,
-	Meaning: "Small packets pass between the node and the physical network, but packets of the network's full MTU are lost. The Event's message gives the largest packet size that passes.",
+	Meaning: "Small packets pass between the node and the physical network, but packets of the full MTU are lost.",
 	Remedy:  "Raise the MTU of the uplink, switch ports and gateway, or lower the network's `mtu`.",
 }, {
 	Reason: podevent.GatewaySilent, Subject: Segment, Impact: Outage, Event: "Warning", On: "Node",
@@ -47,7 +47,7 @@ var nodeEvents = []Row{{
 }, {
 	Reason: podevent.HostSilent, Subject: Segment, Impact: Advice, Event: "Warning", On: "Node",
 	Place: PlaceGateway, Traits: Measured, followsFrom: anyPart,
-	Meaning: "The host that the node probes, such as the DHCP server, doesn't answer. No pod or VM is known to lose traffic.",
+	Meaning: "A host that the node probes, such as the DHCP server, doesn't answer.",
 	Remedy:  "If the silent host is running, check the node's switch port.",
 }, {
 	Reason: podevent.SiteReachable, Subject: Workload, Impact: Advice, Event: "Normal", On: "Node",
@@ -56,13 +56,12 @@ var nodeEvents = []Row{{
 }, {
 	Reason: podevent.DuplicateAddress, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
 	Place: PlaceAddress, Rechecked: ByNode, Traits: Measured, breaks: theAddress,
-	Meaning: "Another host answers ARP for the IP address of a pod or VM, so either of them may lose traffic. If the other host has the same MAC address too, only " +
-		"a node with a single uplink port notices the conflict.",
-	Remedy: "Find the other host by the MAC address in the message. Change its IP address, or take the address out of the DHCP pool and recreate the pod.",
+	Meaning: "Another host uses the IP address of a pod or VM, so both may lose traffic.",
+	Remedy:  "Find the other host by the MAC address in the message. Change its IP address, or take the address out of the DHCP pool and recreate the pod.",
 }, {
 	Reason: podevent.DHCPServersDiffer, Subject: Segment, Impact: Outage, Event: "Warning", On: "Pod",
 	Place: PlaceServer, Traits: Measured, breaks: theWay,
-	Meaning: "[Two DHCP servers](diagnostics.md#a-second-dhcp-server) on the VLAN offer conflicting gateways or subnets, so a pod or VM may have a wrong lease.",
+	Meaning: "[Two DHCP servers](diagnostics.md#a-second-dhcp-server) on the VLAN offer conflicting gateways or subnets.",
 	Remedy:  "Find the wrong server by the MAC address in the message, disconnect it, and restart the workloads that have its leases.",
 }, {
 	Reason: podevent.DHCPRouteOmitted, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod",
@@ -70,11 +69,11 @@ var nodeEvents = []Row{{
 	Remedy:  "If a route's gateway is outside the subnet, configure the DHCP server to send an on-link route to that gateway.",
 }, {
 	Reason: podevent.DHCPMTUTooLarge, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod",
-	Meaning: "The DHCP server announces a larger MTU than the network has. Pods keep the network's MTU, but a VM's guest may use the larger MTU and lose large packets.",
+	Meaning: "The DHCP server announces a larger MTU than the network has, so VMs may lose large packets.",
 	Remedy:  "Raise `mtu` in the NAD, or lower option 26 on the DHCP server.",
 }, {
 	Reason: podevent.DHCPOptionIgnored, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod",
-	Meaning: "The DHCP server sent an option with an [invalid value](dhcp-servers.md#unusual-and-faulty-replies). The node ignores the invalid DHCP option, and uses the rest of the lease.",
+	Meaning: "The node has ignored a DHCP option with an [invalid value](dhcp-servers.md#unusual-and-faulty-replies), and uses the rest of the lease.",
 	Remedy:  "Correct the invalid option on the DHCP server.",
 }, {
 	Reason: podevent.DHCPOptionOmitted, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod",
@@ -82,47 +81,44 @@ var nodeEvents = []Row{{
 	Remedy:  "Keep the DHCP server's options within [OVN's limits](limits.md#numbers).",
 }, {
 	Reason: podevent.DHCPAddressRestored, Subject: Workload, Impact: Advice, Event: "Normal", On: "Pod",
-	Meaning: "A program removed the leased address from the pod's interface, and the node daemon has restored the address and its routes.",
+	Meaning: "A program removed the leased address from the pod's interface, and the node daemon has put the address back.",
 	Remedy:  "Find the program that removed the pod's address.",
 }, {
 	Reason: podevent.DHCPLeaseChanged, Subject: Workload, Impact: Advice, Event: "Normal", On: "Pod",
-	Meaning: "The subnet mask, gateway, routes, MTU or DNS settings of a lease have changed, or another DHCP server has renewed the lease. A running pod keeps its " +
-		"old DNS configuration.",
-	Remedy: "If you don't expect the new DHCP server, find out why the previous server did not reply.",
+	Meaning: "A renewed lease has different settings, such as another gateway, or comes from another DHCP server. A running pod keeps its old DNS settings.",
+	Remedy:  "If you didn't expect the change, check your DHCP servers.",
 }, {
 	Reason: podevent.NetworkSelectionIgnored, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod",
-	Meaning: "A field in the pod's [annotation `k8s.v1.cni.cncf.io/networks`](configuration.md#pods) has no effect. The pod starts despite the ignored field.",
+	Meaning: "A field in the pod's [annotation `k8s.v1.cni.cncf.io/networks`](configuration.md#pods) has no effect.",
 	Remedy:  "Remove or correct the named field, or add a CNI plugin that supports the field to the NAD.",
 }, {
 	Reason: podevent.DHCPLeaseLost, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
 	Place: PlaceLease, Traits: WhileUnleased | LacksAddress, breaks: theAddress, followsFrom: theADD | onTheNode | theWay | theServer,
 	Meaning: "The pod or VM has lost its address, because its lease expired or the DHCP server refused to renew it.",
-	Remedy:  "Check the DHCP server and the path to it. When a server replies, the pod gets an address again, the same one if possible.",
+	Remedy:  "Check the DHCP server and the path to it. The pod gets an address again when a server replies.",
 }, {
 	Reason: podevent.DHCPLeaseNotRecorded, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod",
-	Meaning: "The node daemon can't save a lease to disk, and keeps the lease in memory until a write succeeds.",
+	Meaning: "The node daemon can't save a lease to disk.",
 	Remedy:  "Check the free space in `--state-dir` on the node.",
 }, {
 	Reason: podevent.IPv6AddressChanged, Subject: Workload, Impact: Advice, Event: "Normal", On: "Pod",
-	Meaning: "The pod has lost an IPv6 address. The Event lists the pod's old and current addresses.",
+	Meaning: "The pod has lost an IPv6 address.",
 	Remedy:  "Unless the network was renumbered, check the router advertisements.",
 }, {
 	Reason: podevent.IPv6AddressDuplicate, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod",
-	Meaning: "The pod or VM can't use one of its IPv6 addresses, because the address belongs to another host or MAC address.",
+	Meaning: "The pod or VM can't use one of its IPv6 addresses, because another host has that address.",
 	Remedy:  "For a pod, find the other host that uses the pod's MAC address. For a VM, configure a different IPv6 address in the guest.",
 }, {
 	Reason: podevent.DeviceNotAllocated, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod",
-	Meaning: "The NAD asks for an SR-IOV device, but Kubernetes allocated none, so the pod has an ordinary veth interface. A VM with the `sriov` binding doesn't " +
-		"start without its device.",
-	Remedy: "Request the NAD's resource in the pod, once for each interface. For a VM on KubeVirt 1.9 or later, [install the network resources " +
-		"injector](../guides/sr-iov.md#enabling-vfio).",
+	Meaning: "Kubernetes did not allocate the SR-IOV device that the pod's NAD asks for. A pod gets an ordinary interface instead, and an SR-IOV VM doesn't start.",
+	Remedy:  "Request the NAD's resource in the pod, once for each interface. For a VM, [install the network resources injector](../guides/sr-iov.md#enabling-vfio).",
 }, {
 	Reason: podevent.DeviceOwnerUnchecked, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod",
-	Meaning: "The node daemon can't verify that an SR-IOV virtual function belongs to the pod, because the kubelet's PodResources socket is missing.",
-	Remedy:  "Mount kubelet's `pod-resources` directory in the node daemon, or set `--pod-resources`. An empty `--pod-resources=` disables the check and this Event.",
+	Meaning: "The node daemon can't ask the kubelet whether an SR-IOV virtual function belongs to the pod.",
+	Remedy:  "Mount the kubelet's `pod-resources` directory in the node daemon, or set `--pod-resources`.",
 }, {
 	Reason: podevent.ManyPortsOnNode, Subject: Segment, Impact: AtRisk, Event: "Warning", On: "Pod", breaks: theADD,
-	Meaning: "The node is near or at [OVN's limit of ports on one VLAN](limits.md#ports-per-node). If the node daemon can't read OVN's version, it warns from 200 ports on.",
+	Meaning: "The node is near or at [OVN's limit of ports on one VLAN](limits.md#ports-per-node).",
 	Remedy:  "Run new pods on other nodes. If the message says that the port limit is unknown, check the node daemon's `--ovn-run-dir`, or set `--max-ports`.",
 }, {
 	Reason: podevent.NodeBacklogTooSmall, Subject: Segment, Impact: AtRisk, Event: "Warning", On: "Pod",
@@ -131,23 +127,22 @@ var nodeEvents = []Row{{
 }, {
 	Reason: podevent.FramesDropped, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
 	Place: PlaceDrops, Rechecked: ByNode, Traits: Incident,
-	Meaning: "The node [drops frames](../operations/troubleshooting.md#find-out-where-packets-are-dropped) from the pod or VM that have a VLAN tag, exceed a rate " +
-		"limit, hide their headers, or advertise an IPv6 router.",
-	Remedy: "Stop the workload from sending the dropped frames, or apply the NetworkGrant that `trace` proposes.",
+	Meaning: "The node [drops forbidden frames](../operations/troubleshooting.md#find-out-where-packets-are-dropped) from the pod or VM, such as tagged frames or IPv6 router advertisements.",
+	Remedy:  "Stop the workload from sending the dropped frames, or apply the NetworkGrant that `trace` proposes.",
 }, {
 	Reason: podevent.FiltersNotInstalled, Subject: Workload, Impact: AtRisk, Event: "Warning", On: "Pod",
 	Place: PlaceFilters, Rechecked: ByNode,
-	Meaning: "The kernel rejects some of the [nftables rules](../operations/security.md#where-the-rules-apply) that restrict what the pod may send, so the pod runs without those rules.",
+	Meaning: "The pod runs without some of the [nftables rules](../operations/security.md#where-the-rules-apply) that restrict what it may send, because the kernel rejects them.",
 	Remedy:  "Remove `hostUsers: false` from the pod, or give the node Linux 5.16 or later with nftables.",
 }, {
 	Reason: podevent.PodNetworksRestored, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod", Traits: Incident,
-	Meaning: "Another program changed or removed the pod's `pod-networks` annotation, and the node daemon has restored the annotation.",
+	Meaning: "Another program changed the pod's `pod-networks` annotation, and the node daemon has restored it.",
 	Remedy:  "Find what changed the pod's annotation, such as a backup tool or another controller.",
 }}
 
 var kubeletEvents = []Row{{
 	Reason: podevent.FailedCreatePodSandBox, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
 	Place: PlaceCall, Rechecked: ByNode, Traits: LacksAddress, breaks: theADD, followsFrom: anyPart,
-	Meaning: "The kubelet could not start the pod, for example because a CNI plugin has failed. The Event's message contains the kubelet's error.",
+	Meaning: "The kubelet could not start the pod, for example because a CNI plugin has failed.",
 	Remedy:  "Correct what the error names; the kubelet tries again by itself. The [list of errors](errors.md) has further advice.",
 }}

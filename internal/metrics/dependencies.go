@@ -12,7 +12,7 @@ import (
 )
 
 var dependencyDesc = prometheus.NewDesc("ovn_dhcp_ipam_dependency_up",
-	"Whether the daemon can use a service that it needs, such as Open vSwitch: 0 while a failure makes the daemon unready, and otherwise 1.", []string{"dependency"}, nil)
+	"Whether the daemon can use a service that it needs, such as Open vSwitch: 1 or 0.", []string{"dependency"}, nil)
 
 // Dependencies returns the list that a registry shows, and registers one at the first call. So all parts of a process
 // that share their metrics share the list. with may be nil.

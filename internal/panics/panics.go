@@ -87,7 +87,7 @@ type Catcher struct {
 func NewCatcher(log *slog.Logger) *Catcher {
 	total := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "ovn_dhcp_ipam_panics_total",
-		Help: "Bugs (Go panics) that stopped the daemon's work on one object, interface or frame, by the kind of work.",
+		Help: "Bugs (Go panics) that stopped the daemon's work on one object, interface or frame.",
 	}, []string{"work"})
 	return &Catcher{Inject: injector(), log: log, total: total}
 }

@@ -32,15 +32,12 @@ func newAdopted(program string, source *sourceFlags) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "adopted",
 		Short: "List the addresses that running and stopped virtual machines have adopted",
-		Long: `List the addresses that virtual machines have adopted: each is configured in a guest, and reserved for it.
+		Long: `List the static addresses that are configured inside guests and reserved for their virtual machines.
 For a stopped virtual machine, the list shows when the reservation ends.
 You need the permission to list Lease objects in the daemons' namespace.`,
 		Example: examples(program, `
 # List the adopted addresses of all namespaces
-$ adopted -A
-
-# List the adopted addresses of one namespace on one network, as JSON
-$ adopted -n shop --network servers -o json`),
+$ adopted -A`),
 		RunE: c.run,
 	}
 	c.add(cmd)

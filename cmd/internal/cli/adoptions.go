@@ -36,7 +36,7 @@ type adoptionFlags struct {
 
 func (f *adoptionFlags) add(cmd *cobra.Command) {
 	f.source.addObjects(cmd)
-	cmd.Flags().StringVar(&f.network, "network", "", "Select only addresses on this `network`, given as a name from the column NETWORK, a ClusterUserDefinedNetwork, or NAMESPACE/NAME of a NetworkAttachmentDefinition")
+	cmd.Flags().StringVar(&f.network, "network", "", "Select only this `network`, by its name or by NAMESPACE/NAME of its NetworkAttachmentDefinition")
 	f.source.addDaemonNamespace(cmd, "the daemons' Lease objects")
 	completeFlag(cmd, "network", f.complete(func(r adopted.Record, _ string) string { return r.Network }))
 }

@@ -43,9 +43,8 @@ func newAudit(program string, source *sourceFlags) *cobra.Command {
 With -o yaml, print the NetworkGrants that would allow the dropped traffic. Review the NetworkGrants
 before you apply them, because their addresses come from the workloads' own packets.
 
-audit proposes no roles, and no address that another host is known to have. To check the addresses, audit
-needs the same permissions as trace, and about a second per address. The exit status is 1 if audit
-could not check an address.`,
+You need the same permissions as for trace. The exit status is 1 if audit could not check whether
+another host has a proposed address.`,
 		Example: examples(program, `
 # Show what port security would drop in all namespaces
 $ audit -A
@@ -62,14 +61,14 @@ $ audit -n shop -o yaml > grants.yaml`),
 	c.output.add(cmd, "Output `format`: yaml for the proposed NetworkGrants, or json for the whole report")
 	flags := cmd.Flags()
 	flags.BoolVarP(&c.allNamespaces, "all-namespaces", "A", false, "List the workloads of all namespaces")
-	flags.StringVarP(&c.selector, "selector", "l", "", "List only pods that match this label `selector`, such as app=web")
+	flags.StringVarP(&c.selector, "selector", "l", "", "List only pods that match this label `selector`")
 	flags.StringVar(&c.network, "network", "", "List only interfaces on the NetworkAttachmentDefinition `[NAMESPACE/]NAME`")
-	flags.BoolVar(&c.facts.WithPrivileges, "privileges", false, "Also propose grants for routed prefixes, virtual MAC addresses and DHCP clients behind a virtual machine, although audit can't check who owns them")
-	flags.StringSliceVar(&c.gateways, "gateway", nil, "Use this IPv4 `address` as its subnet's gateway in the proposed NetworkGrants; separate several with commas (default: the gateway from other grants or from a lease)")
+	flags.BoolVar(&c.facts.WithPrivileges, "privileges", false, "Also propose grants that audit can't verify: for routed prefixes, virtual MAC addresses and DHCP clients behind a virtual machine")
+	flags.StringSliceVar(&c.gateways, "gateway", nil, "Use this IPv4 `address` as a gateway in the proposed NetworkGrants; separate several with commas")
 	source.addDaemonNamespace(cmd, "the daemons' pods")
-	flags.Var((*socketList)(&c.daemons.nodeSocket), "node-socket", "Query the node daemon on this Unix `socket` instead of through the API server; separate several with commas")
+	flags.Var((*socketList)(&c.daemons.nodeSocket), "node-socket", "Query the node daemon on this Unix `socket` instead of through the API server; in a comma-separated list, put the pod's node first")
 	flags.StringVar(&c.daemons.controllerSocket, "controller-socket", "", "Query the controller on this Unix `socket` instead of through the API server")
-	flags.StringVar(&c.daemons.pluginType, "plugin-type", "", "CNI plugin `type` that the daemons serve (default: ovn-dhcp if the networks have that type, otherwise ovn-k8s-cni-overlay)")
+	flags.StringVar(&c.daemons.pluginType, "plugin-type", "", "CNI plugin `type` that the daemons serve (default: ovn-dhcp if the network has that type, otherwise ovn-k8s-cni-overlay)")
 	completeFiles(cmd, "node-socket", "controller-socket")
 	return cmd
 }

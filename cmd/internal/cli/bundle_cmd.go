@@ -39,14 +39,10 @@ func newBundle(program string, source *sourceFlags) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "bundle [FILE]",
 		Short: "Write an archive for a bug report",
-		Long: `Write a .tar.gz archive for a bug report, with versions, Kubernetes objects, current problems, logs,
-OVN's configuration and the nodes' packet filters. The archive contains names and addresses, but no
-Secret, token, pod environment or cloud-init data. If bundle can't read something, it notes that in
-the archive and continues. FILE must not exist; "-" is the standard output.`,
+		Long: `Write a .tar.gz archive for a bug report, with Kubernetes objects, logs and OVN's configuration.
+The archive contains names and addresses, but no Secret, token, pod environment or cloud-init data.
+Give "-" as FILE to write to the standard output.`,
 		Example: examples(program, `
-# Collect from the whole cluster
-$ bundle
-
 # Collect the objects of one namespace, and the last hour of one node's logs
 $ bundle shop.tar.gz -n shop --node worker-3 --since 1h`),
 		ValidArgsFunction: cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault),
@@ -60,7 +56,7 @@ $ bundle shop.tar.gz -n shop --node worker-3 --since 1h`),
 		},
 	}
 	flags := cmd.Flags()
-	flags.BoolVarP(&c.allNamespaces, "all-namespaces", "A", false, "Collect the objects of all namespaces, which is the default without --namespace")
+	flags.BoolVarP(&c.allNamespaces, "all-namespaces", "A", false, "Collect from all namespaces (the default without -n)")
 	flags.StringSliceVar(&c.Nodes, "node", nil, "Collect logs and packet filters only from these `nodes`")
 	flags.DurationVar(&c.Since, "since", 0, "Collect only log lines newer than this `duration`, such as 1h (default: all)")
 	flags.DurationVar(&c.Timeout, "timeout", time.Minute, "Wait this `duration` for each file, such as a node's log")

@@ -43,16 +43,11 @@ func newCapture(program string, source *sourceFlags) *cobra.Command {
 		Use:   "capture (pod/NAME | vm/NAME | pod [NAMESPACE/]NAME | vm [NAMESPACE/]NAME | ADDRESS)",
 		Short: "Show the DHCP, ARP and neighbor discovery of a pod or virtual machine, at its port and at the uplink",
 		Long: `Show the DHCP, ARP and neighbor discovery frames of a pod or virtual machine. Each frame appears at the
-workload's port and at the node's uplink, so you can see where an exchange stops. The capture follows
-a pod whose start keeps failing, and a virtual machine that restarts or migrates.
-
-The capture ends when you interrupt it, or with --duration or --count. You need the same permissions as trace.`,
+workload's port and at the node's uplink, so you can see where an exchange stops.
+You need the same permissions as for trace.`,
 		Example: examples(program, `
-# See whether a pod's DHCP requests leave the node, and whether a server answers
+# See whether a pod's DHCP requests get an answer
 $ capture pod/web -n shop
-
-# Save all frames of a virtual machine for one minute
-$ capture vm/db --all-frames --duration 1m -w db.pcapng
 
 # Watch one network of a virtual machine in Wireshark
 $ capture vm/db --network lan -w - | wireshark -k -i -`),
@@ -65,13 +60,13 @@ $ capture vm/db --network lan -w - | wireshark -k -i -`),
 	source.addObjects(cmd)
 	flags := cmd.Flags()
 	flags.StringVar(&c.network, "network", "", "Capture only on the NetworkAttachmentDefinition `[NAMESPACE/]NAME`")
-	flags.BoolVar(&c.request.AllFrames, "all-frames", false, "Also capture all other frames that the workload sends, or that are addressed to it")
-	flags.StringVarP(&c.file, "write", "w", "", "Also write the frames to this `file` as pcapng; - writes them to the standard output instead of the text")
+	flags.BoolVar(&c.request.AllFrames, "all-frames", false, "Capture all frames from and to the workload")
+	flags.StringVarP(&c.file, "write", "w", "", "Write the frames to this pcapng `file`, or with - to the standard output")
 	flags.DurationVar(&c.request.Duration, "duration", 10*time.Minute, "End after this time, at most 1h")
 	flags.IntVarP(&c.request.Count, "count", "c", 100_000, "End after this `number` of frames, at most 1000000")
 	flags.StringVar(&c.daemons.pluginType, "plugin-type", "", "CNI plugin `type` that the daemons serve (default: ovn-dhcp if the network has that type, otherwise ovn-k8s-cni-overlay)")
 	source.addDaemonNamespace(cmd, "the daemons' pods")
-	flags.Var((*socketList)(&c.daemons.nodeSocket), "node-socket", "Reach the node daemon on this Unix `socket` instead of through the API server; separate several with commas")
+	flags.Var((*socketList)(&c.daemons.nodeSocket), "node-socket", "Query the node daemon on this Unix `socket` instead of through the API server; in a comma-separated list, put the pod's node first")
 	completeFiles(cmd, "write", "node-socket")
 	return cmd
 }

@@ -26,20 +26,16 @@ const (
 
 // addConnectionFlag adds --to, with its part of the help.
 func (c *traceCommand) addConnectionFlag(cmd *cobra.Command, program string) {
-	cmd.Flags().StringVar(&c.to, "to", "", "Check whether policies allow a connection to `HOST[:PORT[/PROTOCOL]]`; HOST is pod/[NAMESPACE/]NAME, vm/[NAMESPACE/]NAME or an IP address")
+	cmd.Flags().StringVar(&c.to, "to", "", "Check whether policies allow a connection to `HOST[:PORT[/PROTOCOL]]`; HOST is pod/[NAMESPACE/]NAME, vm/[NAMESPACE/]NAME or an IP address; PROTOCOL is tcp (the default), udp or sctp; without a port, trace checks a ping")
 	completeFlag(cmd, "to", c.source.completeDestination)
 	cmd.Long += `
 
-With --to, trace says whether MultiNetworkPolicies allow a new connection, and names the policy and
-rule at each end. The protocol is tcp (the default), udp or sctp; without a port, trace checks a ping.
-With --to, trace only reads Kubernetes objects and sends no packet. The exit status is then 0 if the
-connection is allowed, 2 if it is wholly or partly denied, 3 if trace can't tell, and 1 after an error.`
+With --to, trace says whether MultiNetworkPolicies allow a connection, without sending a packet.
+With --to, the exit status is 0 if the connection is allowed, 2 if it is wholly or partly denied,
+3 if trace can't tell, and 1 after an error.`
 	cmd.Example += "\n\n" + examples(program, `
 # Check whether policies let one virtual machine connect to another
-$ trace vm/app --to vm/db:5432
-
-# Check whether policies let a pod ask a DNS server
-$ trace pod/web --to 192.0.2.53:53/udp`)
+$ trace vm/app --to vm/db:5432`)
 }
 
 func (c *traceCommand) runConnection(cmd *cobra.Command, args []string) error {

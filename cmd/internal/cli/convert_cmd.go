@@ -33,9 +33,8 @@ func newConvertRanges(program string, source *sourceFlags) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "convert-ranges",
 		Short: "Convert static address ranges from flags and annotations to NetworkGrants",
-		Long: `Print a NetworkGrant for each item in the controllers' flag --static-ranges, which is the Helm value
-staticRanges, and in the annotations of ClusterUserDefinedNetworks. Convert-ranges changes nothing. If an item
-can't become a valid NetworkGrant, convert-ranges prints the other grants and then fails.`,
+		Long: `Print a NetworkGrant for each range of static addresses in the Helm value staticRanges (--static-ranges)
+and in the annotations of ClusterUserDefinedNetworks. The command changes nothing in the cluster.`,
 		Example: examples(program, `
 # Write the grants into a file, to review and apply them
 $ convert-ranges >grants.yaml`),

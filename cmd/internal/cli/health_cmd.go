@@ -35,22 +35,16 @@ func newHealthCommand(program string, source *sourceFlags) *cobra.Command {
 		Use:   "health",
 		Short: "Summarize the daemons, networks, workloads, policies and grants on one screen",
 		Long: `Summarize the state of the daemons, networks and workloads, without sending test packets.
-If you may use pods/exec on the daemons, health also asks a few daemons whether OVN and Open vSwitch work.
-With -n, health checks the daemons and that namespace, but no NetworkGrants.
-
-The exit status is 0 only if health could read all objects, no rollout is under way, and nothing
-has failed or is at risk.`,
+To check OVN and Open vSwitch too, health needs the permission pods/exec on the daemons' pods.
+The exit status is 0 only if everything could be checked and is healthy, and no rollout is under way.`,
 		Example: examples(program, `
-# Check the cluster
-$ health
-
 # Wait until an upgrade is complete and everything works
 $ health --wait --timeout 10m`),
 		RunE: c.run,
 	}
 	c.output.add(cmd, "Output `format`: json or yaml, which include all networks and problems (default: text)")
 	flags := cmd.Flags()
-	flags.BoolVarP(&c.allNamespaces, "all-namespaces", "A", false, "Check all namespaces, which is the default without -n")
+	flags.BoolVarP(&c.allNamespaces, "all-namespaces", "A", false, "Check all namespaces and the NetworkGrants (the default without -n)")
 	flags.BoolVar(&c.full, "full", false, "Print all networks and problems, even if they don't fit one screen")
 	flags.BoolVar(&c.wait, "wait", false, "Repeat the check until the cluster is healthy")
 	flags.DurationVar(&c.timeout, "timeout", 5*time.Minute, "Give up after this `duration`")

@@ -34,9 +34,6 @@ func newPreflight(program string, source *sourceFlags) *cobra.Command {
 		Long: `Check a cluster and print the install command for it. preflight only reads from the cluster.
 The exit status is 1 if no install command fits.`,
 		Example: examples(program, `
-# Check the cluster of the current context
-$ preflight
-
 # Print only the install command, for an image in your registry
 $ preflight --image registry.example.com/ovn-dhcp-ipam:v0.9.0-dev -o command`),
 		RunE: func(cmd *cobra.Command, args []string) error { return c.run(cmd.Context(), args) },

@@ -37,7 +37,7 @@ func newRelease(program string, source *sourceFlags) *cobra.Command {
 virtual machine can adopt the address. You need the permissions to list and delete Lease objects in the
 daemons' namespace, and to list the virtual machine's pods.`,
 		Example: examples(program, `
-# Release an address, whichever namespace has it
+# Release one address
 $ release 10.1.192.20
 
 # Release all addresses of a virtual machine on one network

@@ -31,22 +31,15 @@ func newStatus(program string, source *sourceFlags) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "status [pod/NAME | vm/NAME | IP | MAC]",
 		Short: "List pods with their addresses, leases and problems",
-		Long: `List the pods on networks with ipam.type dhcp, with their addresses, leases and problems.
-Given an IP or MAC address, status lists the pods that have or use that address, in all namespaces
-unless you set -n.
+		Long: `List the pods on DHCP networks, with their addresses, leases and problems.
+Given an IP or MAC address, status finds the pods that use it, by default in all namespaces.
 To find the cause of a problem, use trace.`,
 		Example: examples(program, `
-# List the pods of a namespace, with more columns
-$ status -n shop -o wide
-
 # List the pods of all namespaces that have a problem
 $ status -A --problems
 
 # Find the workload that has a MAC address
-$ status 0a58.c000.0239
-
-# Watch the pods that have a label
-$ status -l app=web -w`),
+$ status 0a58.c000.0239`),
 		ValidArgsFunction: source.completeResource,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c.daemonNamespace = chosenDaemonNamespace(cmd)
@@ -56,7 +49,7 @@ $ status -l app=web -w`),
 	source.addObjects(cmd)
 	flags := cmd.Flags()
 	flags.BoolVarP(&c.allNamespaces, "all-namespaces", "A", false, "List the pods of all namespaces")
-	flags.StringVarP(&c.selector, "selector", "l", "", "List only pods that match this label `selector`, such as app=web")
+	flags.StringVarP(&c.selector, "selector", "l", "", "List only pods that match this label `selector`")
 	flags.StringVar(&c.node, "node", "", "List only pods on this `node`")
 	flags.StringVar(&c.network, "network", "", "List only interfaces on the NetworkAttachmentDefinition `[NAMESPACE/]NAME`")
 	flags.BoolVar(&c.troubled, "problems", false, "List only interfaces that don't work or are at risk")

@@ -30,23 +30,12 @@ func newTrace(program string, source *sourceFlags) *cobra.Command {
 		Short: "Find out why a pod or virtual machine has no address, or check a network on every node",
 		Long: `Check each step that a pod or virtual machine needs to get an address. The output shows the first
 check that fails and how to fix it. The exit status is 1 if trace finds a failure or an outage.
-For a layer2 network, the output also lists what the physical network must provide.
 
-"trace network" checks a network on every node without starting a pod, and prints a row for each
-node: the bridge mapping, the DHCP servers that answer, the MTU and the number of ports. NAME is a
-NetworkAttachmentDefinition, a ClusterUserDefinedNetwork, or the name in a network's configuration.`,
+"trace network" checks a network on every node, without starting a pod. Give it the name of a
+NetworkAttachmentDefinition, of a ClusterUserDefinedNetwork, or of the network itself.`,
 		Example: examples(program, `
 # Check a pod
 $ trace pod/web -n shop
-
-# Check the workload that has an address, in any namespace
-$ trace 192.0.2.57
-
-# Check one network of a virtual machine, and print all checks as JSON
-$ trace vm shop/db --network shop/lan -o json
-
-# Also send test packets and follow them through OVN
-$ trace pod/web --packet
 
 # Watch which frames of a virtual machine are dropped
 $ trace vm/db --watch
@@ -75,10 +64,10 @@ $ trace network shop/lan -l node-role.kubernetes.io/worker`),
 	c.output.add(cmd, "Output `format`: json or yaml, which include all checks (default: text, up to the first failure)")
 	flags.StringVar(&c.daemons.pluginType, "plugin-type", "", "CNI plugin `type` that the daemons serve (default: ovn-dhcp if the network has that type, otherwise ovn-k8s-cni-overlay)")
 	source.addDaemonNamespace(cmd, "the daemons' pods")
-	flags.Var((*socketList)(&c.daemons.nodeSocket), "node-socket", "Query the node daemon on this Unix `socket` instead of through the API server; separate several sockets with commas, beginning with that of the pod's node")
-	flags.StringVar(&c.daemons.controllerSocket, "controller-socket", "", "Query the controller on this Unix `socket` instead of through the API server; separate the sockets of several OVN zones with commas, beginning with the pod's zone")
-	flags.BoolVar(&c.packet, "packet", false, "Also send an ARP request, an ICMP echo request and, on localnet, a DHCPINFORM from the pod's interface, and follow packets with ovn-trace(8)")
-	flags.BoolVarP(&c.watch, "watch", "w", false, "Repeat the checks until interrupted, and print what changes, such as newly dropped frames")
+	flags.Var((*socketList)(&c.daemons.nodeSocket), "node-socket", "Query the node daemon on this Unix `socket` instead of through the API server; in a comma-separated list, put the pod's node first")
+	flags.StringVar(&c.daemons.controllerSocket, "controller-socket", "", "Query the controller on this Unix `socket` instead of through the API server; in a comma-separated list, put the pod's OVN zone first")
+	flags.BoolVar(&c.packet, "packet", false, "Also send test packets (ARP, ping and DHCPINFORM) from the pod's interface, and follow them with ovn-trace(8)")
+	flags.BoolVarP(&c.watch, "watch", "w", false, "Repeat the checks, and print what changes")
 	flags.StringVar(&c.tools.pod, "ovn-pod", "", "Run ovn-trace in `NAMESPACE/POD/CONTAINER` (default: on this machine, with the southbound database in $OVN_SB_DB)")
 	c.nodes.add(cmd, source)
 	c.addConnectionFlag(cmd, program)

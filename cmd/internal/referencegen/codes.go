@@ -29,14 +29,14 @@ var knownCodes = map[string]errorCode{
 	"ErrUnsupportedField":            {cni.ErrUnsupportedField, "The node daemon lacks a capability, or the node's kernel lacks IPv6."},
 	"ErrUnknownContainer":            {cni.ErrUnknownContainer, "The pod or its interface doesn't exist."},
 	"ErrInvalidEnvironmentVariables": {cni.ErrInvalidEnvironmentVariables, "An environment variable of the CNI call is missing or invalid."},
-	"ErrIOFailure":                   {cni.ErrIOFailure, "The container runtime stopped before it read the CNI plugin's result."},
+	"ErrIOFailure":                   {cni.ErrIOFailure, "The container runtime did not read the result."},
 	"ErrDecodingFailure":             {cni.ErrDecodingFailure, "The CNI call or the node daemon's response could not be decoded."},
 	"ErrInvalidNetworkConfig":        {cni.ErrInvalidNetworkConfig, "The network configuration or the pod's request is invalid."},
 	"ErrInvalidNetNS":                {cni.ErrInvalidNetNS, "The pod's network namespace is unusable."},
 	"ErrTryAgainLater":               {cni.ErrTryAgainLater, "The node daemon, the DHCP server or OVN did not respond in time, or the node has reached its port limit."},
-	"ErrNotAvailable":                {wire.ErrNotAvailable, "The node can't attach new pods to the network (only in answer to CNI STATUS)."},
-	"ErrLimited":                     {51, "The node's running pods may have lost the network too (only in answer to CNI STATUS)."},
-	"ErrInternal":                    {cni.ErrInternal, "The error has no code of its own."},
+	"ErrNotAvailable":                {wire.ErrNotAvailable, "CNI STATUS reports that the node can't attach new pods."},
+	"ErrLimited":                     {51, "CNI STATUS reports that running pods may have lost the network."},
+	"ErrInternal":                    {cni.ErrInternal, "Any other error has occurred."},
 }
 
 // errorCodes returns the CNI error codes that the code uses, in numerical order.

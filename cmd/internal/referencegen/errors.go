@@ -23,8 +23,8 @@ When a pod can't be attached to a network, 'kubectl describe pod' shows the erro
 The kubelet keeps trying, so the pod starts by itself once you have repaired the node, the network or its NetworkAttachmentDefinition (NAD).
 If you have to change the pod's own manifest, recreate the pod.
 
-Many errors have the form 'attach pod NAMESPACE/POD to network NETWORK: STEP: MESSAGE'. Search this page for the first words of the message.
-In the messages on this page, '…' stands for a name, a number or another message.
+Many errors read 'attach pod NAMESPACE/POD to network NETWORK: STEP: MESSAGE'. Search this page for the first words of the message.
+The sign '…' stands for a name, a number or another message.
 `
 
 // commonErrors are the beginnings of the errors that a new user is most likely to meet. The page has them first, in this order.
@@ -35,8 +35,8 @@ var commonErrors = []string{
 
 // listedErrors are the remedies that many errors share. The page has a list of messages for each, instead of rows in a table.
 var listedErrors = []struct{ remedy, title, intro string }{
-	{"Check the container runtime or Multus.", "Invalid calls", "These errors mean that the container runtime or Multus has called the CNI plugin wrongly, so check those two programs:"},
-	{"Nothing.", "Errors that need no action", "These errors mean that a pod was deleted or restarted while the node was attaching it, or that two CNI calls for the pod overlapped:"},
+	{"Check the container runtime or Multus.", "Invalid calls", "Check the container runtime and Multus if they call the CNI plugin with invalid arguments:"},
+	{"Nothing.", "Errors that need no action", "A pod that is deleted or restarted during its start can cause these harmless errors:"},
 }
 
 // errorsPage fails if one of the commonErrors no longer exists.
@@ -71,20 +71,29 @@ func errorsPage(codes []errorCode, messages []errorMessage) (string, error) {
 	var page strings.Builder
 	page.WriteString(markdown(errorsIntro))
 	writeErrors(&page, "Common errors", common)
-	writeErrors(&page, "Other errors, in alphabetical order", messages)
+	writeErrors(&page, "Other errors", messages)
 	writeErrors(&page, "Errors of SR-IOV", aboutDevices)
 	page.WriteString(lists.String())
-	page.WriteString("\n## Codes\n\nThe CNI plugin gives the container runtime one of these codes with each error:\n\n| Code | Meaning |\n| --- | --- |\n")
+	page.WriteString("\n## Codes\n\nEach error has one of these CNI error codes:\n\n| Code | Meaning |\n| --- | --- |\n")
 	for _, c := range codes {
 		fmt.Fprintf(&page, "| %d | %s |\n", c.number, c.meaning)
 	}
 	return page.String(), nil
 }
 
+// writeErrors writes a table in which the messages that have the same remedy share a row.
 func writeErrors(page *strings.Builder, title string, messages []errorMessage) {
 	fmt.Fprintf(page, "\n## %s\n\n| Message | Remedy |\n| --- | --- |\n", title)
+	var remedies []string
+	byRemedy := map[string][]string{}
 	for _, m := range messages {
-		fmt.Fprintf(page, "| %s | %s |\n", m.asCode(), m.remedy)
+		if byRemedy[m.remedy] == nil {
+			remedies = append(remedies, m.remedy)
+		}
+		byRemedy[m.remedy] = append(byRemedy[m.remedy], m.asCode())
+	}
+	for _, remedy := range remedies {
+		fmt.Fprintf(page, "| %s | %s |\n", strings.Join(byRemedy[remedy], "<br>"), remedy)
 	}
 }
 

@@ -16,7 +16,7 @@ import (
 func newFrameCounter() *prometheus.CounterVec {
 	return prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "ovn_dhcp_ipam_node_dropped_frames_total",
-		Help: "Frames that port security or the node's filters have dropped, by physical network and reason. During a flood, only some of the drops by port security are counted.",
+		Help: "Frames that port security or the node's filters have dropped. The count is too low during a flood.",
 	}, []string{"physical_network", "reason"})
 }
 
@@ -25,7 +25,7 @@ func (m *Monitor) FrameCounter() prometheus.Collector { return m.frames }
 
 // LastingDrops returns the metric of the attachments whose drops last.
 func (m *Monitor) LastingDrops() prometheus.Collector {
-	return metrics.NewCensus("ovn_dhcp_ipam_node_dropping_attachments", "Pod interfaces whose frames keep being dropped, by physical network and reason.",
+	return metrics.NewCensus("ovn_dhcp_ipam_node_dropping_attachments", "Pod interfaces whose frames keep being dropped.",
 		[]string{"physical_network", "reason"}, func(one func(...string)) {
 			m.cfg.Attachments.Survey(func(a state.Attachment) {
 				m.update(a, func(w *watch) {

@@ -72,8 +72,7 @@ func (t *Tracker) Acquire(ctx context.Context, a *state.Add, netns *podif.Netns,
 			onSlow()
 		}
 		if backoff.Sleep(ctx, pollInterval) != nil {
-			// Remedy: Check the VLAN, and that the NAD's `ipam.ipv6` matches what your routers and DHCPv6 server provide. The
-			// error says whether router advertisements, a SLAAC prefix or a DHCPv6 offer are missing.
+			// Remedy: Check the VLAN, and that the NAD's `ipam.ipv6` matches what your routers and DHCPv6 server provide.
 			return fmt.Errorf("no IPv6 address on %s from %s: %s: %w", a.IfName, a.Segment(), p.failureReason(), ctx.Err())
 		}
 	}

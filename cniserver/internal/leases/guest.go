@@ -71,7 +71,7 @@ func inheritLeaseFromMigrationSource(a *state.Add, now time.Time, toLeaseClock f
 	a.MigratedState = podapi.MigratedState(now, a.HWAddr, a.Guest.Entry, toLeaseClock)
 	a.Lease = a.MigratedState.Lease
 	if a.Guest.SourcePod != "" && !a.Guest.Target && !a.Lease.Addr.IsValid() && !state.HasAdoptedIPv4(a.Guest.Entry.Adoption) {
-		// Remedy: Find out why the VM's older pod, which the message names, has no lease.
+		// Remedy: Find out why the migration's source pod has no lease.
 		return cnierr.WithCode(types.ErrTryAgainLater, fmt.Errorf("virtual machine %s is migrating from pod %s, which has no address on network %s yet", a.VM, a.Guest.SourcePod, a.Network))
 	}
 	a.Discovered = &a.Lease

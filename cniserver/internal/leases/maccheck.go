@@ -162,8 +162,7 @@ func (s *MACChecker) checkHosts(ctx context.Context, a *state.Add, where hostSea
 	}
 	if i := slices.IndexFunc(there.hosts, hasMAC); i >= 0 {
 		x := there.hosts[i]
-		// Remedy: Give the pod or VM another MAC address or virtual MAC address, because a host outside the cluster has this
-		// one.
+		// Remedy: Give the pod or VM another MAC address.
 		return there, cnierr.WithCode(types.ErrInvalidNetworkConfig, fmt.Errorf("pod %s/%s: MAC address %s is already in use on network %s by the %s, %s",
 			a.Namespace, a.Pod, x.mac, a.Network, x.role, x.addr))
 	}

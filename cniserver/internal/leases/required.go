@@ -96,8 +96,7 @@ func checkOffer(a *state.Add, offer dhcp.Lease) error {
 }
 
 func prefixLengthError(a *state.Add, offer dhcp.Lease) error {
-	// Remedy: [Reserve the requested address](../guides/fixed-address.md) on the DHCP server, or correct the address and prefix
-	// length in the pod's `ips`.
+	// Remedy: [Reserve the requested address](../guides/fixed-address.md) on the DHCP server, or correct the pod's `ips`.
 	return fmt.Errorf("requested %s, but DHCP server %s offers %s: %w", a.RequiredPrefix, offer.Server, offer.Addr, errPrefixLength)
 }
 

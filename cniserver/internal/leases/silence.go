@@ -39,8 +39,7 @@ func (e *unansweredError) Unwrap() error { return e.exchange }
 func (e *unansweredError) Error() string {
 	// Error: no DHCP server answers on …
 	// Error: no offer comes from … through the relay
-	// Remedy: If the network has never worked, check its `vlanID` and the node's switch port. Otherwise check the DHCP server
-	// and its relay. `kubectl ovn-dhcp health` lists the likely causes.
+	// Remedy: If the network has never worked, check its `vlanID` and the node's switch port. Otherwise check the DHCP server and its relay.
 	return fmt.Sprintf("%s (%v)", e.conclusion, e.exchange)
 }
 

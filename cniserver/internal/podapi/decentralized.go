@@ -74,8 +74,7 @@ func (r *Reader) findMigrationSourcePod(ctx context.Context, target *corev1.Pod)
 	}
 	if !confirmsMigration(sender, migration, source.Name, podnet.VMName(target)) {
 		// Error: the virtual machine of pod … doesn't confirm this migration in status.migrationState
-		// Remedy: Check the [source VM's status](../guides/live-migration.md#migrate-to-another-namespace), which names another
-		// migration or one that has ended.
+		// Remedy: Check whether the [source VM's status](../guides/live-migration.md#migrate-to-another-namespace) names another migration.
 		return nil, cnierr.WithCode(types.ErrTryAgainLater, fmt.Errorf(
 			"pod %s/%s: annotation %s: %q: the virtual machine of pod %s/%s doesn't confirm this migration in status.migrationState",
 			target.Namespace, target.Name, annotationMigrationName, migrationName, source.Namespace, source.Name))

@@ -123,8 +123,7 @@ func (w *Writer) writeEntryForAdd(ctx context.Context, a *state.Add, e podnet.En
 	a.ReadPod = nil
 	set := w.entrySetter(a.Attachment, e, a.Reachability)
 	// Error: … is forbidden: ValidatingAdmissionPolicy … denied request: …
-	// Remedy: An admission policy keeps the node daemon from annotating the pod. If the policy is your own, exempt the service
-	// accounts `ovn-dhcp-ipam-node` and `ovn-dhcp-ipam-controller`.
+	// Remedy: Exempt the service accounts `ovn-dhcp-ipam-node` and `ovn-dhcp-ipam-controller` from the admission policy, if that policy is your own.
 	return w.annotate(ctx, a.Attachment, pod, func(old string) (string, error) {
 		if !e.Static.Granted() {
 			return set(old)

@@ -41,7 +41,7 @@ func NewDevices(handoffs *vfio.Handoffs, attachments *state.Store, pods *podapi.
 // Find returns what the node knows of a call's device, or nil if the call has none.
 func (d *Devices) Find(ctx context.Context, deviceID string, info wire.DeviceInfo) (*vfio.Device, error) {
 	if info.PCI != nil && info.PCI.Address != "" && info.PCI.Address != deviceID {
-		// Remedy: Check the device plugin, whose file for Multus describes another device. Then recreate the pod.
+		// Remedy: Check the SR-IOV device plugin, and then recreate the pod.
 		return nil, cnierr.WithCode(types.ErrInvalidNetworkConfig, fmt.Errorf("deviceID: Invalid value: %q: the device information names %q instead", deviceID, info.PCI.Address))
 	}
 	if deviceID == "" {
@@ -79,8 +79,7 @@ func (d *Devices) Representor(pci string, info wire.DeviceInfo) (string, error) 
 		_, err = netlink.LinkByName(name)
 	}
 	if err != nil {
-		// Remedy: Correct the node daemon's `--representor`, or check the device plugin. The representor interface must exist
-		// on the node.
+		// Remedy: Correct the node daemon's `--representor`, or check the device plugin.
 		return "", cnierr.WithCode(types.ErrInvalidNetworkConfig, fmt.Errorf("deviceID: Invalid value: %q: its representor %q: %w", pci, name, err))
 	}
 	return name, nil
@@ -105,8 +104,7 @@ func (d *Devices) takeOver(ctx context.Context, a state.Attachment) error {
 		case err != nil:
 			return err
 		case !over:
-			// Remedy: Check the device plugin, which has allocated one virtual function to two pods. Then recreate one of the
-			// two pods.
+			// Remedy: Check the SR-IOV device plugin, and then recreate the pod.
 			return cnierr.WithCode(types.ErrInvalidNetworkConfig, fmt.Errorf("deviceID: Invalid value: %q: the device is in use by pod %s/%s", a.Device.PCI, older.Namespace, older.Pod))
 		}
 		if err := d.restoreDeviceOfOlder(ctx, older); err != nil {

@@ -84,8 +84,7 @@ func (p *Netns) configureIPv6(a state.Attachment) error {
 			}
 			if err != nil {
 				// Error: set up IPv6 on interface …: read-only file system
-				// Remedy: Mount the node's `/proc/sys/net` at `/host/proc/sys/net` in the node daemon's container, as
-				// `deploy/base/node.yaml` does.
+				// Remedy: Mount the node's `/proc/sys/net` at `/host/proc/sys/net` in the node daemon's container.
 				return fmt.Errorf("set up IPv6 on interface %s: %w", a.IfName, err)
 			}
 		}

@@ -79,8 +79,7 @@ func (m *Monitor) CheckMigration(ctx context.Context, a *state.Add) error {
 	if unusable != nil {
 		override = fmt.Sprint(unusable, "; ", override)
 	}
-	// Remedy: Repair the target node's connection to the network, migrate the VM to another node, or [skip the migration's
-	// check](../guides/live-migration.md#if-the-target-node-is-refused).
+	// Remedy: Migrate the VM to another node, or [repair the target node's network](../guides/live-migration.md#if-the-target-node-is-refused).
 	return cnierr.WithCode(types.ErrTryAgainLater, fmt.Errorf("the VM would have a worse network connection on this node than on node %s, on %s: %s; %s",
 		source, a.Segment(), m.explain(ctx, a, lost, here.ReachesSite()), override))
 }

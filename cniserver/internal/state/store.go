@@ -179,7 +179,7 @@ func (s *Store) Create(a *Add) (older *Attachment, err error) {
 			return nil, cnierr.WithCode(types.ErrTryAgainLater, fmt.Errorf("CNI_IFNAME %q: the pod is being attached to %s as %q at the same time", a.IfName, a.NADKey, other.IfName))
 		}
 		if a.sharesTagWith(other) {
-			// Remedy: Restart the VM, because a running guest keeps its VLAN tags when you edit a NAD's `vlanID`.
+			// Remedy: Restart the VM, so that its guest gets the edited VLAN tags.
 			return nil, cnierr.WithCode(types.ErrInvalidNetworkConfig, fmt.Errorf("the guest would use the tag %d for both %s and %s", a.GuestTag(), a.NADKey, other.NADKey))
 		}
 		a.Sequence = max(a.Sequence, other.Sequence+1)

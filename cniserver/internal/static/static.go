@@ -95,7 +95,7 @@ func (s *Steps) readControllerAnswer(ctx context.Context, a *state.Add) (*podnet
 }
 
 func (s *Steps) timeoutError(ctx context.Context, a *state.Add) error {
-	// Remedy: Check that the controller is running, because it has to approve each static address and privilege.
+	// Remedy: Check that the controller is running.
 	silence := fmt.Sprintf("the controller has not answered the request for %v within %v", describeRequest(a.Static), s.Timeout)
 	problems, _, err := s.Pods.Problems(ctx, a)
 	if len(problems) > 0 {
@@ -164,8 +164,7 @@ func (s *Steps) probeForConflict(ctx context.Context, link *rawlink.Link, a *sta
 			return err
 		}
 		if host != nil {
-			// Remedy: Choose another static address, or remove the address from the host that has the MAC address in the
-			// message.
+			// Remedy: Choose another static address, or take the address from the other host.
 			return cnierr.Taken(cnierr.WithCode(types.ErrTryAgainLater, fmt.Errorf("static address %s is in use on %s by the host with MAC address %s", addr, a.Segment(), host)))
 		}
 	}

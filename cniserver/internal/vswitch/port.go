@@ -361,7 +361,6 @@ func notInstalledReason(iface *ovs.Interface) string {
 		// Remedy: Check that ovs-vswitchd is running on the node, and read its log.
 		return fmt.Sprintf("ovs-vswitchd has not opened interface %s", iface.Name)
 	}
-	// Remedy: Run `kubectl ovn-dhcp trace` for the pod, which checks the controller, OVN's databases and the node's
-	// ovn-controller.
+	// Remedy: Run `kubectl ovn-dhcp trace` for the pod, to see which part of OVN has failed.
 	return fmt.Sprintf("OVN has not installed logical switch port %q of interface %s", ifaceID(iface.ExternalIDs), iface.Name)
 }

@@ -17,7 +17,7 @@ import (
 func NewFindings(daemon string, list func() []finding.Finding) prometheus.Collector {
 	opts := prometheus.GaugeOpts{
 		Name:        "ovn_dhcp_ipam_findings",
-		Help:        "Workloads, VLANs and other objects that have a problem now, by their kind, the reason, and the impact: outage, at-risk or advice.",
+		Help:        "Workloads, VLANs and other objects that have a problem now, by impact: outage, at-risk or advice.",
 		ConstLabels: prometheus.Labels{"daemon": daemon},
 	}
 	return NewCensus(opts, []string{"kind", "reason", "impact"}, func(one func(Place, ...string)) {

@@ -147,8 +147,7 @@ func (c *Client) patchAnnotation(ctx context.Context, pod *corev1.Pod, annotatio
 		// A node may write only a pod's status. That includes the annotations.
 		//
 		// Error: … is not allowed to set the following annotations on pod …
-		// Remedy: Give the daemons [their own annotation key](../installation/ovn-kubernetes.md#the-annotations-key), because
-		// OVN-Kubernetes' webhook protects `k8s.ovn.org/pod-networks`.
+		// Remedy: Give the daemons [their own annotation key](../installation/ovn-kubernetes.md#the-annotations-key).
 		_, err := c.typed.CoreV1().Pods(pod.Namespace).Patch(ctx, pod.Name, types.JSONPatchType, patch, metav1.PatchOptions{}, "status")
 		return err
 	})

@@ -96,7 +96,7 @@ func NewAdoptionRecords(d *derivation.Graph) *AdoptionRecords {
 		deletions:      map[adopted.Holder][]time.Time{},
 		Gauge: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "ovn_dhcp_ipam_controller_adopted_addresses",
-			Help: "Addresses that are reserved for running and stopped VMs because their guests have adopted them, in the whole cluster, by network.",
+			Help: "Static addresses inside guests that are reserved for their VMs, in the whole cluster.",
 		}, []string{"network"}),
 	}
 }
