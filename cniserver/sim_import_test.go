@@ -242,6 +242,31 @@ func TestPromisedVerdictDuringImport(t *testing.T) {
 	})
 }
 
+// TestPromisedVerdictDuringAudit cuts the VLAN while repeated questions of the command audit could fill all turns.
+func TestPromisedVerdictDuringAudit(t *testing.T) {
+	testenv.Declare(t, testenv.SlowWithRace)
+	simulate(t, 12, simnet.Noise{}, func(s *simulation) {
+		for range 10 {
+			s.addImportedGuest(s.NewAddr(), s.Gateway.Addr(), true)
+		}
+		collector := s.collectorWithFindings()
+		running := s.addPod()
+		time.Sleep(time.Minute)
+		s.waitUpTo(30 * time.Second)
+		s.inBackground(framebudget.NewContext(s.t.Context(), s.daemon.frames), func(ctx context.Context) error {
+			for ctx.Err() == nil {
+				collector.Answer(ctx, evidence.AuditQuestion{}.Question())
+			}
+			return nil
+		})
+		s.waitUpTo(5 * time.Second)
+		s.node.Drop(func(simnet.Frame) bool { return true })
+		cut := time.Now()
+		s.within(promisedVerdict, "the outage", func() bool { return s.isCutOff(running) })
+		s.t.Logf("the outage was reported after %v", time.Since(cut))
+	})
+}
+
 // TestPromisedPaceOfReboot starts the VMs of a node at once. With the cap, their frames need longer than the timeout of an ADD.
 // Another host has taken the address of the last VM while the node was down.
 func TestPromisedPaceOfReboot(t *testing.T) {

@@ -8,12 +8,13 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/auditrules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
 )
 
 // describeAudited returns the ports that have open findings of audit mode. It asks who has the addresses in these, as far as
-// the time allows.
+// the time allows. These questions can be hundreds, so they give way to the detection of outages.
 func (c *Collector) describeAudited(ctx context.Context, q evidence.AuditQuestion) []evidence.AuditedPort {
-	ctx, cancel := context.WithTimeout(ctx, auditrules.AuditAnswerTime)
+	ctx, cancel := context.WithTimeout(framebudget.Background(ctx), auditrules.AuditAnswerTime)
 	defer cancel()
 	ports := []evidence.AuditedPort{}
 	for _, a := range c.attachments.All() {
