@@ -42,8 +42,8 @@ func (s *Server) inspect(ctx context.Context, a state.Attachment) []entryproblem
 		note(podevent.InterfaceBroken, podif.CheckCarrier(a)) // That may be why it is lost.
 	}
 	note(podevent.RenewalNotSent, s.leases.RenewalError(a))
-	if a.Adoption != nil && !a.IsAudited() {
-		problems = append(problems, s.guests.AdoptionProblems(a)...)
+	if a.Adoption != nil {
+		problems = append(problems, s.inspectAdoption(a)...)
 	}
 	isFault := func(p entryproblem.Problem) bool { return !p.Advisory }
 	if !slices.ContainsFunc(problems, isFault) { // otherwise drops may be a consequence, which is not worth another write
@@ -51,6 +51,15 @@ func (s *Server) inspect(ctx context.Context, a state.Attachment) []entryproblem
 	}
 	note(podevent.FiltersNotInstalled, s.filters.Failure(a.Key()))
 	return problems
+}
+
+// inspectAdoption returns the addresses that a guest can't adopt. In audit mode it leaves out those that are not granted, because
+// the audit report lists them.
+func (s *Server) inspectAdoption(a state.Attachment) []entryproblem.Problem {
+	return slices.DeleteFunc(s.guests.AdoptionProblems(a), func(p entryproblem.Problem) bool {
+		_, isInRange := a.Adoption.RangeOf(p.Fact.Address)
+		return a.IsAudited() && !isInRange
+	})
 }
 
 // inspectPlug returns a problem if a NIC has been unplugged from its guest. The controller then lets other clients have its leased address.

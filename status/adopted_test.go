@@ -4,11 +4,14 @@
 package status
 
 import (
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
@@ -44,7 +47,7 @@ func TestAdoptedAddresses(t *testing.T) {
 	}{
 		"adopted":              {bound + `"adoption":{` + granted + `}`, nil, true, all + " adopted never address -"},
 		"without a server":     {`"dhcp":{"state":"bound","static_only":true},"adoption":{` + granted + `}`, nil, true, all + " adopted never address -"},
-		"not yet pinned":       {open + `"adoption":{` + granted + `}`, nil, true, all + " open never open -"},
+		"not yet pinned":       {open + `"adoption":{` + granted + `}`, nil, true, all + " adopted never open -"},
 		"after a lost lease":   {`"dhcp":{"state":"lost"},"adoption":{` + granted + `}`, nil, true, all + " adopted never open -"},
 		"beside a lease":       {bound + `"ip_addresses":["10.1.192.142/24"],"adoption":{` + granted + `}`, nil, true, "10.1.192.142/24," + all + " bound unknown address -"},
 		"IPv6 only":            {`"dhcp":{"state":"bound","ipv6_only":true},"adoption":{"granted":[{"address":"2001:db8::20/64"}]}`, nil, true, "2001:db8::20/64 adopted - address -"},
@@ -62,6 +65,35 @@ func TestAdoptedAddresses(t *testing.T) {
 		row := strings.Join((&table{now: now.UTC}).row(a)[addressColumn:], " ")
 		if row != test.row || a.Works() != test.works {
 			t.Errorf("%s: the row ends with %q and Works is %v, want %q and %v", name, row, a.Works(), test.row, test.works)
+		}
+	}
+}
+
+func TestAdoptionInAuditMode(t *testing.T) {
+	const (
+		ranges  = `"open":true,"ranges":[{"first":"10.1.192.20","last":"10.1.192.39","per_nic":4}]`
+		waiting = `"dhcp":{"state":"open"},"adoption":{` + ranges + `},"audit_grant":{},"audit_report":{"observed":true,"would_drop":["foreign_address"]}`
+		adopted = `"dhcp":{"state":"bound"},"adoption":{` + ranges + `,` + granted + `},"audit_grant":{},"audit_report":{"observed":true}`
+		problem = `,"node_problems":{"problems":[{"reason":%q,"message":"x","advisory":%t,"facts":{"attachment":"default/lan","address":%q}}]}`
+	)
+	for name, test := range map[string]struct {
+		fields  string
+		state   string
+		impacts []finding.Impact
+	}{
+		"refused":                 {waiting + fmt.Sprintf(problem, podevent.AddressNotAdopted, false, "10.1.192.30"), AuditNotReady, []finding.Impact{finding.AtRisk}},
+		"not granted yet":         {waiting + fmt.Sprintf(problem, podevent.AddressNotAdopted, false, "10.1.192.50"), AuditNotReady, nil},
+		"further address refused": {adopted + fmt.Sprintf(problem, podevent.AddressNotAdopted, true, "10.1.192.30"), AuditReady, []finding.Impact{finding.Advice}},
+		"adopted":                 {adopted, AuditReady, nil},
+		"cut off":                 {adopted + fmt.Sprintf(problem, podevent.SiteUnreachable, false, ""), AuditWatching, []finding.Impact{finding.Outage}},
+	} {
+		a := adoptingGuest(test.fields, nil)[0]
+		var impacts []finding.Impact
+		for _, f := range a.Findings {
+			impacts = append(impacts, f.Impact)
+		}
+		if a.Audit.State != test.state || !slices.Equal(impacts, test.impacts) {
+			t.Errorf("%s: the state is %s with the findings %+v, want %s with the impacts %v", name, a.Audit.State, a.Findings, test.state, test.impacts)
 		}
 	}
 }

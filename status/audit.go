@@ -33,6 +33,7 @@ const (
 	// AuditPending means that port security is still enforced, because the node has not begun audit mode.
 	AuditPending = assess.AuditPending // "pending"
 	// AuditWatching means that the node has found nothing, but has just begun, can't watch now, or has not seen the guest use an address.
+	// A workload that is cut off from its network also has this state.
 	AuditWatching = assess.AuditWatching // "watching"
 	AuditReady    = assess.AuditReady    // "ready"
 	AuditNotReady = assess.AuditNotReady // "not-ready"

@@ -192,7 +192,7 @@ func (t *table) row(a Attachment) []string {
 	if own, _, _ := strings.Cut(a.Address, "/"); slices.Contains(a.Static, own) || (a.StaticOnly || a.IPv6Only && len(a.Static) > 0) && lease == podnet.StateBound {
 		lease = "static"
 	}
-	if a.Lease == podnet.StateBound && a.reliesOnAdoption() {
+	if (a.Lease == podnet.StateBound || a.Lease == podnet.StateOpen) && a.reliesOnAdoption() {
 		lease = "adopted"
 	}
 	if lease == podnet.StateBound && a.RenewedBy == RenewedByNode && a.AnsweredBy == "" {

@@ -46,6 +46,8 @@ func (a *attachment) auditReadiness() string {
 		return AuditNotReady
 	case !report.Observed, slices.ContainsFunc(a.record.PortProblems, func(p entryproblem.Problem) bool { return !p.Advisory && p.Fact.IsRejection() }):
 		return AuditWatching
+	case slices.ContainsFunc(a.recordedFindings(), CutsOff): // A workload that nobody can reach doesn't send its usual traffic.
+		return AuditWatching
 	case a.hasConfirmedAddress():
 		return AuditReady
 	}

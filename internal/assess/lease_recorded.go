@@ -47,12 +47,26 @@ func (a *attachment) underAudit(findings []finding.Finding) []finding.Finding {
 	findings = slices.DeleteFunc(findings, func(f finding.Finding) bool {
 		return finding.RowOf(f.Reason).Has(finding.Enforcement)
 	})
+	findings = append(findings, a.refusedAdoptions()...)
 	if !state.IsFull() {
 		return findings
 	}
 	full := a.newFinding(podevent.TooManyAddresses, audit.FullMessage())
 	full.Impact = finding.Advice
 	return append(findings, full)
+}
+
+// refusedAdoptions returns the findings about granted addresses that a guest in audit mode can't adopt. Their traffic still
+// passes, but an administrator is waiting for these adoptions, and another host may be using the address.
+func (a *attachment) refusedAdoptions() (findings []finding.Finding) {
+	for _, p := range a.record.NodeProblems {
+		_, isInRange := a.entry.Adoption.RangeOf(p.Fact.Address)
+		if p.Reason == podevent.AddressNotAdopted && isInRange {
+			p.AtRisk = true
+			findings = append(findings, a.problemFinding(p))
+		}
+	}
+	return findings
 }
 
 // HasLostLease reports whether an entry has had an IPv4 lease that has ended against its client's will, and has got no other. A

@@ -86,6 +86,26 @@ func testImport(t *testing.T, guests, frameCap int) {
 	}))
 }
 
+// TestImportWhileOriginalRuns grants an address that a host on the physical network still has.
+func TestImportWhileOriginalRuns(t *testing.T) {
+	t.Parallel()
+	w := newKubeWorld(t, site.Options{})
+	w.setIPAM(podnet.IPAM{IPv4: podnet.IPv4Static})
+	addr := w.hostPrefix(20)
+	w.changePhysAddr("add", addr)
+	w.setPortSecurity("lan", "default", "Audit", "adoption: {enabled: true}",
+		"ranges: [{addresses: 10.1.192.20, subnet: 10.1.192.0/24, gateway: 10.1.192.1}]")
+	v := w.startImported(w.importedMachine("default", "db"), 0)
+	v.useAddress(addr)
+	w.waitForAdminReport([]string{"status", "--problems"}, "AddressNotAdopted")
+	w.waitForAdminReport([]string{"health"}, "AT RISK: AddressNotAdopted", "the host with MAC address")
+
+	w.changePhysAddr("del", addr)
+	w.waitForAuditState(v.pod, status.AuditReady)
+	w.waitForAdminReport([]string{"status"}, "10.1.192.20/24 adopted never audit:ready -")
+	w.waitForReachable(addr.Addr().String())
+}
+
 // useInTwoNamespaces starts two guests that use an address one after the other, so that no probe finds a conflict.
 func (f *auditedFleet) useInTwoNamespaces(host byte) netip.Addr {
 	for _, namespace := range []string{"tenant", "default"} {
