@@ -51,13 +51,13 @@ func newServerMetrics() serverMetrics {
 func (s *Server) registerMetrics(with prometheus.Registerer) error {
 	return metrics.Register(with, s.metrics.calls, s.metrics.steps, s.metrics.events, s.ports, s.drops.FrameCounter(), s.drops.LastingDrops(),
 		bynetwork.NewFindings("node", s.listFindings), s.infoMetric(), s.networkMetric(),
-		metrics.NewCensus("ovn_dhcp_ipam_node_attachments", "Interfaces of the node's pods on DHCP networks, by state: adding, live or leaving.",
+		metrics.NewCensus("ovn_dhcp_ipam_node_attachments", "Interfaces of the node's pods on DHCP networks, by state: adding (being set up), live (in use) or leaving (being removed).",
 			[]string{"state"}, func(one func(...string)) {
 				s.attachments.Survey(func(a state.Attachment) {
 					one(a.State)
 				})
 			}),
-		metrics.NewCensus("ovn_dhcp_ipam_node_leases", "Leases of the node's pods and VMs, by state: bound, open or lost.",
+		metrics.NewCensus("ovn_dhcp_ipam_node_leases", "Leases of the node's pods and VMs, by state: bound (in use), open (port security doesn't enforce the address yet) or lost.",
 			[]string{"physical_network", "state"}, func(one func(...string)) {
 				s.attachments.Survey(func(a state.Attachment) {
 					if a.State == state.Live {
@@ -83,7 +83,7 @@ func (s *Server) registerMetrics(with prometheus.Registerer) error {
 			}),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "ovn_dhcp_ipam_node_waiting_adds",
-			Help: "Pod interfaces that wait to be created behind other starting pods on the node.",
+			Help: "Pod interfaces that are queued for creation while the node starts other pods.",
 		}, func() float64 { return float64(s.adds.waitingCount()) }))
 }
 

@@ -48,7 +48,8 @@ func (p *addPreparer) completeNADName(ctx context.Context, pod *corev1.Pod, c cn
 	// If the element has an interface already, one of the two is for a default network with the same configuration.
 	case len(found) == 0 || isShifted && p.attachments.FreeNADKey(c.containerID, c.ifname, found[0].NADKey) != found[0].NADKey:
 		// Error: annotation … selects no NetworkAttachmentDefinition with the network … for interface …
-		// Remedy: Add the NAD to the pod's annotation. For a network that Multus attaches by default, set `netAttachDefName` in its configuration.
+		// Remedy: Add the NAD to the pod's annotation `k8s.v1.cni.cncf.io/networks`. If Multus attaches the network to every pod, set
+		// `netAttachDefName` in the network's CNI configuration to the NAD's `NAMESPACE/NAME`.
 		return invalidRequest(pod, fmt.Errorf("annotation %s selects no NetworkAttachmentDefinition with the network %s for interface %q: select one there, or set netAttachDefName in the configuration",
 			podnet.SelectionAnnotation, config.Conf.Name, c.ifname))
 	}

@@ -184,8 +184,8 @@ func invalidRequest(pod *corev1.Pod, err error) error {
 func (p *addPreparer) reservePort(ctx context.Context, a state.Attachment) error {
 	warning, err := p.ports.Reserve(ctx, a)
 	if err != nil {
-		// Remedy: If the node has reached its [port limit](limits.md#ports-per-node), run the pod on another node. Otherwise check Open vSwitch and
-		// ovn-controller.
+		// Remedy: If the node has reached its [port limit](limits.md#ports-per-node), run the pod on another node. If the node is below its port
+		// limit, check its Open vSwitch and ovn-controller.
 		return cnierr.WithCode(types.ErrTryAgainLater, fmt.Errorf("reserve a port on network %s: %w", a.Network, err))
 	}
 	if warning != "" {
@@ -230,7 +230,7 @@ func (p *addPreparer) findPod(ctx context.Context, c cniCall) (*corev1.Pod, erro
 	pod, err := p.pods.GetPod(ctx, name.Namespace, name.Name)
 	switch {
 	case apierrors.IsNotFound(err):
-		// Remedy: Unless the pod was deleted, check its file in the daemons' `--objects` directory.
+		// Remedy: If the pod was deleted, ignore the error. If the daemons run without Kubernetes, put the pod's manifest into their `--objects` directory.
 		return nil, cnierr.WithCode(types.ErrUnknownContainer, fmt.Errorf("CNI_ARGS: pod %s does not exist: %w", name, err))
 	case err != nil:
 		return nil, fmt.Errorf("read pod %s: %w", name, err)

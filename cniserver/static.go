@@ -49,8 +49,8 @@ func checkStatic(a *state.Add) error {
 	}
 	if asksForStations(a.Static) && (a.HasVF() || !a.WatchesPort()) && !a.IsMigrationTarget() {
 		// Error: DHCP clients behind the VM's NIC on … need a NIC without SR-IOV
-		// Remedy: Remove `stations` from the VM's annotation `ovn-dhcp-ipam/appliance`, or use a NIC without SR-IOV on a
-		// network without `learn: off`.
+		// Remedy: To run DHCP clients such as nested VMs behind the NIC, use neither SR-IOV nor a network with `learn: off`. If the VM has no
+		// nested clients, remove `stations` from its annotation `ovn-dhcp-ipam/appliance`.
 		return fmt.Errorf("DHCP clients behind the VM's NIC on %s need a NIC without SR-IOV, on a network without learn: off, because the node has to see their DHCP messages", a.NADKey)
 	}
 	if own := a.Static.IPv4(); own.IsValid() && a.RequiredAddr.IsValid() && !a.IsMigrationTarget() {

@@ -42,7 +42,8 @@ func (e *SilenceError) Unwrap() error { return e.Err }
 // Error describes all fields in one line.
 func (e *SilenceError) Error() string {
 	var b strings.Builder
-	// Remedy: Look for the pod's MAC address in the DHCP server's log. If no request arrived, check the VLAN. If the server replied, check that it honors
+	// Remedy: Look for the pod's MAC address in the DHCP server's log. If the server saw no request, check the network's VLAN. If the server
+	// replied, check that it honors
 	// the broadcast flag.
 	fmt.Fprintf(&b, "no lease on %s in %s: sent %d DISCOVER and %d REQUEST", e.Interface, e.Elapsed.Round(time.Millisecond), e.Discovers, e.Requests)
 	switch {

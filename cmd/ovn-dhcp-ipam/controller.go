@@ -33,7 +33,7 @@ func runController(ctx context.Context, args []string) error {
 	var elect, withNetworks, sparseConditions bool
 	election := kube.Election{Name: installation.Election}
 	flags.set.StringVar(&cfg.Zone, "zone", "", "serve only the nodes of this OVN `zone`; set it if each zone has its own northbound database")
-	flags.set.BoolVar(&sparseConditions, "sparse-conditions", false, "with --zone, write no status condition to a healthy policy or NetworkQoS that selects no pod in this OVN zone")
+	flags.set.BoolVar(&sparseConditions, "sparse-conditions", false, "with --zone, write a status condition to a policy or NetworkQoS only if it has a problem or selects a pod in this controller's OVN zone")
 	var vmLabelPrefixes vmlabels.Prefixes
 	flags.set.Func(vmlabels.Flag, "comma-separated `prefixes` of the label keys that policies, QoS and NetworkGrants read from a VirtualMachine instead of its pod, such as security.example.com/", func(list string) error {
 		more, err := vmlabels.Parse(list)
@@ -143,8 +143,8 @@ func together(run ...func(context.Context) error) func(context.Context) error {
 func addControllerFlags(flags *common) *controller.Config {
 	cfg := &controller.Config{ACLLoggingRateLimit: controller.DefaultACLLoggingRateLimit}
 	flags.set.Var((*lineRate)(&cfg.ACLLoggingRateLimit), "acl-logging-rate-limit", "how many `lines` per second each ACL of a policy may log on each node")
-	flags.set.StringVar(&cfg.NB, "nb", cmp.Or(os.Getenv("OVN_NB_DB"), "unix:/var/run/ovn/ovnnb_db.sock"), "comma-separated `endpoints` of the northbound database: unix:PATH, tcp:HOST:PORT or ssl:HOST:PORT; add cid:UUID to accept only servers of that cluster; $OVN_NB_DB sets the default")
-	flags.set.StringVar(&cfg.SB, "sb", os.Getenv("OVN_SB_DB"), "`endpoints` of the southbound database, in the same format as --nb; if empty, the controller doesn't learn addresses from ARP or check port bindings; $OVN_SB_DB sets the default")
+	flags.set.StringVar(&cfg.NB, "nb", cmp.Or(os.Getenv("OVN_NB_DB"), "unix:/var/run/ovn/ovnnb_db.sock"), "comma-separated `endpoints` of the northbound database: unix:PATH, tcp:HOST:PORT or ssl:HOST:PORT. Add cid:UUID to accept only the servers of the database cluster with that ID. $OVN_NB_DB sets the default")
+	flags.set.StringVar(&cfg.SB, "sb", os.Getenv("OVN_SB_DB"), "`endpoints` of the southbound database, in the same format as --nb. The controller needs that database to learn guests' addresses from ARP, and to report ports that OVN hasn't activated. $OVN_SB_DB sets the default")
 	flags.set.StringVar(&cfg.Socket, "socket", cli.ControllerSocket, "Unix `socket` for queries from \"ovn-dhcp-ipam trace\"; start it with @ for an abstract socket, or leave empty to disable")
 	flags.addStaticRanges(&cfg.StaticRanges)
 	flags.set.StringVar(&cfg.PrivateKey, "nb-client-privkey", "", "PEM `file` with the private key for ssl endpoints of both databases")

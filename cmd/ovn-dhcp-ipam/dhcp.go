@@ -17,7 +17,7 @@ const probeUsage = "check a pod's new address with ARP, and decline it if anothe
 
 // runDHCP runs the daemon for the CNI plugin dhcp.
 func runDHCP(ctx context.Context, args []string) error {
-	flags := newFlags("dhcp", "Run a replacement for the CNI dhcp plugin's daemon (\"dhcp daemon\"). The replacement supports systemd socket activation.")
+	flags := newFlags("dhcp", "Run a replacement for the CNI dhcp plugin's daemon (\"dhcp daemon\"). systemd can start this daemon by socket activation.")
 	var socket string
 	var cfg cnirpc.Config
 	flags.set.StringVar(&socket, "socket", cnirpc.DefaultSocket, "Unix `socket` to listen on")

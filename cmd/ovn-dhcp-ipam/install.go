@@ -18,11 +18,11 @@ import (
 
 // runInstall copies the CNI plugin to where the container runtime finds it, under each type that the daemons serve.
 func runInstall(ctx context.Context, args []string) error {
-	flags := newFlags("install", "Copy the CNI plugin from this program's directory to the container runtime's plugin directory.\nThe command never overwrites another project's plugin.")
+	flags := newFlags("install", "Copy the CNI plugin from this program's directory to the container runtime's plugin directory.\ninstall never overwrites another project's CNI plugin.")
 	flags.addPluginType()
 	flags.addInstallation()
 	var folder, node string
-	flags.set.StringVar(&node, "node-name", os.Getenv("NODE_NAME"), "`name` of this node in Kubernetes, for the check of --form; $NODE_NAME sets the default")
+	flags.set.StringVar(&node, "node-name", os.Getenv("NODE_NAME"), "`name` of this node in Kubernetes, used to check that the node runs OVN as --form says; $NODE_NAME sets the default")
 	flags.set.StringVar(&folder, "cni-bin-dir", "/opt/cni/bin", "`directory` of the container runtime's CNI plugins")
 	log, err := flags.parse(args)
 	if err != nil {

@@ -63,8 +63,8 @@ func addNodeFlags(flags *common) *cniserver.Config {
 	flags.set.StringVar(&cfg.ClusterID, "cluster-id", "", "cluster `ID` used to derive MAC addresses (default: the UID of the kube-system namespace, or the machine ID with --objects)")
 	flags.set.StringVar(&cfg.OVSDB, "ovs-db", "unix:/var/run/openvswitch/db.sock", "`endpoint` of the Open_vSwitch database")
 	flags.set.IntVar(&cfg.MaxPorts, "max-ports", 0, "maximum `number` of ports on one VLAN of this node, or -1 for no limit (default: the limit for the node's OVN version)")
-	flags.set.StringVar(&cfg.OVNRunDir, "ovn-run-dir", "", "`directory` of ovn-controller's control socket (default: search the directory of --ovs-db, and ovn and ovn-ic next to it)")
-	flags.set.DurationVar(&cfg.AddTimeout, "add-timeout", 45*time.Second, "how long the node may take to attach a pod to a network, not counting waits for --max-frame-rate; must be longer than --install-timeout")
+	flags.set.StringVar(&cfg.OVNRunDir, "ovn-run-dir", "", "`directory` of ovn-controller's control socket (default: the directory of the --ovs-db socket, or its sibling directory ovn or ovn-ic)")
+	flags.set.DurationVar(&cfg.AddTimeout, "add-timeout", 45*time.Second, "how long the node may take to attach a pod to a network. Delays caused by --max-frame-rate don't count. The value must be longer than --install-timeout")
 	flags.set.DurationVar(&cfg.InstallTimeout, "install-timeout", 20*time.Second, "how long a starting pod waits for OVN to set up the pod's port")
 	flags.set.Func("dhcp", "DHCP `client` for pods: internal (the default), external (the CNI dhcp plugin with its daemon), or the path of such a plugin", func(value string) error {
 		switch {
@@ -82,8 +82,8 @@ func addNodeFlags(flags *common) *cniserver.Config {
 	flags.addMaxFrameRate(&cfg.MaxFrameRate)
 	flags.set.BoolVar(&cfg.Probe, "probe", false, probeUsage+"; applies to pods, not to virtual machines")
 	flags.set.BoolVar(&cfg.NoSiteProbes, "no-site-probes", false, "send no periodic probes to the physical network, so the node doesn't notice an unreachable network, even when a virtual machine migrates to it")
-	flags.set.BoolVar(&cfg.UpdateNetworkStatus, "update-network-status", false, "keep the addresses in Multus' network-status annotation current; turn this on with the chart value updateNetworkStatus or the kustomize component network-status, which also grant the permission")
-	flags.set.Func("trunk-namespaces", "comma-separated `namespaces` whose NADs any virtual machine may use as VLANs of a trunk; use Multus' globalNamespaces, or * if its namespace isolation is off (default: only the virtual machine's own namespace)", func(value string) (err error) {
+	flags.set.BoolVar(&cfg.UpdateNetworkStatus, "update-network-status", false, "keep the addresses in Multus' network-status annotation current. The daemon needs an extra permission for that, so use the chart value updateNetworkStatus or the kustomize component network-status instead of this flag")
+	flags.set.Func("trunk-namespaces", "comma-separated `namespaces` whose NADs every virtual machine may add to a VLAN trunk, besides the NADs of its own namespace. Copy Multus' globalNamespaces, or give * if Multus doesn't isolate namespaces", func(value string) (err error) {
 		cfg.TrunkNamespaces, err = trunk.ParseSharedNamespaces(value)
 		return err
 	})
@@ -100,7 +100,7 @@ func addNodeFlags(flags *common) *cniserver.Config {
 	flags.set.StringVar(&cfg.PluginDir, "cni-bin-dir", "/opt/cni/bin", "`directory` of the container runtime's CNI plugins, which trace checks")
 	flags.set.StringVar(&cfg.Sysfs, "sysfs", "/sys", "`directory` where the node's sysfs is mounted")
 	flags.set.StringVar(&cfg.Proc, "proc", "/proc", "`directory` where a procfs with all of the node's processes is mounted; required for virtual functions bound to vfio-pci")
-	flags.set.BoolVar(&cfg.AllowBorrowingManagedVFs, "allow-borrowing-managed-vfs", false, "honor ipam.borrowVF: always even for virtual functions that the SR-IOV Network Operator manages; anyone who can write a NAD can then cause the operator to drain the node")
+	flags.set.BoolVar(&cfg.AllowBorrowingManagedVFs, "allow-borrowing-managed-vfs", false, "let a NAD with \"ipam.borrowVF: always\" briefly change the driver of a virtual function that the SR-IOV Network Operator manages. Anyone who can write a NAD can then make the operator drain the node")
 	return cfg
 }
 

@@ -40,7 +40,7 @@ The daemons serve these metrics on ~/metrics~, besides the standard ones of Go a
 [Set up Prometheus](../operations/prometheus.md) to collect the metrics.
 
 The label ~physical_network~ is a name from the nodes' ~ovn-bridge-mappings~, or ~topology:layer2~ for all layer2 networks.
-The label ~segment~ names a VLAN or a layer2 network, and its [number of values is limited](../operations/monitoring.md#findings).
+The label ~segment~ [names a VLAN or a layer2 network](../operations/monitoring.md#findings), such as ~physnet VLAN 10~.
 
 | Metric | Labels | Description |
 | --- | --- | --- |
@@ -61,7 +61,7 @@ const daemonsIntroduction = `# Daemons and their flags
 The program ~ovn-dhcp-ipam~ runs each daemon on this page as ~ovn-dhcp-ipam COMMAND~. The [commands of the kubectl plugin](plugin-commands.md) have their own page.
 
 To pass a flag to a daemon in a cluster, add the flag to the [chart value](chart-values.md) ~node.args~, ~controller.args~ or ~services.args~.
-The [shared flags](#shared-flags) apply to several daemons.
+Flags that several daemons take are listed once, under [Shared flags](#shared-flags).
 `
 
 const pluginIntroduction = `# Commands of the kubectl plugin
@@ -168,7 +168,7 @@ func writeStandalone(page *strings.Builder, own, combined []flagHelp) {
 		}
 	}
 	slices.Sort(missing)
-	fmt.Fprintf(page, "`standalone` takes the flags of [`node`](#node) and [`controller`](#controller), except for %s. These flags of `standalone` have another meaning:\n",
+	fmt.Fprintf(page, "`standalone` takes most flags of [`node`](#node) and [`controller`](#controller), but not %s.\n\nThe table lists the flags that work differently in `standalone`:\n",
 		strings.Join(slices.Compact(missing), ", "))
 	writeFlags(page, slices.DeleteFunc(slices.Clone(own), func(flag flagHelp) bool { return slices.Contains(combined, flag) }))
 }

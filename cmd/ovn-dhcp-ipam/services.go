@@ -25,7 +25,7 @@ func runServices(ctx context.Context, args []string) error {
 	flags.addStaticRanges(&cfg.StaticRanges)
 	metrics := flags.addMetrics()
 	election := kube.Election{Name: servicesName}
-	flags.set.DurationVar(&election.Duration, "leader-elect-lease-duration", 15*time.Second, "how long to wait before replacing an unresponsive leader; the Lease is in --namespace")
+	flags.set.DurationVar(&election.Duration, "leader-elect-lease-duration", 15*time.Second, "how long to wait before replacing an unresponsive leader")
 	log, err := flags.parse(args)
 	if err != nil {
 		return err

@@ -14,7 +14,7 @@ import (
 func zoneMetric(form installation.Form, node string) prometheus.Collector {
 	gauge := prometheus.NewGaugeVec(prometheus.GaugeOpts{
 		Name: "ovn_dhcp_ipam_node_zone_info",
-		Help: "In an interconnect installation, always 1; the label names the node's OVN zone.",
+		Help: "Always 1; the label names the node's OVN zone. Only nodes with their own OVN databases have this metric.",
 	}, []string{"ovn_zone"})
 	if form == installation.Interconnect {
 		gauge.WithLabelValues(node).Set(1)

@@ -6,7 +6,7 @@
 form: ""
 # The previous name of `form`, which still works.
 overlay: ""
-# The value that applies if `form` is empty.
+# Sets `form` if you leave `form` empty. The values files that come with the chart use this value.
 defaultForm: in-place
 
 image:
@@ -20,8 +20,8 @@ image:
 imagePullSecrets: []
 
 databases:
-  # OVN's central northbound database, such as `tcp:10.0.0.1:6641`. To pass a comma-separated list, use `--set-literal` or a values file. If you give no database,
-  # central controllers wait for a ConfigMap `ovn-databases`.
+  # OVN's central northbound database, such as `tcp:10.0.0.1:6641`. To pass a comma-separated list, use `--set-literal` or a values file. If a cluster with central
+  # databases leaves this value empty, the controllers wait for you to create the ConfigMap `ovn-databases`.
   northbound: ""
   # OVN's central southbound database, such as `tcp:10.0.0.1:6642`.
   southbound: ""
@@ -32,8 +32,8 @@ paths:
   cniBin: /opt/cni/bin
   # The kubelet's `--root-dir`.
   kubelet: /var/lib/kubelet
-  # The directory of the pods' network namespaces, as the container runtime spells it. CRI-O uses `netns` in its `namespaces_dir`. With
-  # `netns_mounts_under_state_dir`, containerd uses `/run/containerd/io.containerd.grpc.v1.cri/netns`.
+  # The directory of the pods' network namespaces, exactly as the container runtime passes it to CNI plugins. CRI-O uses the subdirectory `netns` of
+  # its `namespaces_dir`. With `netns_mounts_under_state_dir`, containerd uses `/run/containerd/io.containerd.grpc.v1.cri/netns`.
   netns: /var/run/netns
   # The directory that contains Open vSwitch's socket `db.sock`.
   ovsRun: /var/run/openvswitch
@@ -48,8 +48,8 @@ clusterID: ""
 # its first start. Don't change `annotationKey` while pods run on DHCP networks.
 annotationKey: ""
 
-# Ranges of static addresses, such as `[{network: lan, range: 192.0.2.10-192.0.2.49, subnet: 192.0.2.0/24, gateway: 192.0.2.1, namespaces: [default]}]`. Prefer
-# NetworkGrants, because changing `staticRanges` restarts the controllers. See docs/reference/grants.md.
+# Ranges of static addresses, such as `[{network: lan, range: 192.0.2.10-192.0.2.49, subnet: 192.0.2.0/24, gateway: 192.0.2.1, namespaces: [default]}]`. Changing
+# `staticRanges` restarts the controllers, so prefer to allow static addresses with NetworkGrant objects. See docs/reference/grants.md.
 staticRanges: []
 
 # Prefixes of the label keys that policies, QoS and NetworkGrants read from a VirtualMachine instead of its pod. Setting `vmLabelPrefixes` lets the controller
@@ -61,9 +61,9 @@ vmLabelPrefixes: []
 labelledNetworks: false
 
 dhcpPlugin:
-  # Makes the CNI `dhcp` plugin get the leases of pods, in place of the node daemon. See docs/guides/cni-dhcp-daemon.md.
+  # Uses the standard CNI `dhcp` plugin as the pods' DHCP client, instead of the node daemon's own client. See docs/guides/cni-dhcp-daemon.md.
   enabled: false
-  # Runs a daemon for the CNI `dhcp` plugin on each node. The default is the value of `dhcpPlugin.enabled`.
+  # Runs a daemon for the CNI `dhcp` plugin on each node. By default, the daemon runs if `dhcpPlugin.enabled` is true.
   # daemon:
   # Extra flags for the CNI `dhcp` daemon.
   args: []
@@ -78,14 +78,14 @@ vfio:
 # See docs/guides/pod-interfaces.md.
 updateNetworkStatus: false
 
-# Set a value below `rights` to `false` to take the permissions for an unused feature from the node daemon.
+# Each `rights.*` value gives the node daemon the permissions for one feature. If you don't use a feature, set its value to `false`.
 rights:
   # Lets the node daemon read ResourceSlices, so that pods can use virtual functions from ResourceClaims.
   dra: true
   # Lets the node daemon read VirtualMachineInstances and their migrations, so that VMs can migrate to another namespace.
   kubevirt: true
-  # Lets the node daemon tell the scheduler which networks its node reaches. Before you set `rights.scheduling` to `false`, turn off network-aware scheduling
-  # (docs/guides/scheduling.md), or the Nodes keep outdated resources.
+  # Lets the node daemon tell the scheduler which networks its node reaches. Turn off scheduling by network (docs/guides/scheduling.md) before you
+  # withdraw this permission, or the Nodes keep advertising outdated extended resources.
   scheduling: true
 
 # Gives the daemons the capability DAC_OVERRIDE. Set `nonRootSockets` if Open vSwitch or OVN runs as a non-root user, as on RHEL.
@@ -99,8 +99,8 @@ securityContextConstraints: false
 monitoring: false
 # The labels by which your Prometheus selects monitors and rules, such as `{release: prometheus}`.
 monitorLabels: {}
-# The `NAMESPACE/NAME` of Prometheus' service account, which `monitoring` allows to discover the daemons' pods. With `securityContextConstraints`, the chart
-# ignores the default account.
+# The `NAMESPACE/NAME` of Prometheus' service account, which `monitoring` allows to discover the daemons' pods. On OpenShift (`securityContextConstraints`), the
+# default account gets no permissions, because any user could create it.
 prometheusServiceAccount: monitoring/prometheus-k8s
 # A Secret with `tls.crt`, `tls.key` and `ca.crt` for the node daemons' metrics. The certificate must be valid for `ovn-dhcp-ipam-node.NAMESPACE.svc`.
 metricsCertificate: ""
@@ -108,8 +108,8 @@ metricsCertificate: ""
 # Pods can use DHCP networks only on nodes that run the node daemon. With `form: dhcp`, the values below `node` configure the CNI `dhcp` daemon.
 node:
   # Extra flags for the node daemon, each written as `--flag=value`. See docs/reference/cli.md.
-  # If a flag names a path below `/run` or `/var/run`, the chart mounts that path's directory. Never name a file
-  # directly in `/run` or `/var/run`, because the daemon would also get the container runtime's socket.
+  # If a flag names a path below `/run` or `/var/run`, the chart mounts that path's directory. Never give a flag a path like `/run/FILE` or
+  # `/var/run/FILE`, because the chart would mount the whole directory, including the container runtime's socket.
   args: []
   # The resources of the node daemon, which by default requests 10m CPU and 60Mi memory. See docs/reference/performance.md.
   resources: {}
@@ -117,14 +117,14 @@ node:
   nodeSelector: {}
   # The node daemon's tolerations, by default for all taints.
   tolerations: [{operator: Exists}]
-  # The node daemon's affinity. The daemon stays off nodes with the label `k8s.ovn.org/dpu-host` or `k8s.ovn.org/dpu`, unless you select nodes by that label.
+  # The node daemon's affinity. The daemon avoids DPUs and their hosts, unless you select them by the label `k8s.ovn.org/dpu` or `k8s.ovn.org/dpu-host`.
   affinity: {}
   # The node daemon's priority class.
   priorityClassName: system-node-critical
   # The node daemon's port for readiness and metrics on 127.0.0.1: by default 9411 with `form: in-place`, and otherwise 9413.
   # localPort:
 
-# With `form: interconnect`, a controller runs beside each node daemon, so the values below `node` decide where the controllers run.
+# If each node has its own OVN databases (`form: interconnect`), a controller runs beside every node daemon, wherever the `node.*` values place it.
 controller:
   # Extra flags for the controller, written as in `node.args`.
   args: []

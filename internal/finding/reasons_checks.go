@@ -28,12 +28,12 @@ var checkFindings = []Row{{
 }, {
 	Reason: podevent.DHCPLeaseOverdue, Subject: Workload, Impact: AtRisk,
 	Place: PlaceLease, Traits: WhileLeased, breaks: theServer, followsFrom: onTheNode | theWay,
-	Meaning: "A VM's lease has expired while the DHCP server doesn't answer. The VM keeps its address until the server answers again.",
+	Meaning: "A VM's lease has expired while the DHCP server doesn't answer. The VM may use its expired address for as long as the DHCP server is silent.",
 	Remedy:  "Check the DHCP server and the path to it.",
 }, {
 	Reason: podevent.NoGatewayNode, Subject: Network, Impact: Outage, Place: PlaceGatewayNode, Rechecked: ByController, breaks: theUplink,
 	Meaning: "A layer2 network is cut off from the physical network, because none of its gateway nodes works.",
-	Remedy:  "Correct `ipam.relay.nodes`, or check those nodes, their ovn-controller and their `ovn-bridge-mappings`.",
+	Remedy:  "Check ovn-controller and `ovn-bridge-mappings` on the gateway nodes, or list other nodes in the NAD's `ipam.relay.nodes`.",
 }, {
 	Reason: podevent.NetworkNotFound, Subject: Network, Impact: AtRisk, Place: PlaceNetwork, breaks: theUpdates,
 	Meaning: "The pod asks for a NAD that doesn't exist.",
@@ -41,7 +41,7 @@ var checkFindings = []Row{{
 }, {
 	Reason: podevent.NodeDaemonNotReady, Subject: Node, Impact: AtRisk, Place: PlaceDaemon, Rechecked: ByNode, breaks: theADD,
 	Meaning: "The node daemon on the pod's node is missing or [not ready](../operations/monitoring.md#ovndhcpdependencyfailing).",
-	Remedy:  "Read the log and the Events of the daemon's pod. If the node has none, check the nodeSelector and tolerations of the DaemonSet.",
+	Remedy:  "Read the log and the Events of the daemon's pod. If the node has no daemon pod, check the DaemonSet's nodeSelector and tolerations.",
 }, {
 	Reason: podevent.ControllerNotReady, Subject: Node, Impact: AtRisk,
 	Place: PlaceController, Rechecked: ByController, Traits: BlocksStarts, breaks: theUpdates,
@@ -62,15 +62,15 @@ var checkFindings = []Row{{
 }, {
 	Reason: podevent.NoNodeForNetwork, Subject: Workload, Impact: Outage, Traits: NothingAttached,
 	Meaning: "The pod [can't be scheduled](../guides/scheduling.md), because no suitable node reaches all of its networks.",
-	Remedy:  "Repair the nodes' connection to the network, or add nodes. `trace` shows what each node lacks.",
+	Remedy:  "Connect more nodes to the pod's networks, or repair the nodes that have lost a network. `kubectl ovn-dhcp trace` shows which network each node lacks.",
 }, {
 	Reason: podevent.ResourceNotRequested, Subject: Workload, Impact: Advice,
 	Meaning: "The pod doesn't request the [extended resource that its NAD names](../guides/scheduling.md), so the scheduler may choose a node without that network.",
-	Remedy:  "Add the resource to a container's `resources.limits`, or install the network resources injector. For a VM, `trace` names the fix.",
+	Remedy:  "Add the resource to a container's `resources.limits`, or install the network resources injector. For a VM, `kubectl ovn-dhcp trace` shows how to request the resource.",
 }, {
 	Reason: podevent.AwaitsMigration, Subject: Workload, Impact: Advice,
-	Meaning: "The pod's interface won't work until the VM has migrated, for example after a NIC was hot-plugged.",
-	Remedy:  "Wait for the migration. If KubeVirt starts none for a hot-plugged NIC, run `virtctl migrate`.",
+	Meaning: "A VM's NIC, such as a hot-plugged one, won't work until the VM has migrated.",
+	Remedy:  "Wait for the migration. If KubeVirt doesn't migrate the VM after you hot-plug a NIC, run `virtctl migrate`.",
 }, {
 	Reason: podevent.OpenVSwitchUnavailable, Subject: Node, Impact: AtRisk, breaks: theUpdates,
 	Meaning: "The node daemon can't use Open vSwitch.",
@@ -110,10 +110,10 @@ var checkFindings = []Row{{
 }, {
 	Reason: podevent.DropsUnknown, Subject: Workload, Impact: Advice,
 	Meaning: "The node can't observe which of the pod's packets OVN drops.",
-	Remedy:  "Fix the error that the message names on the node.",
+	Remedy:  "On the pod's node, fix the error that the message quotes.",
 }, {
 	Reason: podevent.NoAddressSeen, Subject: Workload, Impact: Advice, followsFrom: anyPart,
-	Meaning: "The node has not seen the pod or VM use an IPv4 or IPv6 address.",
+	Meaning: "The pod or VM seems to have no IPv4 address or no IPv6 address, because the node has not seen it use one.",
 	Remedy:  "If the interface needs an address, check the guest's DHCP client or the IPv6 router.",
 }, {
 	Reason: podevent.AddressChanging, Subject: Workload, Impact: Advice, followsFrom: anyPart,
@@ -121,7 +121,7 @@ var checkFindings = []Row{{
 	Remedy:  "If the VM has no address after a minute, check its DHCP client.",
 }, {
 	Reason: podevent.ClaimUnanswered, Subject: Workload, Impact: Outage, breaks: theAddress,
-	Meaning: "A VM is waiting for the controller to [approve](../guides/import-vms.md) the static address inside its guest.",
+	Meaning: "A VM's guest has a static address, and the controller has not yet [allowed the VM to use it](../guides/import-vms.md).",
 	Remedy:  "Read the controller's log, and check that it may watch and create Leases in its namespace.",
 }, {
 	Reason: podevent.FirstLeaseSlow, Subject: Workload, Impact: Advice, followsFrom: anyPart,
@@ -142,7 +142,7 @@ var checkFindings = []Row{{
 }, {
 	Reason: podevent.AuditPending, Subject: Workload, Impact: Advice,
 	Meaning: "A NetworkGrant puts the pod in [audit mode](../guides/audit-mode.md), but the node still enforces port security.",
-	Remedy:  "If audit mode doesn't begin, read the node daemon's log. Audit mode needs nftables, and doesn't work with SR-IOV.",
+	Remedy:  "If the node keeps enforcing port security, read the node daemon's log. Audit mode needs nftables, and doesn't work with SR-IOV.",
 }, {
 	Reason: podevent.AuditNotReady, Subject: Workload, Impact: Advice,
 	Meaning: "A pod or VM in audit mode has sent frames that port security would drop.",
@@ -170,11 +170,11 @@ var checkFindings = []Row{{
 }, {
 	Reason: podevent.NextHopSilent, Subject: Network, Impact: AtRisk, breaks: theWay, followsFrom: onTheNode,
 	Meaning: "A gateway, or the `nextHop` or DHCP server of a layer2 network, doesn't answer ARP.",
-	Remedy:  "Check that the silent host is up, that its address is right, and that the nodes' switch ports have the VLAN.",
+	Remedy:  "Check that the gateway or DHCP server is up and has the expected address. Check that the nodes' switch ports have the VLAN.",
 }, {
 	Reason: podevent.ZoneUnreachable, Subject: Network, Impact: Outage, breaks: theUplink,
 	Meaning: "A layer2 network doesn't reach some nodes, because OVN has no tunnel to their zone.",
-	Remedy:  "Give each node [its own ID, and each zone a chassis for every other node](../guides/layer2.md#zones). Alongside OVN-Kubernetes, read the log of ovnkube-controller.",
+	Remedy:  "[Set up OVN's interconnect](../guides/layer2.md#zones) between the nodes. If your cluster runs OVN-Kubernetes, look for errors in the log of ovnkube-controller.",
 }, {
 	Reason: podevent.PacketNotSent, Subject: Workload, Impact: Advice, followsFrom: anyPart,
 	Meaning: "A test packet of `trace --packet` doesn't leave the pod.",
@@ -186,7 +186,7 @@ var checkFindings = []Row{{
 }, {
 	Reason: podevent.PacketUnanswered, Subject: Workload, Impact: Advice, followsFrom: anyPart,
 	Meaning: "A test packet of `trace --packet` leaves the pod, but gets no reply.",
-	Remedy:  "Check the packet's destination, and the switches on the way.",
+	Remedy:  "Check the host that should answer the test packet, and the switches on the way.",
 }, {
 	Reason: podevent.CheckWarned, Subject: Workload, Impact: Advice, followsFrom: anyPart,
 	Meaning: "One of the checks of `trace` has given a warning.",

@@ -12,11 +12,11 @@ var networkConditions = []Row{{
 }, {
 	Reason: podevent.NetworkAttachmentDefinitionDeleted, Status: "False", On: "ClusterUserDefinedNetwork",
 	Meaning: "One of the network's NADs was deleted, and has not been recreated yet.",
-	Remedy:  "Delete the pods that use the deleted NAD, then briefly exclude its namespace from `namespaceSelector`.",
+	Remedy:  "Delete the pods that use the deleted NAD. To have the NAD recreated, take its namespace out of the network's `namespaceSelector`, and then put it back.",
 }, {
 	Reason: podevent.NetworkAttachmentDefinitionSyncError, Status: "False", On: "ClusterUserDefinedNetwork",
 	Meaning: "The controller can't create or update one of the network's NADs.",
-	Remedy:  "Read the message that `kubectl describe clusteruserdefinednetwork` shows. Usually, an unrelated NAD already has the network's name.",
+	Remedy:  "Read the message that `kubectl describe clusteruserdefinednetwork` shows. The usual cause is an unrelated NAD with the same name as the ClusterUserDefinedNetwork.",
 }, {
 	Reason: podevent.NetworkNotServed, Status: "False", On: "ClusterUserDefinedNetwork",
 	Meaning: "ovn-dhcp-ipam doesn't support this kind of ClusterUserDefinedNetwork.",
@@ -30,7 +30,7 @@ var policyConditions = []Row{{
 }, {
 	Reason: podevent.Failed, Status: "False", On: "MultiNetworkPolicy, NetworkQoS",
 	Meaning: "The policy or NetworkQoS has a problem.",
-	Remedy:  "Run `kubectl describe` on the object, and look up the reasons of its Events in the [index](#index).",
+	Remedy:  "Run `kubectl describe` on the policy or NetworkQoS, and look up the reasons of its Events in the [index](#index).",
 }}
 
 var grantConditions = []Row{{

@@ -13,32 +13,32 @@ var portEvents = []Row{{
 }, {
 	Reason: podevent.NetworkUnusable, Subject: Network, Impact: AtRisk, Event: "Warning", On: "Pod, MultiNetworkPolicy, NetworkQoS, Service",
 	Place: PlaceNetwork, Rechecked: ByController, breaks: theUpdates, followsFrom: theUpdates,
-	Meaning: "The object refers to a NAD that is missing or invalid. Running pods keep their OVN ports.",
-	Remedy:  "Correct the NAD's name, or the mistake in the NAD that `health` names.",
+	Meaning: "The object refers to a NAD that is missing or invalid. Running pods stay attached to the network.",
+	Remedy:  "Check that the object spells the NAD's name correctly. If the NAD is invalid, `kubectl ovn-dhcp health` says why.",
 }, {
 	Reason: podevent.NameCollision, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod, NetworkAttachmentDefinition",
 	Place: PlacePort, Rechecked: ByController, breaks: thePort,
-	Meaning: "Two networks or two pod interfaces would get the same name in OVN, where `a-b` and `a.b` are the same.",
+	Meaning: "Two networks or two pod interfaces would get the same name in OVN, for example because one is called `a-b` and the other `a.b`.",
 	Remedy:  "Rename the network or one of the NADs.",
 }, {
 	Reason: podevent.MACAddressInUse, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
 	Place: PlacePort, Rechecked: ByController, Traits: LacksAddress, breaks: thePort,
 	Meaning: "The pod can't use the network, because its MAC address belongs to another pod or host.",
-	Remedy:  "Change or remove `mac` in the pod's networks annotation, or `macAddress` in the VM, on either side of the conflict; " + RemedyForRollingUpdate + ".",
+	Remedy:  "Change or remove `mac` in the pod's networks annotation, or `macAddress` in the VM. If a rolling update caused the conflict, give the Deployment `strategy: Recreate`.",
 }, {
 	Reason: podevent.DHCPClientIDInUse, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
 	Place: PlacePort, Rechecked: ByController, breaks: thePort,
 	Meaning: "The pod can't start, because another pod on the network has the same DHCP client identifier.",
-	Remedy:  "Use `fromArg` in the NAD's `ipam.provide` to give each pod its own identifier; " + RemedyForRollingUpdate + ".",
+	Remedy:  "Use `fromArg` in the NAD's `ipam.provide` to give each pod its own DHCP client identifier. If a rolling update caused the conflict, give the Deployment `strategy: Recreate`.",
 }, {
 	Reason: podevent.AddressInUse, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
 	Place: PlaceAddress, Rechecked: ByController, breaks: theAddress,
 	Meaning: "The pod can't use its IP address, because a node or another pod [owns that address](grants.md#who-owns-an-address).",
 	Remedy: "If you have [moved a DHCP reservation](../guides/fixed-address.md#move-a-reservation) to this pod, restart the pod or VM that had the address before. " +
-		"Otherwise check the DHCP server, keep the nodes' addresses out of its pool, and look for a guest with a static address.",
+		"Check that the DHCP server's pool contains no address of a node, and no static address of a guest.",
 }, {
 	Reason: podevent.AddressContested, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod",
-	Meaning: "The pod keeps its address, although [another pod](#addressinuse) claims the same address.",
+	Meaning: "Two pods claim the same IP address. The pod with this Event keeps the address, and [the other pod](#addressinuse) can't use it.",
 	Remedy:  "Check the DHCP server, keep the nodes' addresses out of its pool, and look for a guest with a static address.",
 }, {
 	Reason: podevent.AddressRefused, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
@@ -48,17 +48,17 @@ var portEvents = []Row{{
 }, {
 	Reason: podevent.StaticRangeMismatch, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod",
 	Meaning: "A running pod has an address or privilege that no NetworkGrant allows, so its next start may fail.",
-	Remedy: "[Correct the granted ranges](../guides/static-addresses.md#change-or-withdraw-a-range), or [name the router's " +
-		"subnet](../guides/appliances.md#forward-packets) in a NetworkGrant.",
+	Remedy: "[Allow the pod's address or privilege](../guides/static-addresses.md#change-or-withdraw-a-range) in a NetworkGrant. " +
+		"For a pod that routes, [list every subnet of the VLAN](../guides/appliances.md#forward-packets) in its NetworkGrant.",
 }, {
 	Reason: podevent.IPFamilyTurnedOff, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
 	Place: PlacePort, Rechecked: ByController, breaks: thePort,
 	Meaning: "OVN drops a running pod's IPv4 or IPv6 packets, because that IP version was turned off in the NAD.",
-	Remedy:  "Undo the change of `ipam.ipv4` or `ipam.ipv6`, or restart the workload.",
+	Remedy:  "Turn `ipam.ipv4` or `ipam.ipv6` back on in the NAD, or restart the workload.",
 }, {
 	Reason: podevent.AdoptionNotRecorded, Subject: Workload, Impact: AtRisk, Event: "Warning", On: "Pod",
 	Place: PlacePort, Rechecked: ByController, breaks: theAddress,
-	Meaning: "The controller can't record the static addresses of [imported VMs](../guides/import-vms.md) in Kubernetes. New pods and VMs may get no static address.",
+	Meaning: "The controller can't record the static addresses of [imported VMs](../guides/import-vms.md) in Kubernetes. Until the controller can record them, new pods and VMs may be refused static addresses.",
 	Remedy:  "Check that the controller may watch, create, update and delete Leases in its namespace.",
 }, {
 	Reason: podevent.TooManyAddresses, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod",
@@ -73,7 +73,7 @@ var portEvents = []Row{{
 	Reason: podevent.TunnelKeysExhausted, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
 	Place: PlacePort, Rechecked: ByController, breaks: thePort,
 	Meaning: "The network has [as many ports as OVN allows](limits.md#ports-per-network).",
-	Remedy:  "Remove `vxlan` from `ovn-encap-type` on every node, or use another network.",
+	Remedy:  "Put new pods on another network. If any node has `vxlan` in its `ovn-encap-type`, remove it to raise OVN's port limit.",
 }, {
 	Reason: podevent.NorthboundRefused, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod, NetworkAttachmentDefinition, MultiNetworkPolicy, NetworkQoS",
 	Place: PlacePort, Rechecked: ByController, breaks: thePort,
@@ -82,7 +82,7 @@ var portEvents = []Row{{
 }, {
 	Reason: podevent.InternalError, Subject: Workload, Impact: AtRisk, Event: "Warning", On: "Pod, NetworkAttachmentDefinition, MultiNetworkPolicy, NetworkQoS, NetworkGrant, ClusterUserDefinedNetwork, Namespace, Node, Service",
 	Place: PlacePort, Rechecked: ByController, Traits: Incident, breaks: theUpdates,
-	Meaning: "A bug in ovn-dhcp-ipam keeps a daemon from processing the object. An affected policy allows no traffic, and an affected NetworkGrant has no effect.",
+	Meaning: "A bug in ovn-dhcp-ipam keeps a daemon from processing the object. A policy that can't be processed allows no traffic, and a NetworkGrant that can't be processed has no effect.",
 	Remedy:  "Report the bug with the stack trace from the daemon's log, and undo the object's last change.",
 }}
 
@@ -93,7 +93,7 @@ var networkEvents = []Row{{
 }, {
 	Reason: podevent.WrongResourceName, Subject: Network, Impact: AtRisk, Event: "Warning", On: "NetworkAttachmentDefinition",
 	Meaning: "The NAD's `resourceName` annotation names the [extended resource](../guides/scheduling.md) of another VLAN, so new pods may stay pending.",
-	Remedy:  "Put the resource name from the message into the annotation, on the ClusterUserDefinedNetwork if there is one. Then recreate the pending pods.",
+	Remedy:  "Set the `resourceName` annotation to the name in the message. If a ClusterUserDefinedNetwork created the NAD, set the annotation there. Then recreate the pending pods.",
 }, {
 	Reason: podevent.InvalidGrant, Subject: Grant, Impact: AtRisk, Event: "Warning", On: "NetworkGrant, ClusterUserDefinedNetwork",
 	Meaning: "A NetworkGrant or a range of static addresses is invalid, and [has no effect](grants.md#mistakes).",
@@ -106,7 +106,7 @@ var networkEvents = []Row{{
 	Reason: podevent.WrongPluginType, Subject: Network, Impact: AtRisk, Event: "Warning", On: "NetworkAttachmentDefinition",
 	Traits: BlocksStarts, breaks: theUpdates,
 	Meaning: "The NAD has a plugin `type` that this installation of ovn-dhcp-ipam doesn't serve.",
-	Remedy:  "Change the NAD's `type` to the one in the message. If the NAD is meant for another controller, check that controller.",
+	Remedy:  "Change the NAD's `type` to the one in the message. If the NAD belongs to another network plugin, check that plugin's controller.",
 }, {
 	Reason: podevent.UnknownGatewayNode, Subject: Network, Impact: AtRisk, Event: "Warning", On: "NetworkAttachmentDefinition",
 	Meaning: "A node in the NAD's `ipam.relay.nodes` doesn't exist.",
@@ -118,7 +118,7 @@ var networkEvents = []Row{{
 }, {
 	Reason: podevent.InvalidNetworkConfig, Subject: Network, Impact: AtRisk, Event: "Warning", On: "NetworkAttachmentDefinition",
 	Place: PlaceNetwork, Traits: BlocksStarts, breaks: theUpdates,
-	Meaning: "The NAD's configuration is invalid, for example because of a misspelled key. Running pods keep their OVN ports.",
+	Meaning: "The NAD's configuration is invalid, for example because of a misspelled key. Running pods stay attached to the network.",
 	Remedy:  "Correct the [field](configuration.md#network-configuration) named in the message.",
 }, {
 	Reason: podevent.ConflictingNetworkConfig, Subject: Network, Impact: AtRisk, Event: "Warning", On: "NetworkAttachmentDefinition",
@@ -141,7 +141,7 @@ var networkEvents = []Row{{
 var serviceEvents = []Row{{
 	Reason: podevent.InvalidService, Event: "Warning", On: "Service",
 	Meaning: "A Service for a DHCP network has a missing or invalid annotation, a `spec.selector`, or the type `ExternalName`.",
-	Remedy:  "Correct the field named in the message. To remove `spec.selector`, create the Service again.",
+	Remedy:  "Correct the field named in the message. To remove a Service's `spec.selector`, delete the Service and create it again.",
 }, {
 	Reason: podevent.EndpointsNotWritten, Event: "Warning", On: "Service",
 	Meaning: "The API server refused to store an EndpointSlice of the Service, for example because of a quota.",

@@ -7,8 +7,8 @@ import "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 
 var guestEvents = []Row{{
 	Reason: podevent.PortSecurityOpen, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod", Traits: Enforcement,
-	Meaning: "A VM's guest has not used its address yet, so OVN doesn't restrict the VM to that address.",
-	Remedy:  "Check that the guest runs a DHCP client. A guest with a static address needs [permission to use it](../getting-started/choose.md).",
+	Meaning: "OVN's port security doesn't restrict a VM to its IP address yet, because the guest hasn't started to use that address.",
+	Remedy:  "Check that the guest runs a DHCP client. If the guest has a static address, [allow the VM to use that address](../getting-started/choose.md).",
 }, {
 	Reason: podevent.PortSecurityDropped, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
 	Place: PlaceDrops, Rechecked: ByNode, Traits: WhileUnleased | Incident | Enforcement,
@@ -40,7 +40,7 @@ var guestEvents = []Row{{
 }, {
 	Reason: podevent.DHCPRenewalEnded, Subject: Workload, Impact: AtRisk, Event: "Warning", On: "Pod", Place: PlaceLease, Traits: WhileLeased | Incident,
 	Meaning: "A pod or VM will lose its lease, because the DHCP server no longer renews it or another host has taken the address.",
-	Remedy:  "Reserve the address on the DHCP server before the lease ends, or let the guest's DHCP client get another address.",
+	Remedy:  "To keep the workload's address, reserve it on the DHCP server before the lease ends. A VM's guest can also ask for a new lease.",
 }, {
 	Reason: podevent.DHCPLeaseGivenUp, Subject: Workload, Impact: Advice, Event: "Normal", On: "Pod",
 	Meaning: "A VM has stopped using one of its leased addresses.",
@@ -55,8 +55,8 @@ var guestEvents = []Row{{
 	Remedy:  "Check the DHCP server's configuration, and look for a second DHCP server.",
 }, {
 	Reason: podevent.VFNotBorrowed, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod",
-	Meaning: "The node ignored `ipam.borrowVF: always`, because the SR-IOV Network Operator may manage the VM's virtual function.",
-	Remedy:  "Remove `ipam.borrowVF` from the NAD, or [allow the setting on the node](../guides/sr-iov.md#choose-whether-a-vf-is-borrowed).",
+	Meaning: "Despite `ipam.borrowVF: always`, the node did not request a VM's lease through its virtual function, which the SR-IOV Network Operator may manage.",
+	Remedy:  "Remove `ipam.borrowVF` from the NAD, or [give the node daemon `--allow-borrowing-managed-vfs`](../guides/sr-iov.md#choose-whether-a-vf-is-borrowed).",
 }, {
 	Reason: podevent.GuestNotConnected, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod", Traits: Incident,
 	Meaning: "KubeVirt has not connected the VM's NIC to the pod's interface.",
@@ -64,11 +64,11 @@ var guestEvents = []Row{{
 }, {
 	Reason: podevent.NICUnplugged, Subject: Workload, Impact: Advice,
 	Meaning: "KubeVirt has unplugged a NIC from the VM, but has left an unused interface in the pod.",
-	Remedy:  "No action is needed. The interface disappears when the VM migrates or restarts.",
+	Remedy:  "No action is needed. The unused interface disappears when the VM migrates or restarts.",
 }, {
 	Reason: podevent.GuestMACAssumed, Subject: Workload, Impact: Advice, Event: "Normal", On: "Pod",
-	Meaning: "The node has to assume a VM's MAC address, because KubeVirt doesn't pass on the `macAddress` of a Multus default network.",
-	Remedy:  "If the NIC has a `macAddress`, remove it, set it to the address in the message, or use a secondary network.",
+	Meaning: "A VM's NIC on a Multus default network can use only the MAC address that the node chose, because KubeVirt doesn't tell the node the NIC's `macAddress`.",
+	Remedy:  "Remove `macAddress` from the VM's NIC, or set it to the address in the message. To choose the MAC address yourself, put the NIC on a secondary network.",
 }, {
 	Reason: podevent.ForeignMACDropped, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
 	Place: PlaceDrops, Rechecked: ByNode, Traits: Incident | Enforcement,
@@ -78,7 +78,7 @@ var guestEvents = []Row{{
 	Reason: podevent.VirtualMACDropped, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
 	Place: PlaceDrops, Rechecked: ByNode, Traits: Incident | Enforcement,
 	Meaning: "OVN drops frames that the pod or VM sends from a virtual MAC address of VRRP or CARP.",
-	Remedy: "[Request the virtual MAC address](../guides/appliances.md#share-a-virtual-mac-address), or [remove " +
+	Remedy: "[Allow the workload to use the virtual MAC address](../guides/appliances.md#share-a-virtual-mac-address), or [remove " +
 		"`use_vmac`](../guides/virtual-ips.md#a-virtual-mac-address-needs-a-grant) from `keepalived.conf`.",
 }, {
 	Reason: podevent.StationLeased, Subject: Workload, Impact: Advice, Event: "Normal", On: "Pod",
@@ -91,14 +91,14 @@ var guestEvents = []Row{{
 }, {
 	Reason: podevent.StationRejected, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
 	Place: PlaceDrops, Rechecked: ByNode, Traits: Incident | Enforcement,
-	Meaning: "A VM has more DHCP clients behind its NIC than its NetworkGrant allows, or one of them has another host's MAC address.",
-	Remedy:  "Give the DHCP client another MAC address, or have a cluster administrator raise `stations` in the NetworkGrant.",
+	Meaning: "The node has rejected a DHCP client behind a VM's NIC, such as a nested VM.",
+	Remedy:  "To allow more DHCP clients behind the VM, raise `stations` in its NetworkGrant. If a client has a duplicate MAC address, change that address.",
 }, {
 	Reason: podevent.ForwardedTrafficDropped, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
 	Place: PlaceDrops, Rechecked: ByNode, Traits: Incident | Enforcement,
 	Meaning: "OVN drops packets that the pod or VM forwards for other hosts.",
-	Remedy: "If the workload is a router, [grant it `routedPrefixes`](../guides/appliances.md#forward-packets), and request the prefixes with the annotation " +
-		"`ovn-dhcp-ipam/appliance`. Otherwise let the workload use NAT.",
+	Remedy: "To let the workload act as a router, [list the subnets behind it in `routedPrefixes`](../guides/appliances.md#forward-packets), " +
+		"both in a NetworkGrant and in its annotation `ovn-dhcp-ipam/appliance`. A router that uses NAT doesn't need `routedPrefixes`.",
 }, {
 	Reason: podevent.DHCPServerBlocked, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
 	Place: PlaceDrops, Rechecked: ByNode, Traits: Incident,
@@ -112,7 +112,7 @@ var guestEvents = []Row{{
 }, {
 	Reason: podevent.NetworkNamespaceNotMounted, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod", Traits: Incident,
 	Meaning: "The node daemon can't renew the pod's lease, because it can't open the pod's network namespace.",
-	Remedy:  "Before the lease ends, set the chart value [`paths.netns`](chart-values.md) to the directory in the message, or roll the upgrade back.",
+	Remedy:  "Before the lease ends, set the chart value [`paths.netns`](chart-values.md) to the directory in the message.",
 }, {
 	Reason: podevent.GuestFloods, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod", Traits: Incident,
 	Meaning: "A VM sends so many DHCP or ARP frames that the node may be slow to notice a change of its address.",
@@ -124,5 +124,5 @@ var guestEvents = []Row{{
 }, {
 	Reason: podevent.DHCPLeaseShort, Subject: Workload, Impact: Advice, Event: "Normal", On: "Pod",
 	Meaning: "A VM has a lease of less than 10 minutes, which is short for a network with `ipam.answer: ovn`.",
-	Remedy:  "Raise the DHCP server's lease time, unless this is the first lease from a [failover pair](../concepts/leases.md#relays-and-failover-pairs).",
+	Remedy:  "Raise the DHCP server's lease time. A short first lease from a [DHCP failover pair](../concepts/leases.md#relays-and-failover-pairs) is normal.",
 }}

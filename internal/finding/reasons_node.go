@@ -9,17 +9,17 @@ var nodeEvents = []Row{{
 	Reason: podevent.DHCPServerSilent, Subject: Segment, Impact: Outage, Event: "Warning", On: "Pod",
 	Place: PlaceServer, Rechecked: ByNode, breaks: theServer, followsFrom: onTheNode | theWay,
 	Meaning: "[No DHCP server answers](diagnostics.md#why-no-dhcp-server-answers) on the pod's network.",
-	Remedy:  "If the network has never worked, check its `vlanID` and the node's switch port. Otherwise check that the DHCP server and its relay are running.",
+	Remedy:  "If the network has never worked, check its `vlanID` and the node's switch port. If the network used to work, check that the DHCP server and its relay are running.",
 }, {
 	Reason: podevent.NoDHCPOffer, Subject: Segment, Impact: Outage, Event: "Warning", On: "Pod",
 	Place: PlaceServer, Rechecked: ByNode, breaks: theServer, followsFrom: onTheNode | theWay,
 	Meaning: "The DHCP server answers the node, but offers no address to a new pod or VM.",
-	Remedy:  "Look for the workload's MAC address in the DHCP server's log. Then register the MAC address, enlarge the pool, or delete a former client's lease of the reserved address.",
+	Remedy:  "Look for the workload's MAC address in the DHCP server's log. Enlarge a full DHCP pool, or register the MAC address if the server serves only known clients. If a reserved address is still leased to an old client, delete that lease.",
 }, {
 	Reason: podevent.NotAttached, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
 	Place: PlaceCall, Rechecked: ByNode, breaks: theADD, followsFrom: anyPart,
 	Meaning: "The pod has no interface on a DHCP network that it asks for.",
-	Remedy:  "Correct what the error names; the container runtime tries again by itself. The [list of errors](errors.md) has further advice.",
+	Remedy:  "Correct what the error names; the container runtime tries again by itself. The [list of CNI errors](errors.md) gives a remedy for each error.",
 }, {
 	Reason: podevent.NoBridgeMapping, Subject: Segment, Impact: Outage, Event: "Warning", On: "Pod",
 	Place: PlaceMapping, Rechecked: ByNode, Traits: CutsOff, breaks: theUplink,
@@ -48,7 +48,7 @@ var nodeEvents = []Row{{
 	Reason: podevent.HostSilent, Subject: Segment, Impact: Advice, Event: "Warning", On: "Node",
 	Place: PlaceGateway, Traits: Measured, followsFrom: anyPart,
 	Meaning: "A host that the node probes, such as the DHCP server, doesn't answer.",
-	Remedy:  "If the silent host is running, check the node's switch port.",
+	Remedy:  "If the host named in the message is running, check the node's switch port.",
 }, {
 	Reason: podevent.SiteReachable, Subject: Workload, Impact: Advice, Event: "Normal", On: "Node",
 	Meaning: "The physical network answers the node's probes again.",
@@ -57,7 +57,7 @@ var nodeEvents = []Row{{
 	Reason: podevent.DuplicateAddress, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
 	Place: PlaceAddress, Rechecked: ByNode, Traits: Measured, breaks: theAddress,
 	Meaning: "Another host uses the IP address of a pod or VM, so both may lose traffic.",
-	Remedy:  "Find the other host by the MAC address in the message. Change its IP address, or take the address out of the DHCP pool and recreate the pod.",
+	Remedy:  "Find the other host by the MAC address in the message. Give the other host a different IP address, or take the duplicate address out of the DHCP pool and recreate the pod.",
 }, {
 	Reason: podevent.DHCPServersDiffer, Subject: Segment, Impact: Outage, Event: "Warning", On: "Pod",
 	Place: PlaceServer, Traits: Measured, breaks: theWay,
@@ -85,7 +85,7 @@ var nodeEvents = []Row{{
 	Remedy:  "Find the program that removed the pod's address.",
 }, {
 	Reason: podevent.DHCPLeaseChanged, Subject: Workload, Impact: Advice, Event: "Normal", On: "Pod",
-	Meaning: "A renewed lease has different settings, such as another gateway, or comes from another DHCP server. A running pod keeps its old DNS settings.",
+	Meaning: "A renewed lease has different settings, such as another gateway, or comes from another DHCP server. New DNS settings in a lease don't reach a running pod.",
 	Remedy:  "If you didn't expect the change, check your DHCP servers.",
 }, {
 	Reason: podevent.NetworkSelectionIgnored, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod",
@@ -95,7 +95,7 @@ var nodeEvents = []Row{{
 	Reason: podevent.DHCPLeaseLost, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
 	Place: PlaceLease, Traits: WhileUnleased | LacksAddress, breaks: theAddress, followsFrom: theADD | onTheNode | theWay | theServer,
 	Meaning: "The pod or VM has lost its address, because its lease expired or the DHCP server refused to renew it.",
-	Remedy:  "Check the DHCP server and the path to it. The pod gets an address again when a server replies.",
+	Remedy:  "Check the DHCP server and the path to it. The pod gets an address again as soon as a DHCP server replies.",
 }, {
 	Reason: podevent.DHCPLeaseNotRecorded, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod",
 	Meaning: "The node daemon can't save a lease to disk.",
@@ -103,15 +103,15 @@ var nodeEvents = []Row{{
 }, {
 	Reason: podevent.IPv6AddressChanged, Subject: Workload, Impact: Advice, Event: "Normal", On: "Pod",
 	Meaning: "The pod has lost an IPv6 address.",
-	Remedy:  "Unless the network was renumbered, check the router advertisements.",
+	Remedy:  "Unless you changed the network's IPv6 prefix, check the router advertisements.",
 }, {
 	Reason: podevent.IPv6AddressDuplicate, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod",
 	Meaning: "The pod or VM can't use one of its IPv6 addresses, because another host has that address.",
 	Remedy:  "For a pod, find the other host that uses the pod's MAC address. For a VM, configure a different IPv6 address in the guest.",
 }, {
 	Reason: podevent.DeviceNotAllocated, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod",
-	Meaning: "Kubernetes did not allocate the SR-IOV device that the pod's NAD asks for. A pod gets an ordinary interface instead, and an SR-IOV VM doesn't start.",
-	Remedy:  "Request the NAD's resource in the pod, once for each interface. For a VM, [install the network resources injector](../guides/sr-iov.md#enabling-vfio).",
+	Meaning: "Kubernetes did not allocate the SR-IOV device that the pod's NAD asks for. Without its SR-IOV device, a pod gets an ordinary interface, and a VM doesn't start.",
+	Remedy:  "Request the NAD's resource in the pod, once for each interface. For a VM, [install the network resources injector](../guides/sr-iov.md#enabling-vfio), which adds the resource request to its pod.",
 }, {
 	Reason: podevent.DeviceOwnerUnchecked, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod",
 	Meaning: "The node daemon can't ask the kubelet whether an SR-IOV virtual function belongs to the pod.",
@@ -144,5 +144,5 @@ var kubeletEvents = []Row{{
 	Reason: podevent.FailedCreatePodSandBox, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
 	Place: PlaceCall, Rechecked: ByNode, Traits: LacksAddress, breaks: theADD, followsFrom: anyPart,
 	Meaning: "The kubelet could not start the pod, for example because a CNI plugin has failed.",
-	Remedy:  "Correct what the error names; the kubelet tries again by itself. The [list of errors](errors.md) has further advice.",
+	Remedy:  "Correct what the error names; the kubelet tries again by itself. The [list of CNI errors](errors.md) gives a remedy for each error.",
 }}

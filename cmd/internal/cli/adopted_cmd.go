@@ -33,7 +33,7 @@ func newAdopted(program string, source *sourceFlags) *cobra.Command {
 		Use:   "adopted",
 		Short: "List the addresses that running and stopped virtual machines have adopted",
 		Long: `List the static addresses that are configured inside guests and reserved for their virtual machines.
-For a stopped virtual machine, the list shows when the reservation ends.
+For a stopped virtual machine, the list shows how long its address stays reserved.
 You need the permission to list Lease objects in the daemons' namespace.`,
 		Example: examples(program, `
 # List the adopted addresses of all namespaces

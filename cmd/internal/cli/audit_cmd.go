@@ -40,11 +40,11 @@ func newAudit(program string, source *sourceFlags) *cobra.Command {
 		Use:   "audit [pod/NAME | vm/NAME | ADDRESS]",
 		Short: "Show what workloads in audit mode need before you enforce port security",
 		Long: `List the pods and virtual machines in audit mode, and the traffic that port security would have dropped.
-With -o yaml, print the NetworkGrants that would allow the dropped traffic. Review the NetworkGrants
-before you apply them, because their addresses come from the workloads' own packets.
+With -o yaml, audit prints NetworkGrants that would let the dropped traffic through port security.
+Review the NetworkGrants before you apply them, because their addresses come from the workloads' own packets.
 
-You need the same permissions as for trace. The exit status is 1 if audit could not check whether
-another host has a proposed address.`,
+You need the permissions to list the daemons' pods and to exec into them.
+The exit status is 1 if audit proposes to grant an address, but could not check that no other host uses it.`,
 		Example: examples(program, `
 # Show what port security would drop in all namespaces
 $ audit -A
@@ -63,7 +63,7 @@ $ audit -n shop -o yaml > grants.yaml`),
 	flags.BoolVarP(&c.allNamespaces, "all-namespaces", "A", false, "List the workloads of all namespaces")
 	flags.StringVarP(&c.selector, "selector", "l", "", "List only pods that match this label `selector`")
 	flags.StringVar(&c.network, "network", "", "List only interfaces on the NetworkAttachmentDefinition `[NAMESPACE/]NAME`")
-	flags.BoolVar(&c.facts.WithPrivileges, "privileges", false, "Also propose grants that audit can't verify: for routed prefixes, virtual MAC addresses and DHCP clients behind a virtual machine")
+	flags.BoolVar(&c.facts.WithPrivileges, "privileges", false, "Also propose NetworkGrants that let a workload route packets, use a virtual MAC address or host nested DHCP clients; audit can't verify that these are safe")
 	flags.StringSliceVar(&c.gateways, "gateway", nil, "Use this IPv4 `address` as a gateway in the proposed NetworkGrants; separate several with commas")
 	source.addDaemonNamespace(cmd, "the daemons' pods")
 	flags.Var((*socketList)(&c.daemons.nodeSocket), "node-socket", "Query the node daemon on this Unix `socket` instead of through the API server; in a comma-separated list, put the pod's node first")

@@ -42,9 +42,9 @@ func newCapture(program string, source *sourceFlags) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "capture (pod/NAME | vm/NAME | pod [NAMESPACE/]NAME | vm [NAMESPACE/]NAME | ADDRESS)",
 		Short: "Show the DHCP, ARP and neighbor discovery of a pod or virtual machine, at its port and at the uplink",
-		Long: `Show the DHCP, ARP and neighbor discovery frames of a pod or virtual machine. Each frame appears at the
-workload's port and at the node's uplink, so you can see where an exchange stops.
-You need the same permissions as for trace.`,
+		Long: `Show the DHCP, ARP and neighbor discovery frames of a pod or virtual machine.
+Frames are captured both at the workload's port and at the node's uplink, so you can see where they get lost.
+You need the permissions to list the daemons' pods and to exec into them.`,
 		Example: examples(program, `
 # See whether a pod's DHCP requests get an answer
 $ capture pod/web -n shop

@@ -26,7 +26,7 @@ const (
 
 // addConnectionFlag adds --to, with its part of the help.
 func (c *traceCommand) addConnectionFlag(cmd *cobra.Command, program string) {
-	cmd.Flags().StringVar(&c.to, "to", "", "Check whether policies allow a connection to `HOST[:PORT[/PROTOCOL]]`; HOST is pod/[NAMESPACE/]NAME, vm/[NAMESPACE/]NAME or an IP address; PROTOCOL is tcp (the default), udp or sctp; without a port, trace checks a ping")
+	cmd.Flags().StringVar(&c.to, "to", "", "Check whether policies allow a connection to `HOST[:PORT[/PROTOCOL]]`. HOST is pod/[NAMESPACE/]NAME, vm/[NAMESPACE/]NAME or an IP address. PROTOCOL is tcp (the default), udp or sctp. Without a port, trace checks whether a ping is allowed")
 	completeFlag(cmd, "to", c.source.completeDestination)
 	cmd.Long += `
 

@@ -33,8 +33,9 @@ func newConvertRanges(program string, source *sourceFlags) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "convert-ranges",
 		Short: "Convert static address ranges from flags and annotations to NetworkGrants",
-		Long: `Print a NetworkGrant for each range of static addresses in the Helm value staticRanges (--static-ranges)
-and in the annotations of ClusterUserDefinedNetworks. The command changes nothing in the cluster.`,
+		Long: `Convert ranges of static addresses into NetworkGrants. The ranges come from the Helm value staticRanges
+(--static-ranges) and from the annotations of ClusterUserDefinedNetworks.
+convert-ranges only prints the NetworkGrants, and doesn't apply them.`,
 		Example: examples(program, `
 # Write the grants into a file, to review and apply them
 $ convert-ranges >grants.yaml`),

@@ -32,7 +32,7 @@ func newPreflight(program string, source *sourceFlags) *cobra.Command {
 		Use:   "preflight",
 		Short: "Check a cluster and print the install command for it",
 		Long: `Check a cluster and print the install command for it. preflight only reads from the cluster.
-The exit status is 1 if no install command fits.`,
+The exit status is 1 if preflight can't propose an install command for the cluster.`,
 		Example: examples(program, `
 # Print only the install command, for an image in your registry
 $ preflight --image registry.example.com/ovn-dhcp-ipam:v0.9.0-dev -o command`),

@@ -28,11 +28,11 @@ func newTrace(program string, source *sourceFlags) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "trace (pod/NAME | vm/NAME | IP | MAC | pod [NAMESPACE/]NAME | vm [NAMESPACE/]NAME | network [NAMESPACE/]NAME)",
 		Short: "Find out why a pod or virtual machine has no address, or check a network on every node",
-		Long: `Check each step that a pod or virtual machine needs to get an address. The output shows the first
-check that fails and how to fix it. The exit status is 1 if trace finds a failure or an outage.
+		Long: `Check each step that a pod or virtual machine needs to get an address. trace shows the first
+check that fails, and how to fix it. The exit status is 1 if trace finds a failure or an outage.
 
-"trace network" checks a network on every node, without starting a pod. Give it the name of a
-NetworkAttachmentDefinition, of a ClusterUserDefinedNetwork, or of the network itself.`,
+"trace network" checks a network on every node, without starting a pod. To choose the network, give the name
+of its NetworkAttachmentDefinition or ClusterUserDefinedNetwork, or the "name" in its CNI configuration.`,
 		Example: examples(program, `
 # Check a pod
 $ trace pod/web -n shop

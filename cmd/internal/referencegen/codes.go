@@ -29,7 +29,7 @@ var knownCodes = map[string]errorCode{
 	"ErrUnsupportedField":            {cni.ErrUnsupportedField, "The node daemon lacks a capability, or the node's kernel lacks IPv6."},
 	"ErrUnknownContainer":            {cni.ErrUnknownContainer, "The pod or its interface doesn't exist."},
 	"ErrInvalidEnvironmentVariables": {cni.ErrInvalidEnvironmentVariables, "An environment variable of the CNI call is missing or invalid."},
-	"ErrIOFailure":                   {cni.ErrIOFailure, "The container runtime did not read the result."},
+	"ErrIOFailure":                   {cni.ErrIOFailure, "The CNI plugin could not write its result to the container runtime."},
 	"ErrDecodingFailure":             {cni.ErrDecodingFailure, "The CNI call or the node daemon's response could not be decoded."},
 	"ErrInvalidNetworkConfig":        {cni.ErrInvalidNetworkConfig, "The network configuration or the pod's request is invalid."},
 	"ErrInvalidNetNS":                {cni.ErrInvalidNetNS, "The pod's network namespace is unusable."},

@@ -35,7 +35,7 @@ var commonErrors = []string{
 
 // listedErrors are the remedies that many errors share. The page has a list of messages for each, instead of rows in a table.
 var listedErrors = []struct{ remedy, title, intro string }{
-	{"Check the container runtime or Multus.", "Invalid calls", "Check the container runtime and Multus if they call the CNI plugin with invalid arguments:"},
+	{"Check the container runtime or Multus.", "Invalid calls", "These errors mean that the CNI plugin was called with invalid arguments, so check the container runtime and Multus:"},
 	{"Nothing.", "Errors that need no action", "A pod that is deleted or restarted during its start can cause these harmless errors:"},
 }
 

@@ -16,7 +16,7 @@ import (
 func newFrameCounter() *prometheus.CounterVec {
 	return prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "ovn_dhcp_ipam_node_dropped_frames_total",
-		Help: "Frames that port security or the node's filters have dropped. The count is too low during a flood.",
+		Help: "Frames that port security or the node's filters have dropped. Some drops go uncounted when a workload floods the network.",
 	}, []string{"physical_network", "reason"})
 }
 

@@ -39,7 +39,8 @@ func (e *unansweredError) Unwrap() error { return e.exchange }
 func (e *unansweredError) Error() string {
 	// Error: no DHCP server answers on …
 	// Error: no offer comes from … through the relay
-	// Remedy: If the network has never worked, check its `vlanID` and the node's switch port. Otherwise check the DHCP server and its relay.
+	// Remedy: If the network has never worked, check its `vlanID` and the node's switch port. If the network used to work, check the DHCP
+	// server and its relay.
 	return fmt.Sprintf("%s (%v)", e.conclusion, e.exchange)
 }
 
@@ -89,8 +90,8 @@ func (m *Manager) explainSilence(a *state.Add, err error) error {
 	add := m.describeUnanswered(a)
 	// Error: DHCP server … answers other requests from the node, but no offer arrives for …
 	// Error: DHCP server … answers through the relay, but no offer arrives
-	// Remedy: Look for the pod's MAC address in the DHCP server's log. Then enlarge the DHCP pool, register the MAC address,
-	// or delete a former client's lease of the reserved address.
+	// Remedy: Look for the pod's MAC address in the DHCP server's log. Enlarge a full DHCP pool, or register the MAC address if the server
+	// serves only known clients. If a reserved address is still leased to an old client, delete that lease.
 	return &unansweredError{err, add.DHCP.Unanswered, assess.OfAdd(a.VM, add).Observations[0].Text}
 }
 

@@ -74,7 +74,8 @@ func (r *Reader) findMigrationSourcePod(ctx context.Context, target *corev1.Pod)
 	}
 	if !confirmsMigration(sender, migration, source.Name, podnet.VMName(target)) {
 		// Error: the virtual machine of pod … doesn't confirm this migration in status.migrationState
-		// Remedy: Check whether the [source VM's status](../guides/live-migration.md#migrate-to-another-namespace) names another migration.
+		// Remedy: Check that `status.migrationState` of the source VirtualMachineInstance describes this [migration to another
+		// namespace](../guides/live-migration.md#migrate-to-another-namespace).
 		return nil, cnierr.WithCode(types.ErrTryAgainLater, fmt.Errorf(
 			"pod %s/%s: annotation %s: %q: the virtual machine of pod %s/%s doesn't confirm this migration in status.migrationState",
 			target.Namespace, target.Name, annotationMigrationName, migrationName, source.Namespace, source.Name))

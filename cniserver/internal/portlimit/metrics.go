@@ -16,7 +16,7 @@ var (
 	portsDesc = prometheus.NewDesc("ovn_dhcp_ipam_node_segment_ports",
 		"Ports that count toward the node's port limit, on the fullest VLAN of each physical network.", []string{"physical_network"}, nil)
 	limitDesc = prometheus.NewDesc("ovn_dhcp_ipam_node_segment_port_limit",
-		"The node's port limit per VLAN. If the label enforced is false, the daemon only warns at the limit.", []string{"enforced"}, nil)
+		"The node's port limit per VLAN. With enforced=false, the node warns at the limit, but still starts new pods.", []string{"enforced"}, nil)
 )
 
 // collectTimeout is how long a scrape waits for a session with Open vSwitch.

@@ -58,7 +58,7 @@ func New(limit int, registry prometheus.Registerer) (*Budget, error) {
 	}
 	frames := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "ovn_dhcp_ipam_frames_total",
-		Help: "The daemon's own frames to physical networks, by what its rate limit did with them: immediate, delayed or skipped.",
+		Help: "Frames that the daemon wanted to send to physical networks, by result: immediate, or delayed or skipped because of its rate limit.",
 	}, []string{"result"})
 	b := &Budget{
 		limit:     limit,

@@ -147,7 +147,8 @@ func (c *Client) patchAnnotation(ctx context.Context, pod *corev1.Pod, annotatio
 		// A node may write only a pod's status. That includes the annotations.
 		//
 		// Error: … is not allowed to set the following annotations on pod …
-		// Remedy: Give the daemons [their own annotation key](../installation/ovn-kubernetes.md#the-annotations-key).
+		// Remedy: Make ovn-dhcp-ipam [store addresses in its own pod annotation](../installation/ovn-kubernetes.md#the-annotations-key) instead
+		// of OVN-Kubernetes' annotation.
 		_, err := c.typed.CoreV1().Pods(pod.Namespace).Patch(ctx, pod.Name, types.JSONPatchType, patch, metav1.PatchOptions{}, "status")
 		return err
 	})

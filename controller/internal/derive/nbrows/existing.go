@@ -69,7 +69,7 @@ func NewExisting(d *derivation.Graph) *Existing {
 func newPortGauge() *prometheus.GaugeVec {
 	return prometheus.NewGaugeVec(prometheus.GaugeOpts{
 		Name: "ovn_dhcp_ipam_controller_ports",
-		Help: "Ports of pods in the northbound database, by what port security allows: pinned (only their own addresses), dhcp (only DHCP), open or audit.",
+		Help: "OVN ports of pods, by what port security lets them send: pinned (only from their own addresses), dhcp (only DHCP), open (from any IPv4 address) or audit (audit mode).",
 	}, []string{"security"})
 }
 
