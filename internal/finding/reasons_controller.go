@@ -122,7 +122,7 @@ var networkEvents = []Row{{
 	Remedy:  "Correct the [field](configuration.md#network-configuration) named in the message.",
 }, {
 	Reason: podevent.ConflictingNetworkConfig, Subject: Network, Impact: AtRisk, Event: "Warning", On: "NetworkAttachmentDefinition",
-	Meaning: "The NAD conflicts with another NAD or with running pods. For example, two NADs define the same network with different settings.",
+	Meaning: "The NAD conflicts with another NAD or with running pods, for example because two NADs define the same network with different settings.",
 	Remedy:  "Apply the settings in the message to all NADs of the network, or change this NAD's `name`.",
 }, {
 	Reason: podevent.InvalidPolicy, Subject: Policy, Impact: AtRisk, Event: "Warning", On: "MultiNetworkPolicy",

@@ -59,7 +59,7 @@ $ bundle shop.tar.gz -n shop --node worker-3 --since 1h`),
 	flags.BoolVarP(&c.allNamespaces, "all-namespaces", "A", false, "Collect from all namespaces (the default without -n)")
 	flags.StringSliceVar(&c.Nodes, "node", nil, "Collect logs and packet filters only from these `nodes`")
 	flags.DurationVar(&c.Since, "since", 0, "Collect only log lines newer than this `duration`, such as 1h (default: all)")
-	flags.DurationVar(&c.Timeout, "timeout", time.Minute, "Wait this `duration` for each file, such as a node's log")
+	flags.DurationVar(&c.Timeout, "timeout", time.Minute, "Maximum `duration` to wait for each file of the archive, such as a node's log")
 	source.addDaemonNamespace(cmd, "the daemons' pods")
 	completeFlag(cmd, "node", source.completeNodes)
 	return cmd
