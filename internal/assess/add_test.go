@@ -136,7 +136,7 @@ func TestRefusedPortIsNoFaultOfOVN(t *testing.T) {
 		e.Node.Add.Reason = podevent.MACAddressInUse
 		e.Node.Add.ReportedOnPod = new(true)
 		got := Trace(now, *e).Findings()
-		if impactsOf(got) != "outage MACAddressInUse" || !strings.Contains(got[0].Advice(), "strategy: Recreate") {
+		if impactsOf(got) != "outage MACAddressInUse" || !strings.Contains(got[0].Advice(), "strategy.type") {
 			t.Errorf("at step %q: got %+v", step, got)
 		}
 	}

@@ -24,12 +24,12 @@ var portEvents = []Row{{
 	Reason: podevent.MACAddressInUse, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
 	Place: PlacePort, Rechecked: ByController, Traits: LacksAddress, breaks: thePort,
 	Meaning: "The pod can't use the network, because its MAC address belongs to another pod or host.",
-	Remedy:  "Change or remove `mac` in the pod's networks annotation, or `macAddress` in the VM. If a rolling update caused the conflict, give the Deployment `strategy: Recreate`.",
+	Remedy:  "Change or remove `mac` in the pod's networks annotation, or `macAddress` in the VM. If a rolling update caused the conflict, set the Deployment's `strategy.type` to `Recreate`.",
 }, {
 	Reason: podevent.DHCPClientIDInUse, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
 	Place: PlacePort, Rechecked: ByController, breaks: thePort,
 	Meaning: "The pod can't start, because another pod on the network has the same DHCP client identifier.",
-	Remedy:  "Use `fromArg` in the NAD's `ipam.provide` to give each pod its own DHCP client identifier. If a rolling update caused the conflict, give the Deployment `strategy: Recreate`.",
+	Remedy:  "Use `fromArg` in the NAD's `ipam.provide` to give each pod its own DHCP client identifier. If a rolling update caused the conflict, set the Deployment's `strategy.type` to `Recreate`.",
 }, {
 	Reason: podevent.AddressInUse, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
 	Place: PlaceAddress, Rechecked: ByController, breaks: theAddress,

@@ -38,4 +38,4 @@ type Patch struct {
 func IsObjectName(name string) bool { return len(validation.IsDNS1123Subdomain(name)) == 0 }
 
 // RemedyForRollingUpdate is for a pod that asks for something which only one pod can have. The old pod would never make room.
-const RemedyForRollingUpdate = "if a rolling update has started the pod beside its predecessor, give the Deployment strategy: Recreate"
+const RemedyForRollingUpdate = "if a rolling update has started the pod beside its predecessor, set the Deployment's strategy.type to Recreate"
