@@ -64,7 +64,7 @@ func (q *addQueues) waitForTurn(ctx context.Context, name string) (leave func(),
 	}
 	if err != nil {
 		leave()
-		// Remedy: If the error persists, read in the node daemon's log what the other starting pods wait for.
+		// Remedy: If the error persists, look in the node daemon's log for what delays the node's other pods.
 		return nil, cnierr.WithCode(types.ErrTryAgainLater, fmt.Errorf("waited for %d other pods that are starting: %w", q.limit, context.Cause(ctx)))
 	}
 	return leave, nil
@@ -82,7 +82,7 @@ func (q *addQueues) addToQueue(ctx context.Context, name string) (*addQueue, err
 	if before := one.members - q.limit; before >= 0 {
 		expected := time.Duration(before/q.limit+2) * one.typical
 		if left, ok := framebudget.TimeLeft(ctx); ok && left < expected {
-			// Remedy: If the error persists, read in the node daemon's log what the other starting pods wait for.
+			// Remedy: If the error persists, look in the node daemon's log for what delays the node's other pods.
 			return nil, cnierr.WithCode(types.ErrTryAgainLater, fmt.Errorf("the node is busy starting %d pods for this namespace and network, and %d more are waiting: this one would take about %v", q.limit, before, expected.Round(time.Second)))
 		}
 	}

@@ -175,7 +175,7 @@ func portRejectionError(rejection *podapi.Rejection) error {
 		code = types.ErrInvalidNetworkConfig
 	}
 	if rejection.ClientID != "" {
-		// Remedy: Use `fromArg` in the NAD's `ipam.provide` to give each pod its own identifier.
+		// Remedy: Use `fromArg` in the NAD's `ipam.provide` to give each pod its own DHCP client identifier.
 		return cnierr.WithCode(code, fmt.Errorf("the pod needs a DHCP client identifier of its own; %w: %q", diag.ErrReportedOnPod, rejection.Text))
 	}
 	// Remedy: Change or remove `mac` in the pod's annotation `k8s.v1.cni.cncf.io/networks`, or `macAddress` in the VM.

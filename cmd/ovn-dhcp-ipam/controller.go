@@ -144,12 +144,12 @@ func addControllerFlags(flags *common) *controller.Config {
 	cfg := &controller.Config{ACLLoggingRateLimit: controller.DefaultACLLoggingRateLimit}
 	flags.set.Var((*lineRate)(&cfg.ACLLoggingRateLimit), "acl-logging-rate-limit", "how many `lines` per second each ACL of a policy may log on each node")
 	flags.set.StringVar(&cfg.NB, "nb", cmp.Or(os.Getenv("OVN_NB_DB"), "unix:/var/run/ovn/ovnnb_db.sock"), "comma-separated `endpoints` of the northbound database: unix:PATH, tcp:HOST:PORT or ssl:HOST:PORT. Add cid:UUID to accept only the servers of the database cluster with that ID. $OVN_NB_DB sets the default")
-	flags.set.StringVar(&cfg.SB, "sb", os.Getenv("OVN_SB_DB"), "`endpoints` of the southbound database, in the same format as --nb. The controller needs that database to learn guests' addresses from ARP, and to report ports that OVN hasn't activated. $OVN_SB_DB sets the default")
+	flags.set.StringVar(&cfg.SB, "sb", os.Getenv("OVN_SB_DB"), "`endpoints` of the southbound database, in the same format as --nb. The controller needs the southbound database to learn guests' addresses from ARP, and to report ports that OVN hasn't activated. $OVN_SB_DB sets the default")
 	flags.set.StringVar(&cfg.Socket, "socket", cli.ControllerSocket, "Unix `socket` for queries from \"ovn-dhcp-ipam trace\"; start it with @ for an abstract socket, or leave empty to disable")
 	flags.addStaticRanges(&cfg.StaticRanges)
-	flags.set.StringVar(&cfg.PrivateKey, "nb-client-privkey", "", "PEM `file` with the private key for ssl endpoints of both databases")
-	flags.set.StringVar(&cfg.Certificate, "nb-client-cert", "", "PEM `file` with the certificate for ssl endpoints of both databases")
-	flags.set.StringVar(&cfg.CACert, "nb-client-cacert", "", "PEM `file` with the CA certificate that verifies the servers of both databases")
+	flags.set.StringVar(&cfg.PrivateKey, "nb-client-privkey", "", "PEM `file` with the private key for ssl endpoints of the northbound and southbound databases")
+	flags.set.StringVar(&cfg.Certificate, "nb-client-cert", "", "PEM `file` with the certificate for ssl endpoints of the northbound and southbound databases")
+	flags.set.StringVar(&cfg.CACert, "nb-client-cacert", "", "PEM `file` with the CA certificate that verifies the servers of the northbound and southbound databases")
 	return cfg
 }
 

@@ -15,7 +15,7 @@ import (
 
 // runCRD stays running after its work, so that it can be a Deployment. Unlike a Job, every tool can upgrade that in place.
 func runCRD(ctx context.Context, args []string) error {
-	flags := newFlags("crd", "Create or update the CRD of NetworkGrant, then report readiness until stopped.")
+	flags := newFlags("crd", "Create or update the CRD of NetworkGrant, then keep running and answer readiness probes.")
 	flags.addKubeconfig()
 	metrics := flags.addMetrics()
 	log, err := flags.parse(args)

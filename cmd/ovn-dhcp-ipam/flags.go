@@ -82,7 +82,7 @@ func newFlags(name, about string) *common {
 // addSource adds the flags that say where the objects are, and which networks to serve.
 func (c *common) addSource(kubernetes bool) {
 	c.addPluginType()
-	c.set.StringVar(&c.learn, "learn", podnet.LearnAuto, "`mode` for learning the addresses of running virtual machines: off, auto (from the guests' DHCP messages) or all (also from ARP). A NAD can override the mode. Give node daemons and controllers the same value")
+	c.set.StringVar(&c.learn, "learn", podnet.LearnAuto, "`mode` for learning the addresses of running virtual machines: off, auto (from the guests' DHCP messages) or all (also from ARP). A NAD can override this flag. Give node daemons and controllers the same --learn")
 	c.addAnnotationKey()
 	if !kubernetes {
 		c.set.StringVar(&c.objects, "objects", "", "`directory` of Kubernetes manifests to read (required)")

@@ -21,7 +21,7 @@ const defaultNamespace = "ovn-dhcp-ipam"
 // addInstallation adds the flags that say which cluster and installation the process is part of.
 func (c *common) addInstallation() {
 	c.addKubeconfig()
-	c.set.StringVar((*string)(&c.form), "form", os.Getenv(installation.FormVariable), "how the cluster runs OVN, as in the chart value `form`: in-place, beside-ovn-kubernetes or interconnect. The command fails if the cluster doesn't match. $INSTALLATION_FORM sets the default")
+	c.set.StringVar((*string)(&c.form), "form", os.Getenv(installation.FormVariable), "how the cluster runs OVN, as in the chart value `form`: in-place, beside-ovn-kubernetes or interconnect. The command fails if the cluster runs OVN in another way. $INSTALLATION_FORM sets the default")
 	c.set.StringVar(&c.namespace, "namespace", cmp.Or(os.Getenv("NAMESPACE"), defaultNamespace), "`namespace` of the installation; $NAMESPACE sets the default")
 }
 

@@ -12,7 +12,7 @@ import (
 
 // addMaxFrameRate adds the flag --max-frame-rate.
 func (c *common) addMaxFrameRate(limit *int) {
-	const usage = "maximum number of `frames` per second that the daemon sends to each physical network. The lowest limit that you can set is 5 (default 0, which limits only retransmissions)"
+	const usage = "maximum number of `frames` per second that the daemon sends to each physical network. The lowest limit that you can set is 5 frames per second (default 0, which limits only retransmissions)"
 	c.set.Func("max-frame-rate", usage, func(value string) (err error) {
 		*limit, err = strconv.Atoi(value)
 		if err != nil {

@@ -82,8 +82,8 @@ func addNodeFlags(flags *common) *cniserver.Config {
 	flags.addMaxFrameRate(&cfg.MaxFrameRate)
 	flags.set.BoolVar(&cfg.Probe, "probe", false, probeUsage+"; applies to pods, not to virtual machines")
 	flags.set.BoolVar(&cfg.NoSiteProbes, "no-site-probes", false, "send no periodic probes to the physical network, so the node doesn't notice an unreachable network, even when a virtual machine migrates to it")
-	flags.set.BoolVar(&cfg.UpdateNetworkStatus, "update-network-status", false, "keep the addresses in Multus' network-status annotation current. The daemon needs an extra permission for that, so use the chart value updateNetworkStatus or the kustomize component network-status instead of this flag")
-	flags.set.Func("trunk-namespaces", "comma-separated `namespaces` whose NADs every virtual machine may add to a VLAN trunk, besides the NADs of its own namespace. Copy Multus' globalNamespaces, or give * if Multus doesn't isolate namespaces", func(value string) (err error) {
+	flags.set.BoolVar(&cfg.UpdateNetworkStatus, "update-network-status", false, "keep the addresses in Multus' network-status annotation current. The daemon needs permission to write that annotation, so use the chart value updateNetworkStatus or the kustomize component network-status instead of this flag")
+	flags.set.Func("trunk-namespaces", "comma-separated `namespaces` whose NADs every virtual machine may add to a VLAN trunk, besides the NADs of its own namespace. Use the value of Multus' setting globalNamespaces, or * if Multus doesn't isolate namespaces", func(value string) (err error) {
 		cfg.TrunkNamespaces, err = trunk.ParseSharedNamespaces(value)
 		return err
 	})
@@ -100,7 +100,7 @@ func addNodeFlags(flags *common) *cniserver.Config {
 	flags.set.StringVar(&cfg.PluginDir, "cni-bin-dir", "/opt/cni/bin", "`directory` of the container runtime's CNI plugins, which trace checks")
 	flags.set.StringVar(&cfg.Sysfs, "sysfs", "/sys", "`directory` where the node's sysfs is mounted")
 	flags.set.StringVar(&cfg.Proc, "proc", "/proc", "`directory` where a procfs with all of the node's processes is mounted; required for virtual functions bound to vfio-pci")
-	flags.set.BoolVar(&cfg.AllowBorrowingManagedVFs, "allow-borrowing-managed-vfs", false, "let a NAD with \"ipam.borrowVF: always\" briefly change the driver of a virtual function that the SR-IOV Network Operator manages. Anyone who can write a NAD can then make the operator drain the node")
+	flags.set.BoolVar(&cfg.AllowBorrowingManagedVFs, "allow-borrowing-managed-vfs", false, "let a NAD with \"ipam.borrowVF: always\" briefly change the driver of a virtual function that the SR-IOV Network Operator manages. With this flag, anyone who can write a NAD can make the SR-IOV Network Operator drain the node")
 	return cfg
 }
 

@@ -66,7 +66,7 @@ Flags that several daemons take are listed once, under [Shared flags](#shared-fl
 
 const pluginIntroduction = `# Commands of the kubectl plugin
 
-The [kubectl plugin](../operations/kubectl.md) runs each command on this page as ~kubectl ovn-dhcp COMMAND~. The program ~ovn-dhcp-ipam~ has the same commands.
+The [kubectl plugin](../operations/kubectl.md) runs each command on this page as ~kubectl ovn-dhcp COMMAND~. The program ~ovn-dhcp-ipam~ has the same commands as the plugin.
 The commands also accept kubectl's connection flags, such as ~--kubeconfig~, ~--context~ and ~-n~, and the [shared flags](#shared-flags) at the end of this page.
 `
 
@@ -168,7 +168,7 @@ func writeStandalone(page *strings.Builder, own, combined []flagHelp) {
 		}
 	}
 	slices.Sort(missing)
-	fmt.Fprintf(page, "`standalone` takes most flags of [`node`](#node) and [`controller`](#controller), but not %s.\n\nThe table lists the flags that work differently in `standalone`:\n",
+	fmt.Fprintf(page, "`standalone` takes most flags of [`node`](#node) and [`controller`](#controller), but not %s.\n\nThe following flags work differently in `standalone`:\n",
 		strings.Join(slices.Compact(missing), ", "))
 	writeFlags(page, slices.DeleteFunc(slices.Clone(own), func(flag flagHelp) bool { return slices.Contains(combined, flag) }))
 }

@@ -6,11 +6,11 @@
 form: ""
 # The previous name of `form`, which still works.
 overlay: ""
-# Sets `form` if you leave `form` empty. The values files that come with the chart use this value.
+# Sets `form` if you leave `form` empty. The chart's own values files set `defaultForm`, so that you can override them with `form`.
 defaultForm: in-place
 
 image:
-  # The repository that you pushed the image to. The default repository has no published image.
+  # The repository that you pushed the image to. No image is published in the default repository, so you must push your own.
   repository: ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam
   # The image's tag, by default the chart's `appVersion`. To pin a digest, append `@sha256:…`.
   tag: ""
@@ -32,7 +32,7 @@ paths:
   cniBin: /opt/cni/bin
   # The kubelet's `--root-dir`.
   kubelet: /var/lib/kubelet
-  # The directory of the pods' network namespaces, exactly as the container runtime passes it to CNI plugins. CRI-O uses the subdirectory `netns` of
+  # The directory of the pods' network namespaces, exactly as the container runtime passes it to CNI plugins. With CRI-O, this is the subdirectory `netns` of
   # its `namespaces_dir`. With `netns_mounts_under_state_dir`, containerd uses `/run/containerd/io.containerd.grpc.v1.cri/netns`.
   netns: /var/run/netns
   # The directory that contains Open vSwitch's socket `db.sock`.
@@ -40,7 +40,7 @@ paths:
   # With `form: interconnect`, the directory that contains OVN's sockets `ovnnb_db.sock` and `ovnsb_db.sock`.
   ovnRun: /var/run/openvswitch
 
-# The ID from which MAC addresses are derived, by default the UID of the namespace `kube-system`. Give a rebuilt cluster the old ID, so that DHCP reservations
+# The ID from which MAC addresses are derived, by default the UID of the namespace `kube-system`. Give a rebuilt cluster its predecessor's ID, so that DHCP reservations
 # still match.
 clusterID: ""
 
@@ -78,7 +78,7 @@ vfio:
 # See docs/guides/pod-interfaces.md.
 updateNetworkStatus: false
 
-# Each `rights.*` value gives the node daemon the permissions for one feature. If you don't use a feature, set its value to `false`.
+# Each `rights.*` value gives the node daemon the permissions for one feature. Set the `rights.*` values of features that you don't use to `false`.
 rights:
   # Lets the node daemon read ResourceSlices, so that pods can use virtual functions from ResourceClaims.
   dra: true
@@ -88,7 +88,7 @@ rights:
   # withdraw this permission, or the Nodes keep advertising outdated extended resources.
   scheduling: true
 
-# Gives the daemons the capability DAC_OVERRIDE. Set `nonRootSockets` if Open vSwitch or OVN runs as a non-root user, as on RHEL.
+# Gives the daemons the capability DAC_OVERRIDE, to open sockets that other users own. Set `nonRootSockets` if Open vSwitch or OVN runs as a non-root user, as on RHEL.
 nonRootSockets: false
 # The SELinux options of the pods that mount host directories. Set `seLinuxOptions` to `{type: spc_t}` if SELinux is enforcing.
 seLinuxOptions: {}
@@ -100,7 +100,7 @@ monitoring: false
 # The labels by which your Prometheus selects monitors and rules, such as `{release: prometheus}`.
 monitorLabels: {}
 # The `NAMESPACE/NAME` of Prometheus' service account, which `monitoring` allows to discover the daemons' pods. On OpenShift (`securityContextConstraints`), the
-# default account gets no permissions, because any user could create it.
+# chart gives `monitoring/prometheus-k8s` no permissions, because any user could create that account.
 prometheusServiceAccount: monitoring/prometheus-k8s
 # A Secret with `tls.crt`, `tls.key` and `ca.crt` for the node daemons' metrics. The certificate must be valid for `ovn-dhcp-ipam-node.NAMESPACE.svc`.
 metricsCertificate: ""
@@ -117,7 +117,7 @@ node:
   nodeSelector: {}
   # The node daemon's tolerations, by default for all taints.
   tolerations: [{operator: Exists}]
-  # The node daemon's affinity. The daemon avoids DPUs and their hosts, unless you select them by the label `k8s.ovn.org/dpu` or `k8s.ovn.org/dpu-host`.
+  # The node daemon's affinity. The daemon avoids data processing units (DPUs) and their hosts, unless you select them by the label `k8s.ovn.org/dpu` or `k8s.ovn.org/dpu-host`.
   affinity: {}
   # The node daemon's priority class.
   priorityClassName: system-node-critical

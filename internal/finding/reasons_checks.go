@@ -9,12 +9,12 @@ var checkFindings = []Row{{
 	Reason: podevent.InterfaceBroken, Subject: Workload, Impact: Outage,
 	Place: PlaceInterface, Rechecked: ByNode, Traits: CutsOff, breaks: theInterface,
 	Meaning: "The pod's interface or its Open vSwitch port is down, missing or modified.",
-	Remedy:  "Undo the change that `trace` shows, or recreate the pod.",
+	Remedy:  "Undo the change to the pod's interface or port that `trace` shows, or recreate the pod.",
 }, {
 	Reason: podevent.RenewalNotSent, Subject: Workload, Impact: AtRisk,
 	Place: PlaceLease, Rechecked: ByNode, breaks: theWay, followsFrom: theInterface,
 	Meaning: "The node can't send the request that renews a pod's lease, so the pod will lose its address.",
-	Remedy:  "Fix the send error on the node, or look for a packet filter in the pod; the DHCP server is not the cause.",
+	Remedy:  "Fix the error that keeps the node from sending, or look for a packet filter in the pod; the DHCP server is not the cause.",
 }, {
 	Reason: podevent.DHCPRenewalUnanswered, Subject: Workload, Impact: AtRisk,
 	Place: PlaceLease, Traits: WhileLeased, breaks: theServer, followsFrom: onTheNode | theWay,
@@ -58,7 +58,7 @@ var checkFindings = []Row{{
 }, {
 	Reason: podevent.TraceMisdirected, Subject: Workload, Impact: Advice, Traits: NothingAttached,
 	Meaning: "`trace` was given the socket of the wrong node, or a NAD that doesn't exist.",
-	Remedy:  "Correct `--network` or `--node-socket`, or run `trace` on the pod's node.",
+	Remedy:  "Correct the flag `--network` or `--node-socket` of `trace`, or run it on the pod's node.",
 }, {
 	Reason: podevent.NoNodeForNetwork, Subject: Workload, Impact: Outage, Traits: NothingAttached,
 	Meaning: "The pod [can't be scheduled](../guides/scheduling.md), because no suitable node reaches all of its networks.",
@@ -66,7 +66,7 @@ var checkFindings = []Row{{
 }, {
 	Reason: podevent.ResourceNotRequested, Subject: Workload, Impact: Advice,
 	Meaning: "The pod doesn't request the [extended resource that its NAD names](../guides/scheduling.md), so the scheduler may choose a node without that network.",
-	Remedy:  "Add the resource to a container's `resources.limits`, or install the network resources injector. For a VM, `kubectl ovn-dhcp trace` shows how to request the resource.",
+	Remedy:  "Add the NAD's extended resource to a container's `resources.limits`, or install the network resources injector. For a VM, `kubectl ovn-dhcp trace` shows how to request the NAD's extended resource.",
 }, {
 	Reason: podevent.AwaitsMigration, Subject: Workload, Impact: Advice,
 	Meaning: "A VM's NIC, such as a hot-plugged one, won't work until the VM has migrated.",
@@ -134,7 +134,7 @@ var checkFindings = []Row{{
 }, {
 	Reason: podevent.NetworkMoved, Subject: Network, Impact: Advice,
 	Meaning: "An edit of the NAD has moved the running pod or VM to another VLAN or physical network.",
-	Remedy:  "Check that the nodes' switch ports have the new VLAN. If the new VLAN has another subnet, recreate the pod or restart the VM.",
+	Remedy:  "Check that the nodes' switch ports have the NAD's new VLAN. If the NAD's new VLAN has another subnet, recreate the pod or restart the VM.",
 }, {
 	Reason: podevent.StationNotBound, Subject: Workload, Impact: Advice, followsFrom: anyPart,
 	Meaning: "A [DHCP client behind a VM's NIC](../guides/appliances.md#bridge-further-stations), such as a nested VM, has no access to the network.",
@@ -142,7 +142,7 @@ var checkFindings = []Row{{
 }, {
 	Reason: podevent.AuditPending, Subject: Workload, Impact: Advice,
 	Meaning: "A NetworkGrant puts the pod in [audit mode](../guides/audit-mode.md), but the node still enforces port security.",
-	Remedy:  "If the node keeps enforcing port security, read the node daemon's log. Audit mode needs nftables, and doesn't work with SR-IOV.",
+	Remedy:  "If audit mode doesn't take effect, read the node daemon's log. Audit mode needs nftables, and doesn't work with SR-IOV.",
 }, {
 	Reason: podevent.AuditNotReady, Subject: Workload, Impact: Advice,
 	Meaning: "A pod or VM in audit mode has sent frames that port security would drop.",
@@ -150,7 +150,7 @@ var checkFindings = []Row{{
 }, {
 	Reason: podevent.NoSubnetRoute, Subject: Workload, Impact: Advice,
 	Meaning: "The pod has no route to its own IPv4 subnet.",
-	Remedy:  "Add the route to the pod's interface again, or recreate the pod.",
+	Remedy:  "Restore the pod's route to its subnet, or recreate the pod.",
 }, {
 	Reason: podevent.CNICheckFails, Subject: Workload, Impact: AtRisk, followsFrom: anyPart,
 	Meaning: "The pod's interface, routes or Open vSwitch port have changed since the pod started.",
@@ -162,7 +162,7 @@ var checkFindings = []Row{{
 }, {
 	Reason: podevent.NodePortsDiverted, Subject: Workload, Impact: Advice,
 	Meaning: "A Service's [node port](limits.md#node-ports) intercepts packets that are meant for the pod or VM.",
-	Remedy:  "Use another port in the workload, change the Service's `nodePort`, or map the network to another bridge.",
+	Remedy:  "Use another TCP or UDP port in the workload, change the Service's `nodePort`, or map the network to another Open vSwitch bridge.",
 }, {
 	Reason: podevent.DHCPScopeMismatch, Subject: Network, Impact: AtRisk, breaks: theServer,
 	Meaning: "The DHCP server offers a subnet or gateway that differs from that of the layer2 network.",
@@ -173,7 +173,7 @@ var checkFindings = []Row{{
 	Remedy:  "Check that the gateway or DHCP server is up and has the expected address. Check that the nodes' switch ports have the VLAN.",
 }, {
 	Reason: podevent.ZoneUnreachable, Subject: Network, Impact: Outage, breaks: theUplink,
-	Meaning: "A layer2 network doesn't reach some nodes, because OVN has no tunnel to their zone.",
+	Meaning: "A layer2 network doesn't reach some nodes, because there is no tunnel to their OVN zone.",
 	Remedy:  "[Set up OVN's interconnect](../guides/layer2.md#zones) between the nodes. If your cluster runs OVN-Kubernetes, look for errors in the log of ovnkube-controller.",
 }, {
 	Reason: podevent.PacketNotSent, Subject: Workload, Impact: Advice, followsFrom: anyPart,
@@ -190,9 +190,9 @@ var checkFindings = []Row{{
 }, {
 	Reason: podevent.CheckWarned, Subject: Workload, Impact: Advice, followsFrom: anyPart,
 	Meaning: "One of the checks of `trace` has given a warning.",
-	Remedy:  "Do what `trace` prints below the warning.",
+	Remedy:  "Follow the advice that `trace` prints below its warning.",
 }, {
 	Reason: podevent.NoWorkloadStarts, Subject: Workload, Impact: Outage, followsFrom: anyPart,
 	Meaning: "All new pods on one node and VLAN fail to start.",
-	Remedy:  "Fix the cause that `kubectl ovn-dhcp health` names for the waiting pods.",
+	Remedy:  "Fix the cause that `kubectl ovn-dhcp health` names for the pods that can't start.",
 }}

@@ -12,11 +12,11 @@ var networkConditions = []Row{{
 }, {
 	Reason: podevent.NetworkAttachmentDefinitionDeleted, Status: "False", On: "ClusterUserDefinedNetwork",
 	Meaning: "One of the network's NADs was deleted, and has not been recreated yet.",
-	Remedy:  "Delete the pods that use the deleted NAD. To have the NAD recreated, take its namespace out of the network's `namespaceSelector`, and then put it back.",
+	Remedy:  "Delete the pods that use the deleted NAD. To have a deleted NAD recreated, take its namespace out of the ClusterUserDefinedNetwork's `namespaceSelector`, and then put it back.",
 }, {
 	Reason: podevent.NetworkAttachmentDefinitionSyncError, Status: "False", On: "ClusterUserDefinedNetwork",
 	Meaning: "The controller can't create or update one of the network's NADs.",
-	Remedy:  "Read the message that `kubectl describe clusteruserdefinednetwork` shows. The usual cause is an unrelated NAD with the same name as the ClusterUserDefinedNetwork.",
+	Remedy:  "Read the message that `kubectl describe clusteruserdefinednetwork` shows. Look for an unrelated NAD with the same name as the ClusterUserDefinedNetwork, which is the usual cause.",
 }, {
 	Reason: podevent.NetworkNotServed, Status: "False", On: "ClusterUserDefinedNetwork",
 	Meaning: "ovn-dhcp-ipam doesn't support this kind of ClusterUserDefinedNetwork.",
@@ -47,6 +47,6 @@ var grantConditions = []Row{{
 	Remedy:  "Create the network, or [correct its name](grants.md#name-the-network) in the NetworkGrant.",
 }, {
 	Reason: podevent.ConflictingGrant, Status: "False", On: "NetworkGrant",
-	Meaning: "The NetworkGrant has no effect, because it [contradicts](grants.md#mistakes) another grant of static addresses.",
-	Remedy:  "Correct one of the two grants that the message names.",
+	Meaning: "The NetworkGrant has no effect, because it [contradicts](grants.md#mistakes) another NetworkGrant for static addresses.",
+	Remedy:  "Correct one of the two NetworkGrants that the message names.",
 }}

@@ -9,27 +9,27 @@ var portEvents = []Row{{
 	Reason: podevent.InvalidAnnotation, Subject: Workload, Impact: AtRisk, Event: "Warning", On: "Pod, MultiNetworkPolicy, NetworkQoS",
 	Place: PlaceCall, Rechecked: ByController, breaks: theUpdates,
 	Meaning: "The controller can't read a pod's addresses from its `pod-networks` annotation.",
-	Remedy:  "Find what wrote the pod's annotation. Recreate the pod to reset the annotation.",
+	Remedy:  "Find what wrote the pod's `pod-networks` annotation, and recreate the pod to reset it.",
 }, {
 	Reason: podevent.NetworkUnusable, Subject: Network, Impact: AtRisk, Event: "Warning", On: "Pod, MultiNetworkPolicy, NetworkQoS, Service",
 	Place: PlaceNetwork, Rechecked: ByController, breaks: theUpdates, followsFrom: theUpdates,
-	Meaning: "The object refers to a NAD that is missing or invalid. Running pods stay attached to the network.",
-	Remedy:  "Check that the object spells the NAD's name correctly. If the NAD is invalid, `kubectl ovn-dhcp health` says why.",
+	Meaning: "The object refers to a NAD that is missing or invalid. Running pods keep their interfaces.",
+	Remedy:  "Check the spelling of the NAD's name in the object that has the Event. If the NAD is invalid, `kubectl ovn-dhcp health` says why.",
 }, {
 	Reason: podevent.NameCollision, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod, NetworkAttachmentDefinition",
 	Place: PlacePort, Rechecked: ByController, breaks: thePort,
 	Meaning: "Two networks or two pod interfaces would get the same name in OVN, for example because one is called `a-b` and the other `a.b`.",
-	Remedy:  "Rename the network or one of the NADs.",
+	Remedy:  "Rename one of the networks or NADs whose names collide.",
 }, {
 	Reason: podevent.MACAddressInUse, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
 	Place: PlacePort, Rechecked: ByController, Traits: LacksAddress, breaks: thePort,
 	Meaning: "The pod can't use the network, because its MAC address belongs to another pod or host.",
-	Remedy:  "Change or remove `mac` in the pod's networks annotation, or `macAddress` in the VM. If a rolling update caused the conflict, set the Deployment's `strategy.type` to `Recreate`.",
+	Remedy:  "Change or remove `mac` in the pod's annotation `k8s.v1.cni.cncf.io/networks`, or `macAddress` in the VM. If a rolling update duplicated the MAC address, set the Deployment's `strategy.type` to `Recreate`.",
 }, {
 	Reason: podevent.DHCPClientIDInUse, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
 	Place: PlacePort, Rechecked: ByController, breaks: thePort,
 	Meaning: "The pod can't start, because another pod on the network has the same DHCP client identifier.",
-	Remedy:  "Use `fromArg` in the NAD's `ipam.provide` to give each pod its own DHCP client identifier. If a rolling update caused the conflict, set the Deployment's `strategy.type` to `Recreate`.",
+	Remedy:  "Use `fromArg` in the NAD's `ipam.provide` to give each pod its own DHCP client identifier. If a rolling update duplicated the client identifier, set the Deployment's `strategy.type` to `Recreate`.",
 }, {
 	Reason: podevent.AddressInUse, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
 	Place: PlaceAddress, Rechecked: ByController, breaks: theAddress,
@@ -44,12 +44,12 @@ var portEvents = []Row{{
 	Reason: podevent.AddressRefused, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
 	Place: PlaceAddress, Rechecked: ByController, breaks: theAddress,
 	Meaning: "The controller has rejected the address of a pod or VM, for example a lease outside the `subnets` of a [layer2 network](../guides/layer2.md).",
-	Remedy:  "Correct the address in the guest's configuration, or the DHCP server's pool.",
+	Remedy:  "Correct the guest's static address, or the DHCP server's pool.",
 }, {
 	Reason: podevent.StaticRangeMismatch, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod",
-	Meaning: "A running pod has an address or privilege that no NetworkGrant allows, so its next start may fail.",
-	Remedy: "[Allow the pod's address or privilege](../guides/static-addresses.md#change-or-withdraw-a-range) in a NetworkGrant. " +
-		"For a pod that routes, [list every subnet of the VLAN](../guides/appliances.md#forward-packets) in its NetworkGrant.",
+	Meaning: "A running pod has an address, or a privilege such as routing, that no NetworkGrant allows, so its next start may fail.",
+	Remedy: "[Make a NetworkGrant allow](../guides/static-addresses.md#change-or-withdraw-a-range) what the running pod uses. " +
+		"If the pod acts as a router, [list every subnet of the VLAN](../guides/appliances.md#forward-packets) in its NetworkGrant.",
 }, {
 	Reason: podevent.IPFamilyTurnedOff, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
 	Place: PlacePort, Rechecked: ByController, breaks: thePort,
@@ -58,7 +58,7 @@ var portEvents = []Row{{
 }, {
 	Reason: podevent.AdoptionNotRecorded, Subject: Workload, Impact: AtRisk, Event: "Warning", On: "Pod",
 	Place: PlacePort, Rechecked: ByController, breaks: theAddress,
-	Meaning: "The controller can't record the static addresses of [imported VMs](../guides/import-vms.md) in Kubernetes. Until the controller can record them, new pods and VMs may be refused static addresses.",
+	Meaning: "The controller can't record the static addresses of [imported VMs](../guides/import-vms.md) in Kubernetes, so new pods and VMs may be refused static addresses.",
 	Remedy:  "Check that the controller may watch, create, update and delete Leases in its namespace.",
 }, {
 	Reason: podevent.TooManyAddresses, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod",
@@ -68,12 +68,12 @@ var portEvents = []Row{{
 	Reason: podevent.PortNotBound, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
 	Place: PlaceBinding, Rechecked: ByController, breaks: thePort, followsFrom: theUpdates | thePort,
 	Meaning: "OVN has not activated the pod's port on its node.",
-	Remedy:  "Check that ovn-controller is running on the node, and read its log. The node's `system-id` must be the node's name, or the value of its annotation `k8s.ovn.org/node-chassis-id`.",
+	Remedy:  "Check that ovn-controller is running on the node, and read its log. Open vSwitch's `system-id` must be the node's name, or the value of the Node's annotation `k8s.ovn.org/node-chassis-id`.",
 }, {
 	Reason: podevent.TunnelKeysExhausted, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
 	Place: PlacePort, Rechecked: ByController, breaks: thePort,
 	Meaning: "The network has [as many ports as OVN allows](limits.md#ports-per-network).",
-	Remedy:  "Put new pods on another network. If any node has `vxlan` in its `ovn-encap-type`, remove it to raise OVN's port limit.",
+	Remedy:  "Put new pods on a network that has free ports. To raise OVN's limit of ports per network, remove `vxlan` from every node's `ovn-encap-type`.",
 }, {
 	Reason: podevent.NorthboundRefused, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod, NetworkAttachmentDefinition, MultiNetworkPolicy, NetworkQoS",
 	Place: PlacePort, Rechecked: ByController, breaks: thePort,
@@ -89,11 +89,11 @@ var portEvents = []Row{{
 var networkEvents = []Row{{
 	Reason: podevent.UnknownNetworkConfigKey, Subject: Network, Impact: Advice, Event: "Warning", On: "NetworkAttachmentDefinition",
 	Meaning: "The network works, but some keys or annotations of its NAD don't have the intended effect.",
-	Remedy:  "Delete or [correct](configuration.md#misspelled-and-unknown-keys) the keys that the message names.",
+	Remedy:  "Delete or [correct](configuration.md#misspelled-and-unknown-keys) the NAD's keys that the message names.",
 }, {
 	Reason: podevent.WrongResourceName, Subject: Network, Impact: AtRisk, Event: "Warning", On: "NetworkAttachmentDefinition",
 	Meaning: "The NAD's `resourceName` annotation names the [extended resource](../guides/scheduling.md) of another VLAN, so new pods may stay pending.",
-	Remedy:  "Set the `resourceName` annotation to the name in the message. If a ClusterUserDefinedNetwork created the NAD, set the annotation there. Then recreate the pending pods.",
+	Remedy:  "Set the NAD's `resourceName` annotation to the name in the message. If a ClusterUserDefinedNetwork created the NAD, set `resourceName` in that object's annotations. Then recreate the pending pods.",
 }, {
 	Reason: podevent.InvalidGrant, Subject: Grant, Impact: AtRisk, Event: "Warning", On: "NetworkGrant, ClusterUserDefinedNetwork",
 	Meaning: "A NetworkGrant or a range of static addresses is invalid, and [has no effect](grants.md#mistakes).",
@@ -101,7 +101,7 @@ var networkEvents = []Row{{
 }, {
 	Reason: podevent.UnknownNamespace, Subject: Grant, Impact: Advice, Event: "Warning", On: "NetworkGrant, ClusterUserDefinedNetwork",
 	Meaning: "A NetworkGrant names a namespace that doesn't exist and looks misspelled.",
-	Remedy:  "Correct the namespace's name in the grant, or create the namespace.",
+	Remedy:  "Correct the namespace's name in the NetworkGrant, or create the namespace.",
 }, {
 	Reason: podevent.WrongPluginType, Subject: Network, Impact: AtRisk, Event: "Warning", On: "NetworkAttachmentDefinition",
 	Traits: BlocksStarts, breaks: theUpdates,
@@ -118,12 +118,12 @@ var networkEvents = []Row{{
 }, {
 	Reason: podevent.InvalidNetworkConfig, Subject: Network, Impact: AtRisk, Event: "Warning", On: "NetworkAttachmentDefinition",
 	Place: PlaceNetwork, Traits: BlocksStarts, breaks: theUpdates,
-	Meaning: "The NAD's configuration is invalid, for example because of a misspelled key. Running pods stay attached to the network.",
+	Meaning: "The NAD's configuration is invalid, for example because of a misspelled key. Running pods keep their interfaces.",
 	Remedy:  "Correct the [field](configuration.md#network-configuration) named in the message.",
 }, {
 	Reason: podevent.ConflictingNetworkConfig, Subject: Network, Impact: AtRisk, Event: "Warning", On: "NetworkAttachmentDefinition",
 	Meaning: "The NAD conflicts with another NAD or with running pods, for example because two NADs define the same network with different settings.",
-	Remedy:  "Apply the settings in the message to all NADs of the network, or change this NAD's `name`.",
+	Remedy:  "Give all NADs of the network the settings in the message, or change the network's `name` in the conflicting NAD.",
 }, {
 	Reason: podevent.InvalidPolicy, Subject: Policy, Impact: AtRisk, Event: "Warning", On: "MultiNetworkPolicy",
 	Meaning: "The [MultiNetworkPolicy](../guides/policies.md) is invalid.",

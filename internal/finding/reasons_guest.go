@@ -32,7 +32,7 @@ var guestEvents = []Row{{
 	Reason: podevent.StartedWithoutLease, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod",
 	Place: PlaceLease, followsFrom: onTheNode | theWay | theServer,
 	Meaning: "No DHCP server granted a lease, so the VM started without an address.",
-	Remedy:  "If the guest needs a lease on this NIC, check the DHCP server and the path to it.",
+	Remedy:  "If the guest's NIC needs a lease, check the DHCP server and the path to it.",
 }, {
 	Reason: podevent.DHCPProbeExpired, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod",
 	Meaning: "The node got a lease for a starting VM, but the lease expired before the guest used it.",
@@ -40,7 +40,7 @@ var guestEvents = []Row{{
 }, {
 	Reason: podevent.DHCPRenewalEnded, Subject: Workload, Impact: AtRisk, Event: "Warning", On: "Pod", Place: PlaceLease, Traits: WhileLeased | Incident,
 	Meaning: "A pod or VM will lose its lease, because the DHCP server no longer renews it or another host has taken the address.",
-	Remedy:  "To keep the workload's address, reserve it on the DHCP server before the lease ends. A VM's guest can also ask for a new lease.",
+	Remedy:  "To keep the workload's address, reserve it on the DHCP server before the lease ends. To give a VM a new lease, make its guest ask for one.",
 }, {
 	Reason: podevent.DHCPLeaseGivenUp, Subject: Workload, Impact: Advice, Event: "Normal", On: "Pod",
 	Meaning: "A VM has stopped using one of its leased addresses.",
@@ -48,14 +48,14 @@ var guestEvents = []Row{{
 }, {
 	Reason: podevent.DHCPClientIDDiffers, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod", Traits: Incident,
 	Meaning: "The DHCP server gave a VM's guest a different address than it gave the node for the same VM.",
-	Remedy:  "Make the DHCP server [match clients by MAC address](dhcp-servers.md#if-the-guest-takes-another-lease), or change `ipam.guestClientID`.",
+	Remedy:  "Make the DHCP server [match clients by MAC address](dhcp-servers.md#if-the-guest-takes-another-lease), or change the NAD's `ipam.guestClientID`.",
 }, {
 	Reason: podevent.DHCPAddressRefused, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod", Traits: Incident,
 	Meaning: "The node doesn't let a VM use the address from a suspicious DHCP reply, such as one that offers the gateway's address.",
 	Remedy:  "Check the DHCP server's configuration, and look for a second DHCP server.",
 }, {
 	Reason: podevent.VFNotBorrowed, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod",
-	Meaning: "Despite `ipam.borrowVF: always`, the node did not request a VM's lease through its virtual function, which the SR-IOV Network Operator may manage.",
+	Meaning: "Despite `ipam.borrowVF: always`, the node did not use a VM's SR-IOV virtual function to get its lease, because the SR-IOV Network Operator may manage that function.",
 	Remedy:  "Remove `ipam.borrowVF` from the NAD, or [give the node daemon `--allow-borrowing-managed-vfs`](../guides/sr-iov.md#choose-whether-a-vf-is-borrowed).",
 }, {
 	Reason: podevent.GuestNotConnected, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod", Traits: Incident,
@@ -64,7 +64,7 @@ var guestEvents = []Row{{
 }, {
 	Reason: podevent.NICUnplugged, Subject: Workload, Impact: Advice,
 	Meaning: "KubeVirt has unplugged a NIC from the VM, but has left an unused interface in the pod.",
-	Remedy:  "No action is needed. The unused interface disappears when the VM migrates or restarts.",
+	Remedy:  "No action is needed. An unplugged NIC's interface leaves the pod when the VM migrates or restarts.",
 }, {
 	Reason: podevent.GuestMACAssumed, Subject: Workload, Impact: Advice, Event: "Normal", On: "Pod",
 	Meaning: "A VM's NIC on a Multus default network can use only the MAC address that the node chose, because KubeVirt doesn't tell the node the NIC's `macAddress`.",
@@ -92,7 +92,7 @@ var guestEvents = []Row{{
 	Reason: podevent.StationRejected, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
 	Place: PlaceDrops, Rechecked: ByNode, Traits: Incident | Enforcement,
 	Meaning: "The node has rejected a DHCP client behind a VM's NIC, such as a nested VM.",
-	Remedy:  "To allow more DHCP clients behind the VM, raise `stations` in its NetworkGrant. If a client has a duplicate MAC address, change that address.",
+	Remedy:  "To allow more DHCP clients behind the VM, raise `stations` in its NetworkGrant. If a client behind the VM has a duplicate MAC address, change that address.",
 }, {
 	Reason: podevent.ForwardedTrafficDropped, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
 	Place: PlaceDrops, Rechecked: ByNode, Traits: Incident | Enforcement,
@@ -116,11 +116,11 @@ var guestEvents = []Row{{
 }, {
 	Reason: podevent.GuestFloods, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod", Traits: Incident,
 	Meaning: "A VM sends so many DHCP or ARP frames that the node may be slow to notice a change of its address.",
-	Remedy:  "Find the program in the guest that sends the frames.",
+	Remedy:  "Find the program in the guest that sends so many DHCP or ARP frames.",
 }, {
 	Reason: podevent.StaticAddressNotOffered, Subject: Workload, Impact: Advice, Event: "Normal", On: "Pod",
 	Meaning: "On a [layer2 network](../guides/layer2.md#limits), OVN can't hand a VM's static address to the guest by DHCP.",
-	Remedy:  "Configure the static address inside the guest.",
+	Remedy:  "Configure the VM's static address inside the guest.",
 }, {
 	Reason: podevent.DHCPLeaseShort, Subject: Workload, Impact: Advice, Event: "Normal", On: "Pod",
 	Meaning: "A VM has a lease of less than 10 minutes, which is short for a network with `ipam.answer: ovn`.",

@@ -38,7 +38,7 @@ var nodeEvents = []Row{{
 	Reason: podevent.LargePacketsLost, Subject: Segment, Impact: Outage, Event: "Warning", On: "Node",
 	Place: PlaceMTU, Rechecked: ByProbes, Traits: Measured | CutsOff,
 	Meaning: "Small packets pass between the node and the physical network, but packets of the full MTU are lost.",
-	Remedy:  "Raise the MTU of the uplink, switch ports and gateway, or lower the network's `mtu`.",
+	Remedy:  "Raise the MTU of the node's uplink, switch ports and gateway, or lower the network's `mtu`.",
 }, {
 	Reason: podevent.GatewaySilent, Subject: Segment, Impact: Outage, Event: "Warning", On: "Node",
 	Place: PlaceGateway, Rechecked: ByProbes, Traits: Measured, breaks: theWay, followsFrom: onTheNode,
@@ -57,12 +57,12 @@ var nodeEvents = []Row{{
 	Reason: podevent.DuplicateAddress, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
 	Place: PlaceAddress, Rechecked: ByNode, Traits: Measured, breaks: theAddress,
 	Meaning: "Another host uses the IP address of a pod or VM, so both may lose traffic.",
-	Remedy:  "Find the other host by the MAC address in the message. Give the other host a different IP address, or take the duplicate address out of the DHCP pool and recreate the pod.",
+	Remedy:  "Find the conflicting host by the MAC address in the message. Give the conflicting host a different IP address, or take the duplicate address out of the DHCP pool and recreate the pod.",
 }, {
 	Reason: podevent.DHCPServersDiffer, Subject: Segment, Impact: Outage, Event: "Warning", On: "Pod",
 	Place: PlaceServer, Traits: Measured, breaks: theWay,
 	Meaning: "[Two DHCP servers](diagnostics.md#a-second-dhcp-server) on the VLAN offer conflicting gateways or subnets.",
-	Remedy:  "Find the wrong server by the MAC address in the message, disconnect it, and restart the workloads that have its leases.",
+	Remedy:  "Find the wrong DHCP server by the MAC address in the message, disconnect it, and restart the workloads that have its leases.",
 }, {
 	Reason: podevent.DHCPRouteOmitted, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod",
 	Meaning: "The node did not install some of the DHCP server's [routes](../concepts/leases.md#routes) in the pod.",
@@ -74,7 +74,7 @@ var nodeEvents = []Row{{
 }, {
 	Reason: podevent.DHCPOptionIgnored, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod",
 	Meaning: "The node has ignored a DHCP option with an [invalid value](dhcp-servers.md#unusual-and-faulty-replies), and uses the rest of the lease.",
-	Remedy:  "Correct the invalid option on the DHCP server.",
+	Remedy:  "On the DHCP server, correct the option that the message names.",
 }, {
 	Reason: podevent.DHCPOptionOmitted, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod",
 	Meaning: "With `ipam.answer: ovn`, OVN can't pass some of the lease's routes, servers or domain names to the VM's guest.",
@@ -86,11 +86,11 @@ var nodeEvents = []Row{{
 }, {
 	Reason: podevent.DHCPLeaseChanged, Subject: Workload, Impact: Advice, Event: "Normal", On: "Pod",
 	Meaning: "A renewed lease has different settings, such as another gateway, or comes from another DHCP server. New DNS settings in a lease don't reach a running pod.",
-	Remedy:  "If you didn't expect the change, check your DHCP servers.",
+	Remedy:  "If you didn't expect the lease to change, check your DHCP servers.",
 }, {
 	Reason: podevent.NetworkSelectionIgnored, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod",
 	Meaning: "A field in the pod's [annotation `k8s.v1.cni.cncf.io/networks`](configuration.md#pods) has no effect.",
-	Remedy:  "Remove or correct the named field, or add a CNI plugin that supports the field to the NAD.",
+	Remedy:  "Remove or correct the field that the message names, or add a CNI plugin that supports it to the NAD.",
 }, {
 	Reason: podevent.DHCPLeaseLost, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
 	Place: PlaceLease, Traits: WhileUnleased | LacksAddress, breaks: theAddress, followsFrom: theADD | onTheNode | theWay | theServer,
@@ -99,7 +99,7 @@ var nodeEvents = []Row{{
 }, {
 	Reason: podevent.DHCPLeaseNotRecorded, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod",
 	Meaning: "The node daemon can't save a lease to disk.",
-	Remedy:  "Check the free space in `--state-dir` on the node.",
+	Remedy:  "Check the free space in the node daemon's `--state-dir`.",
 }, {
 	Reason: podevent.IPv6AddressChanged, Subject: Workload, Impact: Advice, Event: "Normal", On: "Pod",
 	Meaning: "The pod has lost an IPv6 address.",
@@ -111,7 +111,7 @@ var nodeEvents = []Row{{
 }, {
 	Reason: podevent.DeviceNotAllocated, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod",
 	Meaning: "Kubernetes did not allocate the SR-IOV device that the pod's NAD asks for. Without its SR-IOV device, a pod gets an ordinary interface, and a VM doesn't start.",
-	Remedy:  "Request the NAD's resource in the pod, once for each interface. For a VM, [install the network resources injector](../guides/sr-iov.md#enabling-vfio), which adds the resource request to its pod.",
+	Remedy:  "Request the NAD's SR-IOV resource in the pod, once for each interface. For a VM, [install the network resources injector](../guides/sr-iov.md#enabling-vfio), which makes the VM's pod request the SR-IOV device.",
 }, {
 	Reason: podevent.DeviceOwnerUnchecked, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod",
 	Meaning: "The node daemon can't ask the kubelet whether an SR-IOV virtual function belongs to the pod.",
@@ -119,7 +119,7 @@ var nodeEvents = []Row{{
 }, {
 	Reason: podevent.ManyPortsOnNode, Subject: Segment, Impact: AtRisk, Event: "Warning", On: "Pod", breaks: theADD,
 	Meaning: "The node is near or at [OVN's limit of ports on one VLAN](limits.md#ports-per-node).",
-	Remedy:  "Run new pods on other nodes. If the message says that the port limit is unknown, check the node daemon's `--ovn-run-dir`, or set `--max-ports`.",
+	Remedy:  "Run new pods on nodes that have fewer ports. If the message says that OVN's port limit is unknown, check the node daemon's `--ovn-run-dir`, or set `--max-ports`.",
 }, {
 	Reason: podevent.NodeBacklogTooSmall, Subject: Segment, Impact: AtRisk, Event: "Warning", On: "Pod",
 	Meaning: "The node's sysctl `net.core.netdev_max_backlog` is [too small for its number of pods](limits.md#the-kernels-backlog), so pods can miss broadcasts.",
@@ -137,7 +137,7 @@ var nodeEvents = []Row{{
 }, {
 	Reason: podevent.PodNetworksRestored, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod", Traits: Incident,
 	Meaning: "Another program changed the pod's `pod-networks` annotation, and the node daemon has restored it.",
-	Remedy:  "Find what changed the pod's annotation, such as a backup tool or another controller.",
+	Remedy:  "Find what changed the pod's `pod-networks` annotation, such as a backup tool or another controller.",
 }}
 
 var kubeletEvents = []Row{{

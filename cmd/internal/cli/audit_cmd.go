@@ -41,7 +41,7 @@ func newAudit(program string, source *sourceFlags) *cobra.Command {
 		Short: "Show what workloads in audit mode need before you enforce port security",
 		Long: `List the pods and virtual machines in audit mode, and the traffic that port security would have dropped.
 With -o yaml, audit prints NetworkGrants that would let the dropped traffic through port security.
-Review the NetworkGrants before you apply them, because their addresses come from the workloads' own packets.
+Review audit's NetworkGrants before you apply them, because their addresses come from the workloads' own packets.
 
 You need the permissions to list the daemons' pods and to exec into them.
 The exit status is 1 if audit proposes to grant an address, but could not check that no other host uses it.`,
@@ -66,7 +66,7 @@ $ audit -n shop -o yaml > grants.yaml`),
 	flags.BoolVar(&c.facts.WithPrivileges, "privileges", false, "Also propose NetworkGrants that let a workload route packets, use a virtual MAC address or host nested DHCP clients; audit can't verify that these are safe")
 	flags.StringSliceVar(&c.gateways, "gateway", nil, "Use this IPv4 `address` as a gateway in the proposed NetworkGrants; separate several with commas")
 	source.addDaemonNamespace(cmd, "the daemons' pods")
-	flags.Var((*socketList)(&c.daemons.nodeSocket), "node-socket", "Query the node daemon on this Unix `socket` instead of through the API server; in a comma-separated list, put the pod's node first")
+	flags.Var((*socketList)(&c.daemons.nodeSocket), "node-socket", "Query the node daemon on this Unix `socket` instead of through the API server; in a comma-separated list, put the socket of the pod's node first")
 	flags.StringVar(&c.daemons.controllerSocket, "controller-socket", "", "Query the controller on this Unix `socket` instead of through the API server")
 	flags.StringVar(&c.daemons.pluginType, "plugin-type", "", "CNI plugin `type` that the daemons serve (default: ovn-dhcp if the network has that type, otherwise ovn-k8s-cni-overlay)")
 	completeFiles(cmd, "node-socket", "controller-socket")

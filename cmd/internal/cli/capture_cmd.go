@@ -66,7 +66,7 @@ $ capture vm/db --network lan -w - | wireshark -k -i -`),
 	flags.IntVarP(&c.request.Count, "count", "c", 100_000, "End after this `number` of frames, at most 1000000")
 	flags.StringVar(&c.daemons.pluginType, "plugin-type", "", "CNI plugin `type` that the daemons serve (default: ovn-dhcp if the network has that type, otherwise ovn-k8s-cni-overlay)")
 	source.addDaemonNamespace(cmd, "the daemons' pods")
-	flags.Var((*socketList)(&c.daemons.nodeSocket), "node-socket", "Query the node daemon on this Unix `socket` instead of through the API server; in a comma-separated list, put the pod's node first")
+	flags.Var((*socketList)(&c.daemons.nodeSocket), "node-socket", "Query the node daemon on this Unix `socket` instead of through the API server; in a comma-separated list, put the socket of the pod's node first")
 	completeFiles(cmd, "write", "node-socket")
 	return cmd
 }

@@ -33,8 +33,8 @@ func newConvertRanges(program string, source *sourceFlags) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "convert-ranges",
 		Short: "Convert static address ranges from flags and annotations to NetworkGrants",
-		Long: `Convert ranges of static addresses into NetworkGrants. The ranges come from the Helm value staticRanges
-(--static-ranges) and from the annotations of ClusterUserDefinedNetworks.
+		Long: `Convert ranges of static addresses into NetworkGrants. convert-ranges reads the Helm value staticRanges
+(--static-ranges) and the annotations of ClusterUserDefinedNetworks.
 convert-ranges only prints the NetworkGrants, and doesn't apply them.`,
 		Example: examples(program, `
 # Write the grants into a file, to review and apply them

@@ -35,7 +35,7 @@ func newHealthCommand(program string, source *sourceFlags) *cobra.Command {
 		Use:   "health",
 		Short: "Summarize the daemons, networks, workloads, policies and grants on one screen",
 		Long: `Summarize the state of the daemons, networks and workloads, without sending test packets.
-To check OVN and Open vSwitch too, health needs the permission pods/exec on the daemons' pods.
+To check OVN and Open vSwitch, health needs the permission pods/exec on the daemons' pods.
 The exit status is 0 only if everything could be checked and is healthy, and no rollout is under way.`,
 		Example: examples(program, `
 # Wait until an upgrade is complete and everything works

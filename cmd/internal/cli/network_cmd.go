@@ -42,7 +42,7 @@ func (f *nodeFlags) add(cmd *cobra.Command, source *sourceFlags) {
 	flags := cmd.Flags()
 	flags.StringSliceVar(&f.names, "node", nil, "Check a network only on these `nodes`")
 	flags.StringVarP(&f.selector, "selector", "l", "", "Check a network only on the nodes that match this label `selector`")
-	flags.StringVar(&f.gateway, "gateway", "", "Check a VLAN where no DHCP server answers by sending ARP to this IPv4 `address`")
+	flags.StringVar(&f.gateway, "gateway", "", "Send ARP to this IPv4 `address`, to check a VLAN where no DHCP server answers")
 	flags.IntVar(&f.parallel, "parallel", 16, "Check a network on this `number` of nodes at a time")
 	flags.DurationVar(&f.timeout, "node-timeout", askTimeout, "How long each node may take to check a network")
 	flags.BoolVar(&f.onlyProblems, "problems", false, "When checking a network, list only the nodes that have a problem")

@@ -33,7 +33,7 @@ func newStatus(program string, source *sourceFlags) *cobra.Command {
 		Short: "List pods with their addresses, leases and problems",
 		Long: `List the pods on DHCP networks, with their addresses, leases and problems.
 Given an IP or MAC address, status finds the pods that use it, by default in all namespaces.
-To find the cause of a problem, use trace.`,
+To find the cause of a pod's problem, use the trace command.`,
 		Example: examples(program, `
 # List the pods of all namespaces that have a problem
 $ status -A --problems

@@ -23,8 +23,8 @@ When a pod can't be attached to a network, 'kubectl describe pod' shows the erro
 The kubelet keeps trying, so the pod starts by itself once you have repaired the node, the network or its NetworkAttachmentDefinition (NAD).
 If the remedy for an error changes the pod's manifest, recreate the pod.
 
-Many errors read 'attach pod NAMESPACE/POD to network NETWORK: STEP: MESSAGE'. Search this page for the first words of the message.
-The sign '…' stands for a name, a number or another message.
+Many errors read 'attach pod NAMESPACE/POD to network NETWORK: STEP: MESSAGE'. Search this page for the first words of your error's MESSAGE.
+In the messages below, '…' stands for a name, a number or another message.
 `
 
 // commonErrors are the beginnings of the errors that a new user is most likely to meet. The page has them first, in this order.

@@ -105,8 +105,8 @@ func StaticRejectionError(answer *podnet.Static) error {
 	// Error: await grant: …
 	// Error: namespace … may not use …
 	// Error: … is outside the static ranges of namespace …
-	// Remedy: Run `kubectl ovn-dhcp trace` for the pod. If a NetworkGrant for its [static address](../guides/static-addresses.md#if-the-pod-doesnt-start)
-	// or privilege is missing, `trace` prints one for you to review.
+	// Remedy: Run `kubectl ovn-dhcp trace` for the pod. If a NetworkGrant for the pod's [static address](../guides/static-addresses.md#if-the-pod-doesnt-start),
+	// or for a privilege such as routing, is missing, `trace` prints one for you to review.
 	return cnierr.WithCode(types.ErrInvalidNetworkConfig, errors.New(podnet.Printable(answer.Refusal)))
 }
 

@@ -14,9 +14,9 @@ import (
 // Tenants can choose networks and VLANs, so neither is used as a metric label.
 var (
 	portsDesc = prometheus.NewDesc("ovn_dhcp_ipam_node_segment_ports",
-		"Ports that count toward the node's port limit, on the fullest VLAN of each physical network.", []string{"physical_network"}, nil)
+		"OVN ports that count toward the node's limit per VLAN, on the fullest VLAN of each physical network.", []string{"physical_network"}, nil)
 	limitDesc = prometheus.NewDesc("ovn_dhcp_ipam_node_segment_port_limit",
-		"The node's port limit per VLAN. With enforced=false, the node warns at the limit, but still starts new pods.", []string{"enforced"}, nil)
+		"How many OVN ports the node can have on one VLAN. With enforced=false, the node warns at the limit, but still starts new pods.", []string{"enforced"}, nil)
 )
 
 // collectTimeout is how long a scrape waits for a session with Open vSwitch.

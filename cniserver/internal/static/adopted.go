@@ -49,7 +49,7 @@ func (s *Steps) probeAdopted(ctx context.Context, link *rawlink.Link, a *state.A
 		}
 		if host != nil {
 			// Error: adopted address … is in use on … by the host with MAC address …
-			// Remedy: If the VM is a copy of the other host, stop the original. To give the VM another address, stop it, run `kubectl ovn-dhcp
+			// Remedy: If the VM is a copy of the host that uses the address, stop the original. To give the VM another address, stop it, run `kubectl ovn-dhcp
 			// release ADDRESS`, and change the address in the guest.
 			return cnierr.WithCode(types.ErrTryAgainLater, fmt.Errorf(
 				"adopted address %s is in use on %s by the host with MAC address %s: if the VM is a copy of that host, stop the original; otherwise stop the VM and run kubectl ovn-dhcp release %s", addr, a.Segment(), host, addr))

@@ -147,7 +147,7 @@ func (s *Steps) CheckVirtualIPs(_ context.Context, a *state.Add) error {
 		if isGateway {
 			remedy += " that doesn't name it as its gateway; " + granttext.GatewayNeeds
 		}
-		// Remedy: Choose another virtual IP, or [grant the role `Gateway`](../guides/appliances.md#make-a-firewall-the-gateway).
+		// Remedy: Choose another virtual IP, or [allow the role `Gateway` in a NetworkGrant](../guides/appliances.md#make-a-firewall-the-gateway).
 		return cnierr.WithCode(types.ErrInvalidNetworkConfig, fmt.Errorf("virtual IP %s is the address of the gateway or the DHCP server: %s", host, remedy))
 	}
 	return nil
