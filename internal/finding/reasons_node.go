@@ -24,7 +24,7 @@ var nodeEvents = []Row{{
 	Reason: podevent.NoBridgeMapping, Subject: Segment, Impact: Outage, Event: "Warning", On: "Pod",
 	Place: PlaceMapping, Rechecked: ByNode, Traits: CutsOff, breaks: theUplink,
 	Meaning: "The pod's node has no Open vSwitch bridge for the physical network that the NAD names.",
-	Remedy:  "Add the physical network to the node's `ovn-bridge-mappings`.",
+	Remedy:  "Correct `physicalNetworkName` in the NAD, or add that physical network to the node's `ovn-bridge-mappings`.",
 }, {
 	Reason: podevent.DHCPAddressChanged, Subject: Workload, Impact: Advice, Event: "Normal", On: "Pod",
 	Meaning: "The pod or VM has got a new address, or has regained a lost one.",

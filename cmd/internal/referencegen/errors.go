@@ -23,7 +23,7 @@ When a pod can't be attached to a network, 'kubectl describe pod' shows the erro
 The kubelet keeps trying, so the pod starts by itself once you have repaired the node, the network or its NetworkAttachmentDefinition (NAD).
 If the remedy for an error changes the pod's manifest, recreate the pod.
 
-Many errors read 'attach pod NAMESPACE/POD to network NETWORK: STEP: MESSAGE'. Search this page for the first words of your error's MESSAGE.
+Many errors read 'attach pod NAMESPACE/POD to network NETWORK: STEP: MESSAGE'. Search this page for the first words of your error's MESSAGE, or for the words after one of its colons.
 In the messages below, '…' stands for a name, a number or another message.
 `
 
