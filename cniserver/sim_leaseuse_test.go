@@ -154,6 +154,10 @@ func TestPromisedEndsOfUse(t *testing.T) {
 	for cause, fault := range map[string]func(leaseUser){
 		"refuses the address": func(u leaseUser) { u.DHCP.Renumber(u.host.MAC) },
 		"answers others":      func(u leaseUser) { u.DHCP.Ignore(u.host.MAC) },
+		"but not the node's requests": func(u leaseUser) {
+			u.node.OwnPortDelay = 100 * time.Millisecond
+			u.DHCP.Ignore(u.host.MAC)
+		},
 		"another host has": func(u leaseUser) {
 			u.DHCP.SetPaused(true)
 			u.AddHost(u.NewMAC(), u.host.Addr())

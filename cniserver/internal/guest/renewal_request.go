@@ -104,8 +104,8 @@ func (g *Tracker) MayHaveMigrated(ctx context.Context, a state.Attachment, lease
 }
 
 // AskServerAsStranger asks a server as a client that it doesn't know.
-func (g *Tracker) AskServerAsStranger(ctx context.Context, a state.Attachment, server netip.Addr) probe.Answer {
-	return g.prober.AskServer(ctx, a, server)
+func (g *Tracker) AskServerAsStranger(ctx context.Context, a state.Attachment, server netip.Addr, repetitions int) probe.Answer {
+	return g.prober.AskServer(ctx, a, server, repetitions)
 }
 
 // FindOtherHost looks for a host outside the VM that has the address of its client with a MAC address.

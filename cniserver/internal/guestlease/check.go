@@ -60,7 +60,7 @@ type Asker interface {
 	MayHaveMigrated(context.Context, state.Attachment, dhcp.Lease) bool
 	RenewLease(context.Context, state.Attachment, leases.GuestRequest) (dhcp.Lease, error)
 	FindOtherHost(context.Context, state.Attachment, net.HardwareAddr, netip.Addr) probe.Presence
-	AskServerAsStranger(context.Context, state.Attachment, netip.Addr) probe.Answer
+	AskServerAsStranger(ctx context.Context, a state.Attachment, server netip.Addr, repetitions int) probe.Answer
 }
 
 // Checker runs checks.
@@ -157,9 +157,11 @@ func (k Checker) testServer(ctx context.Context, a state.Attachment, c *Check) p
 	if c.turn == dhcpservers.Wait || k.Servers.StatusOf(c.server).MayBeRecovering {
 		return probe.No
 	}
-	asStranger := func(ctx context.Context) probe.Answer { return k.AskServerAsStranger(ctx, a, c.server.Addr) }
+	var asStranger dhcpservers.Stranger = func(ctx context.Context, repetitions int) probe.Answer {
+		return k.AskServerAsStranger(ctx, a, c.server.Addr, repetitions)
+	}
 	if c.awaitsOnlyGrant() {
-		return k.Servers.Test(ctx, c.server, k.Now().Add(-dhcpservers.LongestTestGap), asStranger)
+		return k.Servers.Test(ctx, c.server, k.Now().Add(-dhcpservers.LongestTestGap), asStranger.Question(0))
 	}
 	return k.Servers.TestForLoss(ctx, c.server, asStranger)
 }

@@ -43,15 +43,17 @@ func (m *Manager) OnServerBack(on state.Segment) {
 
 // TestServer brings the record of a server on an attachment's segment up to date for a report.
 func (m *Manager) TestServer(ctx context.Context, a state.Attachment, s dhcpservers.Server, since time.Time) {
-	m.Servers.Test(ctx, s, since, m.StrangersQuestion(a, s))
+	m.Servers.Test(ctx, s, since, m.Stranger(a, s).Question(0))
 }
 
-// StrangersQuestion returns the question of an unknown client to a server, or nil if the node may not pose as one.
-func (m *Manager) StrangersQuestion(a state.Attachment, s dhcpservers.Server) dhcpservers.Question {
+// Stranger returns an unknown client of a server, or nil if the node may not pose as one.
+func (m *Manager) Stranger(a state.Attachment, s dhcpservers.Server) dhcpservers.Stranger {
 	if m.noTests {
 		return nil
 	}
-	return func(ctx context.Context) probe.Answer { return m.prober.AskServer(ctx, a, s.Addr) }
+	return func(ctx context.Context, repetitions int) probe.Answer {
+		return m.prober.AskServer(ctx, a, s.Addr, repetitions)
+	}
 }
 
 // latestServerOn returns the server that has granted the newest of the node's leases on a segment. If there is none, it

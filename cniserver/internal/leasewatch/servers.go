@@ -76,7 +76,7 @@ func (i *Inspector) addLossResult(now time.Time, a state.Attachment, c *leaserul
 		return true
 	}
 	if !now.Before(status.NextTest) {
-		i.requestTest(s, dueTest{a.Key(), now, func(ctx context.Context) { servers.TestForLoss(ctx, s, i.cfg.Leases.StrangersQuestion(a, s)) }})
+		i.requestTest(s, dueTest{a.Key(), now, func(ctx context.Context) { servers.TestForLoss(ctx, s, i.cfg.Leases.Stranger(a, s)) }})
 	}
 	return false
 }

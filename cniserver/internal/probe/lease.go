@@ -105,25 +105,36 @@ func (p *Prober) askFromNodePort(ctx context.Context, on state.Segment, sender n
 // AskServer asks whether a DHCP server answers anybody. It requests an address that no host can have, and awaits the NAK. Kea sends
 // none for an address outside its pools, but answers an INFORM from its own link.
 // A DISCOVER would make the server ping a free address, and abandon it if a guest still uses it.
-func (p *Prober) AskServer(ctx context.Context, a state.Attachment, server netip.Addr) Answer {
+//
+// After the reply, it repeats the question so many times without retransmissions, and returns Unknown if one gets no reply. The
+// repetitions use the same port, because a busy Open vSwitch can lose the first frames of a new one.
+func (p *Prober) AskServer(ctx context.Context, a state.Attachment, server netip.Addr, repetitions int) Answer {
 	if !server.Is4() {
 		return Unknown
 	}
-	_, answer := p.askServers(ctx, a, server)
+	_, answer := p.askServers(ctx, a, server, repetitions)
 	return answer
 }
 
 // FindServer is like AskServer for a node that knows no server, and returns the first that answers. A server that is not
 // authoritative for the subnet may stay silent (RFC 2131, 4.3.2).
 func (p *Prober) FindServer(ctx context.Context, a state.Attachment) (netip.Addr, Answer) {
-	return p.askServers(ctx, a, netip.Addr{})
+	return p.askServers(ctx, a, netip.Addr{}, 0)
 }
 
+var errLostReply = errors.New("the server has answered only some of the requests")
+
 // askServers asks one server, or all of them if wanted is the zero Addr.
-func (p *Prober) askServers(ctx context.Context, a state.Attachment, wanted netip.Addr) (server netip.Addr, answer Answer) {
+func (p *Prober) askServers(ctx context.Context, a state.Attachment, wanted netip.Addr, repetitions int) (server netip.Addr, answer Answer) {
 	ctx = a.WithFrameBudget(ctx)
 	err := p.withNodePort(ctx, a, func(link *rawlink.Link) (err error) {
 		server, err = provokeReply(ctx, link, wanted)
+		for i := 0; i < repetitions && err == nil; i++ {
+			_, err = provokeReply(framebudget.Once(ctx), link, wanted)
+			if err != nil {
+				return errLostReply
+			}
+		}
 		return err
 	})
 	switch {

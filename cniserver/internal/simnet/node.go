@@ -32,6 +32,8 @@ type Node struct {
 	// ownPorts makes the users of one MAC address of the node wait for each other.
 	ownPorts      keylock.Locks
 	ownPortsAdded atomic.Int64
+	// OwnPortDelay is how long each new port of the daemon loses all frames, as it can on a busy Open vSwitch.
+	OwnPortDelay time.Duration
 
 	bridge bridge
 	ports  map[string]*Port

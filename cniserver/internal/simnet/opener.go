@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"time"
 
 	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
@@ -106,7 +107,12 @@ func (o opener) WithLink(ctx context.Context, mac net.HardwareAddr, do func(*dhc
 	defer unlock()
 	o.ownPortsAdded.Add(1)
 	own, atBridge := o.segment.newCable()
-	o.segment.locked(func() { o.bridge.add(atBridge) })
+	connect := func() { o.segment.locked(func() { o.bridge.add(atBridge) }) }
+	if o.OwnPortDelay == 0 {
+		connect()
+	} else {
+		defer time.AfterFunc(o.OwnPortDelay, connect).Stop()
+	}
 	defer o.segment.locked(func() { o.bridge.remove(atBridge) })
 	link, err := o.openLink(own, "internal", mac, rawlink.Options{})
 	if err != nil {
