@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 )
 
@@ -30,13 +31,23 @@ func (s Screen) problems(spare int) (lines []string) {
 			remedies = "" // Only the worst group has its remedy whatever the room.
 		}
 		remedies = atMost(remedies, max(room-room/2, room-strings.Count(observed, "\n"), 2-i))
-		observed = atMost(observed, max(room-strings.Count(remedies, "\n"), 2-i))
+		observed = s.observedIn(g.findings[0], max(room-strings.Count(remedies, "\n"), 2-i))
 		lines = append(lines, strings.Split(strings.TrimSuffix(heading+observed+causes+remedies, "\n"), "\n")...)
 	}
 	if rest := groups[len(shown):]; len(rest) > 0 {
 		lines = append(lines, fmt.Sprintf("also: %d more (--full lists all): %s", len(rest), plaintext.FirstFew(reasonsOf(rest), 2)))
 	}
 	return lines
+}
+
+// observedIn returns a finding's observations in at most so many lines. It leaves out those that can't begin on a line of their own.
+func (s Screen) observedIn(f finding.Finding, most int) (observed string) {
+	all := f.Observations
+	for n := 1; n <= len(all) && strings.Count(observed, "\n") < max(most, 1); n++ {
+		f.Observations = all[:n]
+		observed, _, _ = f.Paragraphs(s.Now, s.Width)
+	}
+	return atMost(observed, most)
 }
 
 // atMost returns a paragraph in at most so many lines, but in at least one. The last one has all the rest, which cutEnds shortens.

@@ -59,6 +59,15 @@ func TestHealthLeavesNoHoleInMessage(t *testing.T) {
 	}
 }
 
+func TestHealthRunsNoObservationsTogether(t *testing.T) {
+	observations := slices.Repeat([]finding.Observation{{Text: "no server answers"}}, healthLines)
+	h := healthrules.Health{Findings: []finding.Finding{{Impact: finding.Outage, Observations: observations}}}
+	text := Screen{Health: h, Width: 80}.Text()
+	if !strings.Contains(text, "no server answers\n") || strings.Contains(text, "answers no server") {
+		t.Errorf("want each observation on a line of its own:\n%s", text)
+	}
+}
+
 func TestHealthCountsCasesAndNotNodes(t *testing.T) {
 	var h healthrules.Health
 	for _, network := range []string{"lan", "dmz"} {
