@@ -8,18 +8,21 @@ package e2e
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/insomniacslk/dhcp/dhcpv4"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/status"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/oracle"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
@@ -160,6 +163,14 @@ func (w operatorWorld) loseLeases(server *lab.DHCPServer) {
 	w.monitor.waitForSeries(`ALERTS{alertname="OVNDHCPServerSilent", alertstate="firing"}`)
 	w.assertAllName(stoppedServer, "health", listProblems)
 	w.monitor.waitForSeries(`sum(ovn_dhcp_ipam_findings{reason="DHCPLeaseLost"}) == 2`)
+	for _, name := range []string{"other", "running"} { // The metric doesn't wait for the annotations, which the commands read.
+		poll.Eventually(w.t, poll.True("the lost lease in the annotation of "+name, func() bool {
+			pod, err := w.GetPod("default", name)
+			w.must(err)
+			problems := entryproblem.Node.Read(pod.Annotations[w.Annotation()])["default/lan"].Problems
+			return slices.ContainsFunc(problems, func(p entryproblem.Problem) bool { return p.Reason == podevent.DHCPLeaseLost })
+		}))
+	}
 }
 
 // cutVLAN returns when the other node's entries have ruled out the gateway.
