@@ -154,10 +154,6 @@ func TestPromisedEndsOfUse(t *testing.T) {
 	for cause, fault := range map[string]func(leaseUser){
 		"refuses the address": func(u leaseUser) { u.DHCP.Renumber(u.host.MAC) },
 		"answers others":      func(u leaseUser) { u.DHCP.Ignore(u.host.MAC) },
-		"but not the node's requests": func(u leaseUser) {
-			u.node.OwnPortDelay = 100 * time.Millisecond
-			u.DHCP.Ignore(u.host.MAC)
-		},
 		"another host has": func(u leaseUser) {
 			u.DHCP.SetPaused(true)
 			u.AddHost(u.NewMAC(), u.host.Addr())
@@ -176,6 +172,19 @@ func TestPromisedEndsOfUse(t *testing.T) {
 			u.checkEvent(cause)
 		})
 	}
+}
+
+// TestSlowPortIsNoLossyServer has a node whose new ports lose their first frames, and a server that ignores one guest.
+func TestSlowPortIsNoLossyServer(t *testing.T) {
+	simulate(t, 1, simnet.Noise{}, func(s *simulation) {
+		s.node.OwnPortDelay = 100 * time.Millisecond
+		s.DHCP.SetLeaseTime(simLeaseTime)
+		u := leaseUser{simulation: s, vm: s.addGuest(func(*state.Attachment) {})}
+		u.host = u.vm.Host
+		s.DHCP.Ignore(u.host.MAC)
+		s.within(simLeaseTime+time.Minute, "the loss of the address", func() bool { return !u.hasAddress() })
+		u.checkEvent("answers others")
+	})
 }
 
 func TestCorrectedReservationEndsRefusal(t *testing.T) {
