@@ -108,7 +108,7 @@ func TestCommandLines(t *testing.T) {
 		{"version --client", "ovn-dhcp-ipam ", ""},
 		{"-h", "  trace  ", ""},
 		{"help", "  trace  ", ""},
-		{"status -help", "use trace", ""},
+		{"status -help", "use the trace command", ""},
 		{"-n shop trace pod/web DIR SOCKETS", "pod shop/web,", "failed at"},
 		{"-n shop trace web DIR SOCKETS", "pod shop/web,", "failed at"},
 		{"-n default trace pod shop/web DIR SOCKETS", "pod shop/web,", "failed at"},
