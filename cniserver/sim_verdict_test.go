@@ -5,12 +5,14 @@ package cniserver
 
 import (
 	"context"
+	"net/netip"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/simnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
@@ -174,6 +176,28 @@ func TestPromisedProbeRate(t *testing.T) {
 		}
 		if !s.Gateway.Ping(s.workloads[0].Addr()) {
 			s.t.Error("the gateway doesn't reach the workload after the probes")
+		}
+	})
+}
+
+// TestNewPodInheritsNoHistory has the daemon see the entry of its first pod before the ADD has returned. That entry says "reachable"
+// because the DHCP server has answered, and so must not turn a gateway that has never existed into an outage.
+func TestNewPodInheritsNoHistory(t *testing.T) {
+	simulate(t, 1, simnet.Noise{}, func(s *simulation) {
+		s.Gateway.SetPaused(true)
+		w := s.plug(func(a *state.Attachment) {
+			a.Sequence = 0
+			a.Static = &podnet.Static{Addrs: []netip.Addr{s.NewAddr()}, Grant: &podnet.Grant{Subnet: simnet.Subnet, Gateway: s.Gateway.Addr()}}
+		})
+		pod := s.podOf(w).DeepCopy()
+		annotation, err := sitereport.Report{Verdict: sitereport.Reachable}.Write(pod.Annotations[podnet.Annotation], simNADKey)
+		s.must(err)
+		pod.Annotations[podnet.Annotation] = annotation
+		s.daemon.site.OnPodUpdate(pod)
+		s.daemon.site.Added(&state.Add{Attachment: w.record})
+		time.Sleep(2 * promisedVerdict)
+		if result, _ := s.daemon.site.ResultOf(w.record); result.Verdict != sitereport.Unknown {
+			t.Errorf("got %+v, want the verdict %s", result, sitereport.Unknown)
 		}
 	})
 }

@@ -154,7 +154,7 @@ func (m *Monitor) Added(a *state.Add) {
 // OnPodUpdate takes over what the previous daemon has written into a pod's entries, so that a restart forgets no outage.
 func (m *Monitor) OnPodUpdate(pod *corev1.Pod) {
 	for _, a := range m.cfg.Ports.Records.OfPod(pod) {
-		if a.Sequence > m.lastInherited {
+		if !m.inherited[a.Key()] {
 			continue
 		}
 		m.follow(a.Key())

@@ -48,8 +48,8 @@ type Monitor struct {
 	prober *probe.Prober
 	// added tells Run that there is a new subnet or physical network.
 	added chan struct{}
-	// lastInherited is the sequence number of the newest attachment that is older than the daemon.
-	lastInherited uint64
+	// inherited has the keys of the attachments that are older than the daemon. It never changes.
+	inherited map[string]bool
 	// rounds admits roundsAtOnce subnets.
 	rounds *semaphore.Weighted
 	// silentSources has the UIDs of the target pods whose source has recently failed to reply.
@@ -70,10 +70,10 @@ func New(cfg Config) *Monitor {
 	m := &Monitor{
 		cfg: cfg, prober: cfg.Prober, rounds: semaphore.NewWeighted(roundsAtOnce),
 		added: make(chan struct{}, 1), segments: map[state.Segment]*segment{}, listening: map[string]bool{},
-		servers: map[state.Segment]*serverLog{},
+		servers: map[state.Segment]*serverLog{}, inherited: map[string]bool{},
 	}
 	for _, a := range cfg.Ports.Records.All() {
-		m.lastInherited = max(m.lastInherited, a.Sequence)
+		m.inherited[a.Key()] = true
 	}
 	return m
 }
