@@ -9,7 +9,7 @@ var checkFindings = []Row{{
 	Reason: podevent.InterfaceBroken, Subject: Workload, Impact: Outage,
 	Place: PlaceInterface, Rechecked: ByNode, Traits: CutsOff, breaks: theInterface,
 	Meaning: "The pod's interface or its Open vSwitch port is down, missing or modified.",
-	Remedy:  "Undo the change to the pod's interface or port that `trace` shows, or recreate the pod.",
+	Remedy:  "Recreate the pod, or repair its network interface or Open vSwitch port. `trace` shows what is wrong with them.",
 }, {
 	Reason: podevent.RenewalNotSent, Subject: Workload, Impact: AtRisk,
 	Place: PlaceLease, Rechecked: ByNode, breaks: theWay, followsFrom: theInterface,

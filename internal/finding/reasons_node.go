@@ -107,7 +107,7 @@ var nodeEvents = []Row{{
 }, {
 	Reason: podevent.IPv6AddressDuplicate, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod",
 	Meaning: "The pod or VM can't use one of its IPv6 addresses, because another host has that address.",
-	Remedy:  "For a pod, find the other host that uses the pod's MAC address. For a VM, configure a different IPv6 address in the guest.",
+	Remedy:  "For a pod, find the other host that uses the pod's MAC address. If another host has a VM's IPv6 address, configure a different address in the guest.",
 }, {
 	Reason: podevent.DeviceNotAllocated, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod",
 	Meaning: "Kubernetes did not allocate the SR-IOV device that the pod's NAD asks for. Without its SR-IOV device, a pod gets an ordinary interface, and a VM doesn't start.",
