@@ -38,7 +38,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
       - name: controller
-        image: ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:v0.9.0-dev
+        image: ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:v0.10.0-dev
         args:
         - controller
         - --leader-elect-resource-namespace=$(NAMESPACE)

@@ -145,7 +145,7 @@ func TestStoredDataWithoutStateDirectory(t *testing.T) {
 	for _, file := range []string{
 		"b0298c7/stored", "82dac3d/stored", "82dac3d/stored-layer2", "85ba8c5a/stored", "85ba8c5a/stored-layer2",
 		"1ce64497/stored", "1ce64497/stored-layer2", "025d0162/stored", "025d0162/stored-layer2", "14b56ea7/stored", "14b56ea7/stored-layer2",
-		"5d86734f/stored", "5d86734f/stored-layer2",
+		"5d86734f/stored", "5d86734f/stored-layer2", "7ca1608a/stored", "7ca1608a/stored-layer2",
 	} {
 		t.Run(file, func(t *testing.T) {
 			t.Parallel()

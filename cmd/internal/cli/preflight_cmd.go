@@ -35,7 +35,7 @@ func newPreflight(program string, source *sourceFlags) *cobra.Command {
 The exit status is 1 if preflight can't propose an install command for the cluster.`,
 		Example: examples(program, `
 # Print only the install command, for an image in your registry
-$ preflight --image registry.example.com/ovn-dhcp-ipam:v0.9.0-dev -o command`),
+$ preflight --image registry.example.com/ovn-dhcp-ipam:v0.10.0-dev -o command`),
 		RunE: func(cmd *cobra.Command, args []string) error { return c.run(cmd.Context(), args) },
 	}
 	flags := cmd.Flags()

@@ -27,7 +27,7 @@ spec:
               - {key: k8s.ovn.org/dpu, operator: DoesNotExist}
       containers:
       - name: controller
-        image: ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:v0.9.0-dev
+        image: ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:v0.10.0-dev
         args:
         - controller
         - --plugin-type=ovn-dhcp
