@@ -10,12 +10,12 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/podif"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/outcome"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podend"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/outcome"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/podend"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 

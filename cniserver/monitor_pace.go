@@ -9,10 +9,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/leaserules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/leaserules"
 )
 
 // A fault of a segment or of its DHCP server changes the entries of all its pods, on all nodes at once. So these writes take turns.

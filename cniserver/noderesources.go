@@ -6,9 +6,9 @@ package cniserver
 import (
 	"time"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/offering"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/dependency"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/probe"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/observers/offering"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/dependency"
 )
 
 // NodeResources is the part of the Kubernetes API through which a node offers extended resources for its networks.

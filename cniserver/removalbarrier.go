@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ovnversion"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/ovnversion"
 )
 
 // removalBarrier holds ADDs back until an older ovn-controller has noticed the ports that the node has removed. If that

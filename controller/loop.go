@@ -20,12 +20,12 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/ownership"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/staticrange"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/dependency"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/metrics"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/packed"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/panics"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/backoff"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/dependency"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/metrics"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/packed"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/panics"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/grants/staticrange"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 

@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/store"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/store"
 )
 
 // bootTime holds the time and the boot ID of the node's last boot. A Keeper's clock is that time plus CLOCK_BOOTTIME,

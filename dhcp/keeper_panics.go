@@ -7,7 +7,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/panics"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/panics"
 )
 
 // pauseAfterPanic is the shortest time between a job that has panicked and the next job of its key. It limits the jobs

@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/store"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/store"
 )
 
 // minResumeTime is the least time for which a client keeps a lease that Keeper.Resume has taken over and that no server

@@ -11,7 +11,7 @@ import (
 
 	libovsdb "github.com/ovn-org/libovsdb/ovsdb"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/backoff"
 )
 
 // globalTable has one row. It is not monitored, so a host's client needs no model of it.

@@ -13,7 +13,7 @@ import (
 
 	libovsdb "github.com/ovn-org/libovsdb/ovsdb"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/dependency"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/dependency"
 )
 
 // globalServer adds NB_Global and an ovn-northd to a connection. It takes each transaction for an increment.

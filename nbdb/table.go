@@ -11,7 +11,7 @@ import (
 	"github.com/ovn-org/libovsdb/model"
 	libovsdb "github.com/ovn-org/libovsdb/ovsdb"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/nbschema"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/nbschema"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ovsdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/models/nb"
 )

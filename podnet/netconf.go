@@ -16,8 +16,8 @@ import (
 	"github.com/containernetworking/cni/pkg/utils"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/parse/jsonerr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ipamoption"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/parse/jsonerr"
 )
 
 // DefaultMTU is the MTU of a localnet network whose configuration has none.

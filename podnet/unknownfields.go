@@ -6,7 +6,7 @@ package podnet
 import (
 	"encoding/json"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/parse/jsonkeys"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/parse/jsonkeys"
 )
 
 // objectSchema describes an object of an entry in which fields that a newer version has written are preserved.

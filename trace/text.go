@@ -4,7 +4,7 @@
 package trace
 
 import (
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/tracerow"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/tracerow"
 )
 
 // Text returns a diagnosis for people, with a line for each of its Relevant findings.

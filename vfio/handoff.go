@@ -14,9 +14,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/keylock"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/metrics"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/store"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/keylock"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/metrics"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/store"
 )
 
 // DriverVFIO is the driver that a device belongs to before and after a hand-off.

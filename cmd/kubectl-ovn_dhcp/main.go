@@ -8,7 +8,7 @@ package main
 import (
 	"os"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/internal/cli"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/commands/cli"
 )
 
 func main() {

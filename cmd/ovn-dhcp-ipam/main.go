@@ -15,7 +15,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/internal/cli"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/commands/cli"
 )
 
 // Only this package knows the daemons' flags and metrics, so its tests write their reference.

@@ -23,8 +23,8 @@ import (
 	"golang.org/x/sync/errgroup"
 	clientmetrics "k8s.io/client-go/tools/metrics"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/dependency"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/metrics"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/dependency"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/metrics"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/source/kube"
 )
 

@@ -16,10 +16,10 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess/evidence"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/dependency"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/metrics"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/tracesocket"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/dependency"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/metrics"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 )
 

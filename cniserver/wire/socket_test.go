@@ -8,7 +8,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plugintype"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plugintype"
 )
 
 func TestChooseSocket(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 
 // matchServing matches what only a DHCP server sends to clients, which accept any source port. Open vSwitch
 // doesn't show the UDP ports of fragments. So every broadcast fragment is taken to be from a server. The node
-// checks the other fragments (cniserver/internal/filter/fragments.go).
+// checks the other fragments (cniserver/internal/core/filter/fragments.go).
 const matchServing = "(udp.dst==68 || (ip4.dst == 255.255.255.255 && ip.is_frag))"
 
 // matchConfiguring matches what only a DHCPv6 server sends to clients, and what only a router

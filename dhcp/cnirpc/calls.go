@@ -19,7 +19,7 @@ import (
 
 	"github.com/containernetworking/cni/pkg/skel"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plaintext"
 )
 
 // handshakeTimeout limits the wait for the HTTP request that comes before the calls.

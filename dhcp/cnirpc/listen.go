@@ -10,7 +10,7 @@ import (
 	"os"
 	"strconv"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/unixsocket"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/unixsocket"
 )
 
 // firstSystemdFD is the number of the first file descriptor that systemd passes.

@@ -10,7 +10,7 @@ import (
 	libovsdb "github.com/ovn-org/libovsdb/ovsdb"
 	"github.com/prometheus/client_golang/prometheus"
 
-	register "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/metrics"
+	register "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/metrics"
 )
 
 // metrics counts what happens in the sessions with one database. If it is nil, it counts nothing.

@@ -19,7 +19,7 @@ import (
 	"github.com/ovn-org/libovsdb/modelgen"
 	"github.com/ovn-org/libovsdb/ovsdb"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/nbschema"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/nbschema"
 )
 
 func main() {

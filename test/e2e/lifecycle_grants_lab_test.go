@@ -10,7 +10,7 @@ import (
 	"fmt"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1alpha1"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/staticrange"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/grants/staticrange"
 )
 
 // changeGrants is an event of TestLifecycle. The first time, it moves the ranges from the flag into NetworkGrants. The second

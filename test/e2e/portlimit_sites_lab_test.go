@@ -117,7 +117,7 @@ func (f *floodLab) testFramesAtLimit() {
 	pod, netns := f.newPod("extra", 0)
 	add := f.Attach("ADD", pod, last, netns)
 	if f.gauge(`segment_port_limit{enforced="false"}`) > 0 {
-		f.t.Errorf("the daemon has no limit for this version: add %d to cniserver/internal/portlimit, or set --max-ports", limit)
+		f.t.Errorf("the daemon has no limit for this version: add %d to cniserver/internal/core/portlimit, or set --max-ports", limit)
 	} else {
 		f.assertCallFails(0, add, types.ErrTryAgainLater, fmt.Sprintf("the limit is %d (measured for OVN", limit))
 	}

@@ -22,7 +22,7 @@ func TestOnlyPackageAssessConcludes(t *testing.T) {
 		for _, name := range p.GoFiles {
 			found := conclusionsIn(t, filepath.Join(p.Dir, name))
 			switch {
-			case isWithin(p.name(), "internal/assess"):
+			case isWithin(p.name(), "internal/diagnose/assess"):
 				inAssess += len(found)
 			case len(found) > 0:
 				t.Errorf("%s/%s creates %q: give the facts to package assess, so that all outputs agree", p.name(), name, found)

@@ -14,7 +14,7 @@ import (
 type layer []string
 
 const (
-	assess     = "internal/assess/"
+	assess     = "internal/diagnose/assess/"
 	node       = "cniserver/internal/"
 	controller = "controller/internal/"
 	derive     = "controller/internal/derive/"
@@ -25,11 +25,11 @@ var layers = []layer{
 	// The base, the contract between the daemons, its readers, and the libraries.
 	{"internal", "api", "models", "deploy", "cniserver/wire"},
 	{"podnet"},
-	{"internal/config", "internal/annotation", "internal/installation", "internal/metrics/bynetwork", "internal/records", "internal/daemonapi/tracerow"},
+	{"internal/config", "internal/annotation", "internal/installation", "internal/base/metrics/bynetwork", "internal/records", "internal/diagnose/tracerow"},
 	{assess + "evidence"},
 	{assess + "propose"},
 	{assess + "siterules", assess + "leaserules", assess + "droprules"},
-	{"internal/assess"},
+	{"internal/diagnose/assess"},
 	{assess + "auditrules", assess + "healthrules", assess + "connrules"},
 	{"internal/daemonapi/tracesocket", "dhcp", "vfio", "nbdb", "sbdb", "trace", "status", "networks", "cniserver/watcher", "controller/policy"},
 

@@ -20,7 +20,7 @@ func TestPluginIsPortable(t *testing.T) {
 		cmd := exec.Command("go", "list", "-deps", "-f", `{{.ImportPath}} {{join .Imports " "}}`, module+"cmd/kubectl-ovn_dhcp")
 		cmd.Env = append(cmd.Environ(), "GOOS="+system, "GOARCH=amd64", "CGO_ENABLED=0")
 		out, err := cmd.CombinedOutput()
-		if err != nil || !strings.Contains(string(out), module+"cmd/internal/cli ") {
+		if err != nil || !strings.Contains(string(out), module+"internal/diagnose/commands/cli ") {
 			t.Fatalf("go list for %s: %v\n%s", system, err, out)
 		}
 		for line := range strings.Lines(string(out)) {

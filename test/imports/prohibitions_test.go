@@ -30,7 +30,7 @@ const (
 
 var prohibitions = []prohibition{
 	{
-		except:         []string{"cniserver/internal/netdev"}, // DisableChecksumOffload has the reason.
+		except:         []string{"cniserver/internal/core/netdev"}, // DisableChecksumOffload has the reason.
 		banned:         []string{"unsafe"},
 		allowsIndirect: true,
 		reason:         "the daemons are privileged, so the layout of the kernel's structures is left to well-tested libraries",
@@ -56,7 +56,7 @@ var prohibitions = []prohibition{
 		reason:         "the controller reaches OVN only through nbdb and sbdb, which tests replace by fakes",
 	},
 	{
-		folders: []string{"internal/assess", "trace", "status"},
+		folders: []string{"internal/diagnose/assess", "trace", "status"},
 		banned:  []string{module + "dhcp", module + "vfio", libovsdb},
 		reason:  "a diagnosis judges only what the daemons and the API report, so that it can run anywhere",
 	},

@@ -31,17 +31,17 @@ var listedCases = slices.Concat(
 	// The sampler's filter for more addresses than the kernel has room for.
 	casesOf("./internal/net/sampler", "TestLongListsLab"),
 	// The filter of a capture, and the VLAN tags in auxiliary data.
-	casesOf("./cniserver/internal/capturing", "TestFilterLab"),
+	casesOf("./cniserver/internal/observers/capturing", "TestFilterLab"),
 	// Address notifications from other namespaces.
-	casesOf("./cniserver/internal/ipv6", "TestAddressEvents"),
+	casesOf("./cniserver/internal/core/ipv6", "TestAddressEvents"),
 	// The link settings and the nftables table that isolate the node's port.
-	casesOf("./cniserver/internal/netdev", "TestIsolate", "TestIsolateBorrowed", "TestDisableIPStack"),
+	casesOf("./cniserver/internal/core/netdev", "TestIsolate", "TestIsolateBorrowed", "TestDisableIPStack"),
 	// Addresses, routes, rules and MTU; the filter for copied replies.
-	casesOf("./cniserver/internal/podif", "TestReconfigure", "TestReconfigureKeepsChanges", "TestCopyReplies"),
+	casesOf("./cniserver/internal/core/podif", "TestReconfigure", "TestReconfigureKeepsChanges", "TestCopyReplies"),
 	// The nftables rules for IPv6, DHCP, fragments and rates.
-	casesOf("./cniserver/internal/filter", "TestGuard/node's_end", "TestFragmentRules/node's_end", "TestRateRules/node's_end"),
+	casesOf("./cniserver/internal/core/filter", "TestGuard/node's_end", "TestFragmentRules/node's_end", "TestRateRules/node's_end"),
 	// nftables has had its egress hook since Linux 5.16.
-	onNewKernels(casesOf("./cniserver/internal/filter", "TestApplyWritesWhatDiffers", "TestGuard/pod's_end", "TestFragmentRules/pod's_end", "TestRateRules/pod's_end", "TestRulesFollowRename", "TestOrdinaryTrafficRules", "TestRouterRules", "TestStationRules", "TestBroadcastReplyRules", "TestBackupFilter")),
+	onNewKernels(casesOf("./cniserver/internal/core/filter", "TestApplyWritesWhatDiffers", "TestGuard/pod's_end", "TestFragmentRules/pod's_end", "TestRateRules/pod's_end", "TestRulesFollowRename", "TestOrdinaryTrafficRules", "TestRouterRules", "TestStationRules", "TestBroadcastReplyRules", "TestBackupFilter")),
 	onNewKernels(casesOf("./test/e2e", "TestVirtualMAC")), // failovers with a virtual MAC address, and its rules
 	// The filter of a port on standby, and the flush of its conntrack zone.
 	onNewKernels(casesOf("./test/e2e", "TestSwitchover")),

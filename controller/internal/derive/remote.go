@@ -11,7 +11,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/policyrows"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/switchrows"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/packed"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/packed"
 )
 
 // The port of a packed pod is in another zone, so all that is derived for it here are its memberships, and most such ports

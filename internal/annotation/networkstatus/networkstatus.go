@@ -18,7 +18,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/parse/jsonobject"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/parse/jsonobject"
 )
 
 // Annotation is the annotation's key. The pod's owner can write it.

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/parse/jsonobject"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/parse/jsonobject"
 )
 
 // Edit returns a NAD's spec.config with other settings of our plugin. Their keys are paths such as "ipam.ipv6", and the value

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/parse/jsonkeys"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/parse/jsonobject"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/parse/jsonkeys"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/parse/jsonobject"
 )
 
 // Mistake is one of this plugin's keys that is misspelled, misplaced or set twice.

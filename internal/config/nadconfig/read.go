@@ -15,8 +15,8 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/parse/jsonobject"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ipamoption"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/parse/jsonobject"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	kjson "sigs.k8s.io/json"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/privileges"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/grants/privileges"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 

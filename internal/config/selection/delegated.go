@@ -8,8 +8,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/parse/jsonobject"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/parse/jsonobject"
 )
 
 // capabilities maps fields to the capability that a plugin must declare to receive them from Multus.

@@ -19,7 +19,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/metrics"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/metrics"
 )
 
 // leastCap lets one ADD or DEL pass without waiting for its own frames.

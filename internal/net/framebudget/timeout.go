@@ -8,7 +8,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/backoff"
 )
 
 // longestExtension keeps an ADD with the default timeout within the four minutes that the kubelet waits for a sandbox.

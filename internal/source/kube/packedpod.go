@@ -8,7 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/packed"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/packed"
 )
 
 // packedPod takes the place of a keptPod in a zone's controller, which needs few of the cluster's pods unpacked.

@@ -17,8 +17,8 @@ import (
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/util/workqueue"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/packed"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/vmlabels"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/packed"
 )
 
 // vmStore has the labels of the VirtualMachines, as a reflector reports them, and merges them into a store of pods.

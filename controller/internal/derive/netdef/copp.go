@@ -7,7 +7,7 @@ import "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 
 // One thread of ovn-controller relays DHCP for all layer2 networks on its node. The same thread generates the routers'
 // ICMP errors and ARP requests, so a flood of packets that need one would delay DHCP. The nodes can't limit these
-// packets for each port as they limit DHCP (cniserver/internal/filter/ratelimit.go): they don't know which addresses the
+// packets for each port as they limit DHCP (cniserver/internal/core/filter/ratelimit.go): they don't know which addresses the
 // router has resolved, and the packets can also come from the site. So the router has a meter for each of the two kinds.
 // Every node has its own instance of a meter.
 //

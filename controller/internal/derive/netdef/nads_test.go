@@ -13,7 +13,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/facts"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plugintype"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plugintype"
 )
 
 // TestPortRecordChangesNoRank guards against a cycle: ranks decide which ports need a record, which would be written and

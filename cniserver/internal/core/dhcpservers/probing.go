@@ -1,0 +1,209 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package dhcpservers
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/probe"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/backoff"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
+)
+
+const (
+	// shortestTestGap is the time between two routine tests of a server that answers.
+	shortestTestGap = 10 * time.Second
+	// The time between two tests of a silent server doubles from firstTestGap to LongestTestGap.
+	firstTestGap = 30 * time.Second
+	// LongestTestGap is also how long an answer speaks for a server if nothing new casts doubt on it.
+	LongestTestGap = 10 * time.Minute
+	// witnessTimeout bounds the renewal for a witness, which may have to wait for other work on its lease.
+	witnessTimeout = 8 * time.Second
+)
+
+// Question sends a request to a server. It returns probe.Unknown if it could not be sent.
+type Question func(context.Context) probe.Answer
+
+// Witness is a client whose lease the node can renew early, to test a server that ignores unknown clients.
+type Witness struct {
+	Granted time.Time
+	// Unanswered counts the client's requests since then.
+	Unanswered int
+	// Renew asks by broadcast, and records the new lease. Like any renewal, it passes the replies to the Table.
+	Renew func(context.Context) error
+}
+
+// Test returns whether a server is at work. It sends nothing if the server has answered since a time, or has recently failed a test.
+// It returns probe.Unknown if a partner serves the server's clients. asStranger asks as an unknown client, and may be nil.
+func (t *Table) Test(ctx context.Context, s Server, since time.Time, asStranger Question) probe.Answer {
+	unlock, err := t.tests.Lock(ctx, fmt.Sprint(s), nil)
+	if err != nil {
+		return probe.Unknown
+	}
+	defer unlock()
+	switch status := t.StatusOf(s); {
+	case status.isAtWorkSince(since):
+		return probe.Yes
+	case status.needsTurns() && t.now().Before(status.NextTest):
+		return probe.No
+	}
+	result := probe.Unknown
+	for _, ask := range t.questionsFor(s, asStranger) {
+		answer := ask(ctx)
+		if answer != probe.Unknown {
+			result = probe.No
+		}
+		if t.StatusOf(s).isAtWorkSince(since) {
+			break
+		}
+		if answer == probe.Yes && !t.StatusOf(s).HasAnsweredSince(since) {
+			t.followPartner(ctx, s)
+			result = probe.Unknown
+			break
+		}
+		if errors.Is(ctx.Err(), context.Canceled) {
+			return probe.Unknown
+		}
+		if ctx.Err() != nil {
+			result = probe.Unknown
+			break
+		}
+	}
+	t.update(s, func(r *record, now time.Time) {
+		if r.HasAnsweredSince(since) {
+			result = probe.Yes
+		}
+		r.finishTest(now, result)
+		if r.MayBeRecovering {
+			result = probe.No
+		}
+	})
+	return result
+}
+
+// Search tests AnyOn. find asks all servers as an unknown client, and returns one that answers.
+func (t *Table) Search(ctx context.Context, on state.Segment, since time.Time, find func(context.Context) (netip.Addr, probe.Answer)) {
+	var found netip.Addr
+	t.Test(ctx, AnyOn(on), since, func(ctx context.Context) (answer probe.Answer) {
+		found, answer = find(ctx)
+		return answer
+	})
+	t.update(AnyOn(on), func(r *record, _ time.Time) { r.Found = cmp.Or(found, r.Found) })
+}
+
+// HastenTest returns when a server can next be tested for a workload that waits to start. That workload repeats its requests in
+// any case, and gets no answer from a server that has returned with a full pool. So these tests don't become ever rarer.
+func (t *Table) HastenTest(s Server) (due time.Time) {
+	t.update(s, func(r *record, _ time.Time) {
+		if soon := r.Tested.Add(firstTestGap); soon.Before(r.NextTest) {
+			r.NextTest = soon
+		}
+		due = r.NextTest
+	})
+	return due
+}
+
+func (s Status) isAtWorkSince(t time.Time) bool { return s.HasAnsweredSince(t) && !s.MayBeRecovering }
+
+func (r *record) finishTest(now time.Time, result probe.Answer) {
+	r.Tested = now
+	r.NextTest = now.Add(shortestTestGap)
+	if result != probe.No {
+		return
+	}
+	r.NextTest = now.Add(backoff.Delay(firstTestGap, LongestTestGap, r.failedTests))
+	r.failedTests++
+	r.MayBeRecovering = false
+	r.Verdict = entryproblem.ServerSilent
+	if r.hasAnsweredStranger {
+		r.Verdict = entryproblem.ServerFellSilent
+	}
+}
+
+// questionsFor returns the questions of a test. That of a stranger changes no lease, so it comes first unless the server ignores it.
+func (t *Table) questionsFor(s Server, asStranger Question) (questions []Question) {
+	var known record
+	t.update(s, func(r *record, _ time.Time) { known = *r })
+	for _, w := range chooseWitnesses(t.witnessesOf(s), known.failedTests) {
+		questions = append(questions, func(ctx context.Context) probe.Answer { return t.askWitness(ctx, s, w) })
+	}
+	if asStranger == nil {
+		return questions
+	}
+	position := 0
+	if known.ignoresStranger {
+		position = len(questions)
+	}
+	return slices.Insert(questions, position, func(ctx context.Context) probe.Answer { return t.askStranger(ctx, s, asStranger) })
+}
+
+func (t *Table) witnessesOf(s Server) (all []Witness) {
+	for _, o := range t.owners {
+		all = append(all, o.Witnesses(s)...)
+	}
+	return all
+}
+
+// followPartner rebinds a server's other clients, after another server has renewed one of them. Otherwise they would renew in
+// vain until T2, as they do with a standby of Kea whose primary has returned.
+func (t *Table) followPartner(ctx context.Context, s Server) {
+	t.NoteTakeover(s)
+	for _, w := range t.witnessesOf(s) {
+		if t.askWitness(ctx, s, w) != probe.Yes {
+			return
+		}
+	}
+}
+
+// chooseWitnesses returns the client that the server most probably still serves, and one of the others in turn.
+func chooseWitnesses(all []Witness, failedTests int) []Witness {
+	if len(all) < 2 {
+		return all
+	}
+	slices.SortFunc(all, func(a, b Witness) int { return cmp.Or(a.Unanswered-b.Unanswered, b.Granted.Compare(a.Granted)) })
+	others := all[1:]
+	return []Witness{all[0], others[failedTests%len(others)]}
+}
+
+func (t *Table) askStranger(ctx context.Context, s Server, ask Question) probe.Answer {
+	answer := ask(ctx)
+	if answer != probe.Yes {
+		return answer
+	}
+	wasSilent := false
+	t.update(s, func(r *record, now time.Time) {
+		wasSilent = r.IsSilent()
+		if r.Verdict != entryproblem.ServerAnswers {
+			r.Status = Status{Verdict: entryproblem.ServerAnswers, FirstAnswer: now, MayBeRecovering: r.needsTurns()}
+			r.outage = outage{}
+		}
+		r.LastAnswer = now
+		r.hasAnsweredStranger = true
+	})
+	if wasSilent {
+		t.notifyOwners(s.Segment)
+	}
+	return answer
+}
+
+func (t *Table) askWitness(ctx context.Context, s Server, w Witness) probe.Answer {
+	ctx, cancel := context.WithTimeout(ctx, witnessTimeout)
+	defer cancel()
+	switch err := w.Renew(ctx); {
+	case err == nil:
+		t.update(s, func(r *record, _ time.Time) { r.ignoresStranger = !r.hasAnsweredStranger })
+		return probe.Yes
+	case errors.Is(err, rawlink.ErrNoAnswer):
+		return probe.No
+	}
+	return probe.Unknown
+}

@@ -1,0 +1,300 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package leases
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/containernetworking/cni/pkg/types"
+	"golang.org/x/sync/singleflight"
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/cnierr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/links"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/podapi"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/probe"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/keylock"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/neigh"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+const (
+	// hostsTTL is how long the gateways and servers that were found on a physical network are cached.
+	hostsTTL = time.Minute
+	// offerTimeout is how long the MAC address check waits for a DHCP OFFER. The check needs one to learn the IP
+	// addresses of the gateway and of the DHCP and DNS servers, whose MAC addresses no pod may use. Some servers take
+	// three seconds to find out whether an address is free.
+	offerTimeout = 4 * time.Second
+	// maxHosts is how many gateways and servers are resolved by ARP, since a lease can name hundreds.
+	maxHosts = 16
+)
+
+// roleGateway is the role of a lease's default router.
+const roleGateway = "gateway"
+
+// infrastructureHost is a gateway, router or server on a physical network, on which the other hosts depend.
+type infrastructureHost struct {
+	role string
+	addr netip.Addr
+	mac  net.HardwareAddr
+}
+
+// MACChecker finds out which MAC addresses pods must not have, because they belong to a gateway or server on a physical
+// network.
+type MACChecker struct {
+	listing singleflight.Group
+	pods    *podapi.Reader
+	links   links.Opener
+	prober  *probe.Prober
+	leases  *Manager
+	node    string
+	locks   keylock.Locks // by network
+	known   sync.Map      // by search, hostSnapshot
+	served  sync.Map      // by segment, the last dhcp.Lease or offer that a search has read
+}
+
+// NewMACChecker returns a MACChecker that asks from the bridges of the named node.
+func NewMACChecker(pods *podapi.Reader, opener links.Opener, prober *probe.Prober, leases *Manager, node string) *MACChecker {
+	return &MACChecker{pods: pods, links: opener, prober: prober, leases: leases, node: node}
+}
+
+// hostSearch specifies on which segment and with which IP family to look for gateways and servers.
+type hostSearch struct {
+	on   state.Segment
+	ipv6 bool
+	// staticOnly says that the segment has no DHCPv4 server to ask.
+	staticOnly bool
+	// unasked marks a search in which an earlier lease takes the place of an offer. Its result serves only such searches.
+	unasked bool
+	// background marks a search that is repeated periodically. Such a search doesn't read all pods of the cluster.
+	background bool
+}
+
+// hostSnapshot lists the gateways and servers that were found on a network at a certain time.
+type hostSnapshot struct {
+	at    time.Time
+	hosts []infrastructureHost
+	// partial means that no lease of the network was known, so the list of hosts may be incomplete.
+	partial bool
+	// silentGateway means that a lease names a gateway which didn't answer.
+	silentGateway bool
+}
+
+// Check rejects a MAC address that the gateway, the DHCP server or another host of the physical network has: with the
+// pod's first frame that host would become unreachable for all others. An address that derives from the pod's name is
+// unique, and needs no check. Nor does that of a guest which migrates from a pod in this cluster: it was checked there.
+// On an overlay the controller knows all hosts, and rejects their addresses. If the gateway can't be found now,
+// Recheck checks the address later. The same holds for the virtual MAC addresses, once the controller has granted them.
+func (s *MACChecker) Check(ctx context.Context, a *state.Add) error {
+	on := a.Segment()
+	if on.IsRouted() || s.pods.HasDerivedMAC(a.Attachment) && len(a.VirtualMACs()) == 0 {
+		return nil
+	}
+	if a.Guest.SourcePod != "" {
+		a.MACUnchecked = (a.LeasesIPv4() || a.GuestSetsIPv4()) && !a.Guest.Entry.Leased().IsValid() && !mayBeInfrastructure(a.Attachment)
+		return nil
+	}
+	there, err := s.checkHosts(ctx, a, hostSearch{on: on, ipv6: !a.HasIPv4(), staticOnly: a.StaticOnly})
+	if err != nil {
+		return err
+	}
+	startsUnconfirmed := a.Offline || a.AddressKind() == state.GuestChosen
+	a.MACUnchecked = (there.silentGateway || startsUnconfirmed && len(there.hosts) == 0) && !mayBeInfrastructure(a.Attachment)
+	return s.checkIPv6Routers(ctx, a)
+}
+
+// mayBeInfrastructure reports whether a workload may itself be the server or router that Recheck would find.
+// With IPv4, Recheck recognizes a workload that has a role by its addresses.
+func mayBeInfrastructure(a state.Attachment) bool {
+	if a.HasIPv4() {
+		return a.AllowsDHCPServer()
+	}
+	return a.HasRole(podnet.RoleDHCPServer) || a.HasRole(podnet.RoleIPv6Router)
+}
+
+// checkHosts returns the hosts that a search finds, or an error if one of them has a MAC address of the attachment.
+func (s *MACChecker) checkHosts(ctx context.Context, a *state.Add, where hostSearch) (hostSnapshot, error) {
+	on := where.on
+	lease := a.Lease
+	if earlier, ok := s.leaseInPlaceOfOffer(a); ok && !where.ipv6 {
+		lease = earlier
+		where.unasked = true
+	}
+	unlock, err := s.locks.Lock(ctx, on.String(), nil)
+	if err != nil {
+		return hostSnapshot{}, err
+	}
+	defer unlock()
+	known, _ := s.known.Load(where)
+	there, _ := known.(hostSnapshot)
+	hasMAC := func(x infrastructureHost) bool {
+		return bytes.Equal(x.mac, a.HWAddr) || takesVirtualMACOf(a.Attachment, x)
+	}
+	if gateways := gatewaysAsLease(a.Attachment); !lease.Addr.IsValid() && gateways.Addr.IsValid() {
+		lease = gateways // a guest that may be static doesn't wait for an offer
+	}
+	// If a cached host has the MAC address, search again: that host may have been an earlier instance of this pod. Also
+	// search again if the list was incomplete and the pod now has a lease: a server that offers nothing to unknown
+	// clients names the gateway and the servers only in that lease.
+	if slices.ContainsFunc(there.hosts, hasMAC) || time.Since(there.at) >= hostsTTL || there.partial && lease.Addr.IsValid() {
+		// A fabric may still answer for that instance. Once the pod has sent DHCP, unicasts to its MAC address reach no other host.
+		mayBeGone := func(x infrastructureHost) bool {
+			return hasMAC(x) && (!a.Lease.Addr.IsValid() || x.addr == a.Lease.Addr.Addr())
+		}
+		there, err = s.findHosts(ctx, where, lease, mayBeGone)
+		if err != nil {
+			return there, fmt.Errorf("find the MAC addresses of the gateway and the DHCP servers on %s: %w", on, err)
+		}
+		s.known.Store(where, there)
+	}
+	if i := slices.IndexFunc(there.hosts, hasMAC); i >= 0 {
+		x := there.hosts[i]
+		// Remedy: Give the pod or VM another MAC address.
+		return there, cnierr.WithCode(types.ErrInvalidNetworkConfig, fmt.Errorf("pod %s/%s: MAC address %s is already in use on network %s by the %s, %s",
+			a.Namespace, a.Pod, x.mac, a.Network, x.role, x.addr))
+	}
+	return there, nil
+}
+
+// findHosts looks for gateways and servers from the bridge of their physical network. lease is the pod's new lease, if it
+// has one yet. mayBeGone selects the IPv4 hosts that count only if they also answer by unicast, and may be nil.
+func (s *MACChecker) findHosts(ctx context.Context, where hostSearch, lease dhcp.Lease, mayBeGone func(infrastructureHost) bool) (c hostSnapshot, err error) {
+	on := where.on
+	// A tenant that exhausts the node's limit on its frame rate must not make the gateway look silent.
+	ctx = framebudget.Persistent(framebudget.For(ctx, on.PhysicalNetwork, ""))
+	own := podnet.DeriveMAC(s.pods.ClusterID(), s.node, on.PhysicalNetwork, fmt.Sprint(on.VLAN))
+	err = s.links.NodeAccessTo(on).WithLink(ctx, own, func(link *dhcp.Link) (err error) {
+		if where.ipv6 {
+			c.hosts, err = findIPv6Hosts(ctx, link)
+		} else {
+			c, err = s.findIPv4Hosts(ctx, link, where, lease, mayBeGone)
+		}
+		return err
+	})
+	c.at = time.Now()
+	return c, err
+}
+
+// findIPv4Hosts resolves the MAC addresses of the gateways and servers that are named in leases. It reads the pod's new
+// lease and the leases that the node has on that network. If there is no new lease yet, it asks the DHCP server for an
+// offer, and doesn't take it. If none of these names a host, it uses the leases of other nodes' pods. On a network without a server, static addresses
+// and their gateways take the place of leases.
+func (s *MACChecker) findIPv4Hosts(ctx context.Context, link *dhcp.Link, where hostSearch, lease dhcp.Lease, mayBeGone func(infrastructureHost) bool) (c hostSnapshot, err error) {
+	own := link.HardwareAddr()
+	leases := slices.Concat(s.leases.OnSegment(where.on), []dhcp.Lease{lease}, s.leases.adoptionGatewaysOn(where.on))
+	if !lease.Addr.IsValid() && !where.staticOnly {
+		leases = append(leases, requestOffer(ctx, link, own))
+	}
+	for _, named := range leases {
+		if named.Server.IsValid() {
+			s.served.Store(where.on, named)
+		}
+	}
+	hosts := hostsNamedIn(leases)
+	c.partial = len(hosts) == 0
+	if c.partial && !where.background {
+		leases, err = s.clusterLeases(ctx, where.staticOnly)
+		if err != nil {
+			return c, err
+		}
+		hosts = hostsNamedIn(leases)
+	}
+	for _, x := range hosts {
+		x.mac, err = s.prober.Locate(ctx, (*rawlink.Link)(link), where.on, x.addr)
+		if err == nil && mayBeGone != nil && mayBeGone(x) {
+			err = probe.Confirm(ctx, (*rawlink.Link)(link), probe.Neighbor{Addr: x.addr, MAC: x.mac})
+		}
+		switch {
+		case err == nil:
+			c.hosts = append(c.hosts, x)
+		case !errors.Is(err, neigh.ErrSilent):
+			return c, err
+		case x.role == roleGateway && !c.partial: // the gateways of other nodes' pods may be on other networks
+			c.silentGateway = true
+		}
+	}
+	return c, nil
+}
+
+// findIPv6Hosts returns the routers and the DHCPv6 server.
+func findIPv6Hosts(ctx context.Context, link *dhcp.Link) (hosts []infrastructureHost, err error) {
+	found, err := dhcp.Survey6(ctx, link)
+	for _, x := range found {
+		role := "DHCPv6 server"
+		if x.Router {
+			role = "router"
+		}
+		hosts = append(hosts, infrastructureHost{role: role, addr: x.Addr, mac: x.HardwareAddr})
+	}
+	return hosts, err
+}
+
+// clusterLeases returns the leases of all pods in the cluster. The annotations don't say on which physical network they
+// are, but that does no harm: the gateways and servers of other networks don't answer ARP on this one. Waiting for it takes time, so a search on a network without a
+// DHCP server considers only the entries of such networks.
+func (s *MACChecker) clusterLeases(ctx context.Context, staticOnly bool) (leases []dhcp.Lease, err error) {
+	pods, err := s.listPods(ctx)
+	for _, pod := range pods {
+		networks, _ := s.pods.Annotation().Networks(pod) // the controller reports what is unreadable
+		for _, key := range networks.Keys() {
+			if e, _, err := networks.Entry(key); err == nil && e.IPAMMode == podnet.IPAMTypeDHCP && (e.DHCP.StaticOnly || !staticOnly) {
+				leases = append(leases, podapi.LeaseFromEntry(e, func(t time.Time) time.Time { return t }))
+			}
+		}
+	}
+	return leases, err
+}
+
+// listPods returns all pods. Concurrent callers, such as the VLANs of a trunk, share one request.
+func (s *MACChecker) listPods(ctx context.Context) ([]*corev1.Pod, error) {
+	pods, err, shared := s.listing.Do("", func() (any, error) { return s.pods.ListAll(ctx) })
+	if err != nil && shared { // the first caller's context may have ended
+		return s.pods.ListAll(ctx)
+	}
+	return pods.([]*corev1.Pod), err
+}
+
+// requestOffer returns what the DHCP server offers to a client, or the zero Lease if it offers nothing.
+func requestOffer(ctx context.Context, link *dhcp.Link, client net.HardwareAddr) (lease dhcp.Lease) {
+	ctx, cancel := context.WithTimeout(ctx, offerTimeout)
+	defer cancel()
+	_, _ = dhcp.Acquire(ctx, link, dhcp.Config{HardwareAddr: client, Selected: func(offered dhcp.Lease) error {
+		lease = offered
+		return errors.New("seen")
+	}})
+	return lease
+}
+
+// hostsNamedIn returns the gateways, routers and servers that the leases name within their own subnets.
+func hostsNamedIn(leases []dhcp.Lease) (out []infrastructureHost) {
+	seen := map[netip.Addr]bool{}
+	for _, lease := range leases {
+		all := []infrastructureHost{{role: roleGateway, addr: lease.Gateway}, {role: "DHCP server", addr: lease.Server}}
+		for _, r := range lease.Routes {
+			all = append(all, infrastructureHost{role: "router", addr: r.Gateway})
+		}
+		for _, a := range lease.DNS {
+			all = append(all, infrastructureHost{role: "DNS server", addr: a})
+		}
+		for _, x := range all {
+			if x.addr.IsValid() && lease.Addr.Contains(x.addr) && !seen[x.addr] && len(out) < maxHosts {
+				seen[x.addr] = true
+				out = append(out, x)
+			}
+		}
+	}
+	return out
+}

@@ -1,0 +1,131 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package leases
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/podapi"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/podif"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/portsync"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+)
+
+// Updater applies the changes of leases to the pods' interfaces, syncs their attachments, and creates Events.
+type Updater struct {
+	keeper      *dhcp.Keeper
+	attachments *state.Store
+	pods        *podapi.Writer
+	syncer      *portsync.Syncer
+	node        string
+}
+
+// NewUpdater returns an Updater, whose methods are callbacks for the keeper.
+func NewUpdater(keeper *dhcp.Keeper, attachments *state.Store, pods *podapi.Writer, syncer *portsync.Syncer, node string) *Updater {
+	return &Updater{keeper: keeper, attachments: attachments, pods: pods, syncer: syncer, node: node}
+}
+
+// OnChange applies a lease that the server has changed. The new address is added before the old one is removed. If only
+// the expiry has changed, see applyRenewal. For a guest that OVN answers, every renewal is written, for the stored
+// lease and a migration's target.
+func (u *Updater) OnChange(ctx context.Context, key string, old, now dhcp.Lease) error {
+	a, ok, err := u.attachments.GetLive(key)
+	if !ok || err != nil {
+		return err
+	}
+	had := old
+	if old.Acquired.IsZero() {
+		had = dhcp.Lease{} // OnLost may have removed the address already, and then failed
+	}
+	u.pods.WarnIgnoredOptions(ctx, a, old, now)
+	reason, message := describeLeaseChangeFor(a, had, now)
+	if reason == "" && !a.OVNAnswersGuest() {
+		return u.applyRenewal(ctx, a, old, now)
+	}
+	omitted, err := u.applyLease(ctx, a, old, now)
+	if err != nil {
+		return err
+	}
+	if _, err := u.syncer.Sync(ctx, key, portsync.NewLease); err != nil {
+		return err
+	}
+	if reason != "" {
+		u.pods.Event(ctx, a, corev1.EventTypeNormal, reason, message)
+		u.pods.WarnOmittedRoutes(ctx, a, omitted)
+	}
+	// These warnings are about values that the guest doesn't receive. Such values can be new although reason is empty.
+	u.pods.WarnLargeMTU(ctx, a, had, now)
+	u.pods.WarnOmittedOptions(ctx, a, had, now)
+	return nil
+}
+
+// applyLease moves a pod's interface from one lease to the next, and returns the routes that podif.Reconfigure has omitted.
+// For a guest it records an address that is no longer leased.
+func (u *Updater) applyLease(ctx context.Context, a state.Attachment, old, now dhcp.Lease) (omitted []string, err error) {
+	if !a.OVNAnswersGuest() {
+		_, omitted, err = podif.Reconfigure(a, old, now, u.attachments.SnapshotSaver(ctx, a.Key()))
+		return omitted, err
+	}
+	if old.Addr.Addr() == now.Addr.Addr() {
+		return nil, nil
+	}
+	return nil, u.endGuestLease(ctx, a, old.Addr.Addr())
+}
+
+// endGuestLease records that a guest must no longer use an address. The filters follow at once, since the attachment's lock may
+// take long. The lock's holder may overwrite the record with an older one, so the change is repeated under the lock.
+func (u *Updater) endGuestLease(ctx context.Context, a state.Attachment, ended netip.Addr) error {
+	withEnded := func(a state.Attachment) state.Attachment {
+		a.AddEndedLease(ended)
+		return a
+	}
+	// If the disk fails at either write, SyncLater reports that and tries again.
+	_ = u.attachments.Change(a.Key(), withEnded)
+	u.syncer.SyncFilters(a)
+	return u.attachments.WithLock(ctx, a.Key(), state.WorkTimeout, func(_ context.Context, a state.Attachment) error {
+		_, _ = u.attachments.Keep(a.Key(), withEnded(a))
+		return nil
+	})
+}
+
+// OnLost handles a lease that has ended. It removes the lease's address and routes from the pod, or keeps the guest
+// from using the address. The link stays up, and the keeper keeps looking for another lease. Whatever the pod has done
+// to its interface, OVN no longer lets it use the address, which the server may give to others.
+func (u *Updater) OnLost(ctx context.Context, key string, lease dhcp.Lease) error {
+	a, ok, err := u.attachments.GetLive(key)
+	if !ok || err != nil {
+		return err
+	}
+	_, err = u.applyLease(ctx, a, lease, dhcp.Lease{})
+	_, unsynced := u.syncer.Sync(ctx, key, portsync.NewLease)
+	if err := errors.Join(err, unsynced); err != nil {
+		return err
+	}
+	cause := fmt.Sprintf("DHCP server %s did not renew the lease before it expired", lease.Server)
+	if lease.Expires.IsZero() || u.keeper.Now().Before(lease.Expires) {
+		cause = "a DHCP server rejected the lease before its end"
+	}
+	if err := u.keeper.RenewalError(key); err != nil {
+		cause = fmt.Sprintf("the lease has expired, because node %s could not send the request to renew it: %v", u.node, err)
+	}
+	cause = cmp.Or(u.keeper.LossCause(key), cause)
+	u.pods.Event(ctx, a, corev1.EventTypeWarning, podevent.DHCPLeaseLost, fmt.Sprintf("the pod has lost address %s on network %s: %s", lease.Addr, a.Network, cause)+lostLeaseAdvice(a))
+	return nil
+}
+
+// OnLeaseNotRecorded creates an Event about a lease that is only in memory, and would be lost with the daemon.
+func (u *Updater) OnLeaseNotRecorded(ctx context.Context, key string, lease dhcp.Lease, err error) {
+	if a, ok := u.attachments.Get(key); ok {
+		u.pods.Event(ctx, a, corev1.EventTypeWarning, podevent.DHCPLeaseNotRecorded, fmt.Sprintf(
+			"lease of %s on network %s is kept in memory, because node %s can't write its record to disk: %v", lease.Addr, a.Network, u.node, err))
+	}
+}

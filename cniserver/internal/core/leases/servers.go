@@ -1,0 +1,113 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package leases
+
+import (
+	"context"
+	"net/netip"
+	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/dhcpservers"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/probe"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/backoff"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/panics"
+)
+
+// Witnesses implements dhcpservers.Owner for the leases that the Keeper renews.
+func (m *Manager) Witnesses(s dhcpservers.Server) (all []dhcpservers.Witness) {
+	for key, a := range m.attachments.All() {
+		if !a.IsLive() || a.Segment() != s.Segment || !a.NeedsLeaseKeeper() {
+			continue
+		}
+		r := m.keeper.Renewals(key)
+		if r.Lease.Server != s.Addr || r.UnansweredByAll > 0 {
+			continue
+		}
+		rebind := func(ctx context.Context) error { return m.keeper.Rebind(ctx, key) }
+		all = append(all, dhcpservers.Witness{Granted: r.Lease.Acquired, Unanswered: r.Unanswered, Renew: rebind})
+	}
+	return all
+}
+
+// OnServerBack implements dhcpservers.Owner.
+func (m *Manager) OnServerBack(on state.Segment) {
+	for key, a := range m.attachments.All() {
+		if a.Segment() == on {
+			m.keeper.Retry(key)
+		}
+	}
+}
+
+// TestServer brings the record of a server on an attachment's segment up to date for a report.
+func (m *Manager) TestServer(ctx context.Context, a state.Attachment, s dhcpservers.Server, since time.Time) {
+	m.Servers.Test(ctx, s, since, m.Stranger(a, s).Question(0))
+}
+
+// Stranger returns an unknown client of a server, or nil if the node may not pose as one.
+func (m *Manager) Stranger(a state.Attachment, s dhcpservers.Server) dhcpservers.Stranger {
+	if m.noTests {
+		return nil
+	}
+	return func(ctx context.Context, repetitions int) probe.Answer {
+		return m.prober.AskServer(ctx, a, s.Addr, repetitions)
+	}
+}
+
+// latestServerOn returns the server that has granted the newest of the node's leases on a segment. If there is none, it
+// returns dhcpservers.AnyOn.
+func (m *Manager) latestServerOn(on state.Segment) (s dhcpservers.Server, hasLease bool) {
+	var newest dhcp.Lease
+	for _, a := range m.attachments.All() {
+		if !a.IsLive() || a.Segment() != on {
+			continue
+		}
+		lease, _ := m.Get(a)
+		if a.UsesObservedGuestAddress() {
+			lease = a.Watched.State.Lease
+		}
+		if lease.Server.Is4() && !lease.Acquired.Before(newest.Acquired) {
+			newest = lease
+		}
+	}
+	if !newest.Server.IsValid() {
+		return dhcpservers.AnyOn(on), false
+	}
+	return dhcpservers.Server{Segment: on, Addr: newest.Server}, true
+}
+
+// testServerIfSlow tests the segment's server while an ADD waits for its lease, until stop is called. Afterwards the ADD has no time for that.
+func (m *Manager) testServerIfSlow(ctx context.Context, add *state.Add) (stop func()) {
+	const slowOffer = 4 * time.Second // dnsmasq pings an address for three seconds before it offers it.
+	began := m.Now()
+	add.AskedSince = began
+	a := add.Attachment
+	a.IfName += "/test" // The ADD may be using the node's port for this interface.
+	ctx, cancel := context.WithCancel(ctx)
+	var test panics.Group
+	test.Go(func() {
+		if backoff.Sleep(ctx, min(slowOffer, serverTimeout(ctx))) != nil {
+			return
+		}
+		if m.onSlowOffer != nil {
+			m.onSlowOffer(a.Segment())
+		}
+		s, hasLease := m.latestServerOn(a.Segment())
+		pause := min(m.Servers.HastenTest(s).Sub(m.Now()), serverTimeout(ctx)/2)
+		if backoff.Sleep(ctx, pause) != nil {
+			return
+		}
+		switch {
+		case hasLease:
+			m.TestServer(ctx, a, s, began)
+		case !m.noTests:
+			m.Servers.Search(ctx, s.Segment, began, func(ctx context.Context) (netip.Addr, probe.Answer) { return m.prober.FindServer(ctx, a) })
+		}
+	})
+	return func() {
+		cancel()
+		test.Wait()
+	}
+}

@@ -1,0 +1,111 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package portlimit
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/vswitch"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/backoff"
+)
+
+const (
+	askTimeout    = 20 * time.Second // ovn-controller doesn't answer while it computes flows
+	askInterval   = 30 * time.Second // OVN can be upgraded while the daemon runs
+	retryInterval = time.Second
+)
+
+// Run follows the version of ovn-controller until ctx ends. While ovn-controller doesn't answer, the last known version
+// is used. ovn-controller writes its version to no table of Open vSwitch, so Run asks on its control socket.
+func (g *Gate) Run(ctx context.Context) error {
+	needed := g.cfg.MaxPorts == 0 // otherwise only OVNVersion uses it
+	err := g.updateLimitFromOVNVersion(ctx)
+	close(g.versionRead)
+	if err != nil && needed && ctx.Err() == nil {
+		g.cfg.Log.Warn("can't read OVN's version, so no port limit is enforced; will retry; check --ovn-run-dir, or set --max-ports", "err", err)
+	}
+	for {
+		interval := askInterval
+		if err != nil && needed {
+			interval = retryInterval
+		}
+		if err := backoff.Sleep(ctx, interval); err != nil {
+			return err
+		}
+		err = g.updateLimitFromOVNVersion(ctx)
+	}
+}
+
+// OVNVersion returns the last known version of ovn-controller, such as "25.03.0", or "" if there is none.
+func (g *Gate) OVNVersion() string {
+	version, _ := g.version.Load().(string)
+	return version
+}
+
+// PingOVNController returns when ovn-controller has answered on its control socket.
+func (g *Gate) PingOVNController(ctx context.Context) error {
+	_, err := g.AskOVNController(ctx, "version")
+	return err
+}
+
+func (g *Gate) updateLimitFromOVNVersion(ctx context.Context) error {
+	reply, err := g.AskOVNController(ctx, "version")
+	if err != nil {
+		return err
+	}
+	var version string
+	if _, err := fmt.Sscanf(reply, "ovn-controller %s", &version); err != nil {
+		return fmt.Errorf("parse the version %q of ovn-controller: %w", reply, err)
+	}
+	g.version.Store(version)
+	l := limitFor(g.cfg.MaxPorts, version)
+	if old := g.limit.Swap(&l); *old != l {
+		g.cfg.Log.Info("port limit chosen", "ovn", version, "ports", l.ports, "enforced", l.enforced)
+	}
+	return nil
+}
+
+// ovnRunDirs returns where to look for the control socket. OVN-Kubernetes puts it in /var/run/openvswitch, OVN's
+// packages in /var/run/ovn, and OpenShift in /var/run/ovn-ic.
+func ovnRunDirs(configured, ovsdb string) []string {
+	if configured != "" {
+		return []string{configured}
+	}
+	socket, ok := strings.CutPrefix(ovsdb, "unix:")
+	if !ok {
+		return nil
+	}
+	dir := filepath.Dir(socket)
+	return []string{dir, filepath.Join(dir, "../ovn"), filepath.Join(dir, "../ovn-ic")}
+}
+
+// ErrNoSocket means that ovn-controller doesn't run, or that the daemon can't see its directory.
+var ErrNoSocket = errors.New("there is no control socket")
+
+// AskOVNController does what "ovn-appctl COMMAND" does, on the first control socket that answers. There can be several,
+// because a killed ovn-controller leaves its socket behind.
+func (g *Gate) AskOVNController(ctx context.Context, command string) (string, error) {
+	dirs := ovnRunDirs(g.cfg.OVNRunDir, g.cfg.OVSDB)
+	var failures error
+	for _, dir := range dirs {
+		sockets, err := filepath.Glob(filepath.Join(dir, "ovn-controller.*ctl"))
+		failures = errors.Join(failures, err)
+		for _, socket := range sockets {
+			limited, cancel := context.WithTimeout(ctx, askTimeout)
+			reply, err := vswitch.Appctl(limited, socket, command)
+			cancel()
+			if err == nil {
+				return strings.TrimSpace(reply), nil
+			}
+			failures = errors.Join(failures, err)
+		}
+	}
+	return "", fmt.Errorf("no ovn-controller answers in the directories %q: %w", dirs, cmp.Or(failures, ErrNoSocket))
+}

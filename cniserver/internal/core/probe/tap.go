@@ -1,0 +1,109 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package probe
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"golang.org/x/net/bpf"
+	"golang.org/x/sys/unix"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/vswitch"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/panics"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
+)
+
+// arpSnapLen is enough for a tagged ARP packet.
+const arpSnapLen = 64
+
+// tap is a packet socket for the ARP on an uplink. It receives frames before Open vSwitch does, and sends past it.
+type tap struct {
+	vswitch.UplinkInterface
+	socket rawlink.Socket
+}
+
+func (p *Prober) openTap(uplink vswitch.UplinkInterface, withOutgoing bool) (*tap, error) {
+	socket, err := p.links.TapUplink(uplink.Name, []bpf.Instruction{
+		bpf.LoadAbsolute{Off: 12, Size: 2},
+		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: unix.ETH_P_8021Q, SkipTrue: 1},
+		bpf.LoadAbsolute{Off: 12 + ether.VLANTagLen, Size: 2},
+		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: ether.TypeARP, SkipTrue: 1},
+		bpf.RetConstant{Val: arpSnapLen},
+		bpf.RetConstant{},
+	}, withOutgoing)
+	if err != nil {
+		return nil, fmt.Errorf("listen on uplink %s: %w", uplink.Name, err)
+	}
+	return &tap{UplinkInterface: uplink, socket: socket}, nil
+}
+
+// Listen calls see with each ARP packet that arrives on an uplink, until ctx ends or the uplink goes down.
+func (p *Prober) Listen(ctx context.Context, uplink vswitch.UplinkInterface, see func(ARP)) error {
+	t, err := p.openTap(uplink, false)
+	if err != nil {
+		return err
+	}
+	t.listen(ctx, see)
+	return nil
+}
+
+// Overhear calls see with the ARP packets that arrive on a segment, one at a time, until ctx ends. It misses some during a flood.
+func (p *Prober) Overhear(ctx context.Context, on state.Segment, see func(ARP)) error {
+	const pause = 2 * time.Millisecond
+	uplinks, err := p.links.UplinkInterfaces(ctx, on.PhysicalNetwork)
+	if err != nil {
+		return err
+	}
+	var mu sync.Mutex
+	pass := func(packet ARP) {
+		mu.Lock()
+		defer mu.Unlock()
+		if packet.VLAN == on.VLAN && !packet.IsOutgoing {
+			see(packet)
+		}
+	}
+	var listeners panics.Group
+	errs := make([]error, len(uplinks))
+	for i, uplink := range uplinks {
+		listeners.Go(func() {
+			errs[i] = p.Listen(ctx, uplink, func(packet ARP) {
+				pass(packet)
+				time.Sleep(pause)
+			})
+		})
+	}
+	listeners.Wait()
+	return errors.Join(errs...)
+}
+
+// listen calls see with each packet, until ctx ends or the uplink goes down. Then it closes the tap.
+func (t *tap) listen(ctx context.Context, see func(ARP)) {
+	readFrames(ctx, t.socket, arpSnapLen, func(frame []byte, isOutgoing bool) {
+		if packet, ok := parseARP(frame); ok {
+			packet.IsOutgoing = isOutgoing
+			packet.IsAdmitted = !isOutgoing && !t.IsInactive && !t.DropsOwnFrames
+			see(packet)
+		}
+	})
+}
+
+// readFrames calls see with the start of each frame, until ctx ends or the socket fails. Then it closes the socket.
+func readFrames(ctx context.Context, socket rawlink.Socket, snapLen int, see func(frame []byte, isOutgoing bool)) {
+	defer socket.Close()
+	defer context.AfterFunc(ctx, func() { _ = socket.Close() })()
+	frame := make([]byte, snapLen)
+	for {
+		length, isOutgoing, err := socket.ReadFrame(frame)
+		if err != nil {
+			return
+		}
+		see(frame[:length], isOutgoing)
+	}
+}

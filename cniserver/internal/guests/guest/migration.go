@@ -1,0 +1,190 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package guest
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/leases"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/podapi"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/probe"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/leaserules"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/neigh"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// sourceTimeout bounds the read of the source pod at an arrival. The guest waits for it unless its port is on standby.
+const sourceTimeout = 500 * time.Millisecond
+
+// migration is the part of a guestPort that follows a guest's way to it.
+type migration struct {
+	// awaited says that the node has not taken the guest over from another pod yet. hasArrived says that it is about to.
+	awaited, hasArrived bool
+	// lastEntry is the latest entry that the node has seen while it awaits the guest, or nil.
+	lastEntry *podnet.Entry
+	// cancelSwitchover ends the announcements that begin with the arrival. It is nil before that.
+	cancelSwitchover context.CancelFunc
+	// enabling says that OVN may not have enabled the port yet. It ends with the first round of announcements.
+	enabling bool
+	// announcing is nil unless the physical network has yet to learn where the guest is.
+	announcing *announcing
+}
+
+// markGuestArrived records that the guest has migrated to the port. A task that is under way is repeated afterwards.
+func (p *guestPort) markGuestArrived() {
+	if !p.awaited || p.hasArrived {
+		return
+	}
+	p.hasArrived = true
+	p.plan(portTask{arrived: true})
+	if p.cancelTask != nil {
+		p.cancelTask()
+	}
+}
+
+// resumeAfterMigration begins to follow the guest and its stations, after the annotation says that they have migrated here.
+func (p *guestPort) resumeAfterMigration(now time.Time, own watcher.State, others []state.Station) {
+	if p.cancelSwitchover != nil {
+		p.cancelSwitchover()
+	}
+	p.migration = migration{enabling: true, announcing: &announcing{due: now}}
+	p.arrived = now
+	own.Chooses = p.state.Chooses
+	p.follow(now, own, others)
+}
+
+// takeOverGuest writes into the annotation that a guest has migrated to an attachment, so that the controller gives its
+// port the addresses. The port then goes on from the addresses in the annotation.
+func (g *Tracker) takeOverGuest(ctx context.Context, a state.Attachment) error {
+	if a.State == state.Leaving {
+		return nil
+	}
+	if a.State != state.Live && a.Watched == nil {
+		return fmt.Errorf("pod %s/%s is still being attached", a.Namespace, a.Pod)
+	}
+	// The controller copies what the guest has gained since the ADD, but it may be down or behind.
+	limited, cancel := context.WithTimeout(ctx, sourceTimeout)
+	defer cancel()
+	source, hasSource, err := g.pods.SourceEntry(limited, a)
+	if err != nil {
+		g.log.Warn("can't read the pod from which a guest has migrated; using the controller's copy of its addresses", "key", a.Key(), "err", err)
+	}
+	var entry podnet.Entry
+	err = g.pods.Annotate(ctx, a, func(old string) (_ string, err error) {
+		var ok bool
+		entry, ok, err = podnet.EntryIn(old, a.NADKey)
+		if !ok || err != nil {
+			if a.Watched == nil {
+				return "", errors.New("the interface is missing from the pod's annotation, and has not been restored yet")
+			}
+			entry = g.pods.WithWallClock(a.WithIPv6(podapi.GuestEntry(a, a.Watched.State.Published)))
+		}
+		entry.Migration = cmp.Or(entry.Migration, &podnet.Migration{})
+		if hasSource && !entry.Migration.Arrived {
+			entry.FollowLease(source.Entry)
+			old, err = withLeaseProblems(old, a.NADKey, source.Problems)
+			if err != nil {
+				return "", err
+			}
+		}
+		entry.Migration.Arrived = true
+		return g.pods.Annotation().WithEntry(old, a.NADKey, entry)
+	})
+	if errors.Is(err, state.ErrSuperseded) || apierrors.IsNotFound(err) {
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("record that virtual machine %s has migrated to pod %s/%s: %w", a.VM, a.Namespace, a.Pod, err)
+	}
+	own := podapi.MigratedState(g.keeper.Now(), a.HardwareAddr(), entry, g.keeper.FromWallClock)
+	if a.Watched == nil {
+		// The lock keeps a DEL from coming first, after which nobody would remove the port.
+		return g.attachments.WithLock(ctx, a.Key(), state.WorkTimeout, func(_ context.Context, a state.Attachment) error {
+			if a.State != state.Live {
+				return nil
+			}
+			return g.addUnfollowed(a, state.GuestPort{State: own, Unannounced: true})
+		})
+	}
+	if !a.GuestSetsIPv4() {
+		own = withoutAddressLearning(own)
+	}
+	others := podapi.MigratedStations(g.keeper.Now(), entry, a.MaxStations(), g.keeper.FromWallClock)
+	g.ipv6.InheritAddresses(a, entry)
+	g.ports.update(a.Key(), func(p *guestPort, now time.Time) { p.resumeAfterMigration(now, own, others) })
+	return nil
+}
+
+// withLeaseProblems adds a source's problems with leases to an entry. This node would need up to hours to find them again.
+func withLeaseProblems(annotation, nadKey string, ofSource []entryproblem.Problem) (string, error) {
+	if !slices.ContainsFunc(ofSource, leaserules.IsAboutDHCPClient) {
+		return annotation, nil
+	}
+	problems := slices.DeleteFunc(entryproblem.Node.Read(annotation)[nadKey].Problems, leaserules.IsAboutDHCPClient)
+	for _, p := range ofSource {
+		if leaserules.IsAboutDHCPClient(p) {
+			p.Fact.Attachment = nadKey
+			problems = append(problems, p)
+		}
+	}
+	return entryproblem.Node.Write(annotation, nadKey, entryproblem.Report{Problems: entryproblem.Trim(problems)})
+}
+
+// guestHostName returns the guest's host name. If the pod can't be read, it returns the default that follows from the VM's
+// name.
+func (g *Tracker) guestHostName(ctx context.Context, a state.Attachment) string {
+	pod, err := g.pods.PodOf(ctx, a)
+	if err != nil || pod == nil {
+		pod = &corev1.Pod{}
+	}
+	return leases.HostName(pod, a.VM)
+}
+
+// errNotGuestAddress reports that a guest which has migrated here doesn't have the address that a server offers.
+var errNotGuestAddress = errors.New("the guest doesn't answer ARP for it")
+
+// findMigratedGuestLease asks the DHCP server, on behalf of a migrated guest, for the lease that the guest already has.
+// The watcher sees the reply. The server may know the lease by the MAC address, or by the client identifier that an ADD
+// uses. The lease belongs to the guest if the guest answers an ARP request for its address. That request is sent on the
+// node's end of the port. The server gives the guest no address of another client, whatever the guest claims.
+func (g *Tracker) findMigratedGuestLease(ctx context.Context, a state.Attachment) error {
+	client, err := leases.NewClientConfig(a.HardwareAddr(), g.guestHostName(ctx, a), a.IPAM)
+	if err != nil {
+		return err
+	}
+	link, _, err := g.links.AsWorkload(a, rawlink.Options{})
+	if err != nil {
+		return err
+	}
+	defer link.Close()
+	client.Selected = func(offer dhcp.Lease) error {
+		addr := offer.Addr.Addr()
+		answers, err := g.prober.AskGuest(ctx, probe.GuestQuestion{Path: probe.To(a), Addrs: []netip.Addr{addr}, Policy: neigh.GuestNIC})
+		if err == nil && answers[addr] != probe.Yes {
+			return errNotGuestAddress
+		}
+		return err
+	}
+	byMAC := client
+	byMAC.ClientID = []byte{}
+	_, err = dhcp.Acquire(ctx, (*dhcp.Link)(link), byMAC)
+	if errors.Is(err, errNotGuestAddress) {
+		_, err = dhcp.Acquire(ctx, (*dhcp.Link)(link), client)
+	}
+	return err
+}

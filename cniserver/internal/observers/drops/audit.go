@@ -1,0 +1,169 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package drops
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/droprules"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/sampler"
+)
+
+// In audit mode, the frames that port security would drop are findings. They have a history of their own, from which no Event,
+// problem or metric is made. Open vSwitch then counts no packets for other addresses, so a second sampler looks for these.
+
+const (
+	// pauseTime is how long a port counts as not watched after a sampler's pause, so that a flood is one gap and not many.
+	pauseTime = time.Minute
+	// maxFindingSamples takes the place of maxSamples, so that a finding outlasts a grant for the few samples that are shown.
+	maxFindingSamples = 64
+)
+
+// passesInAudit reports whether audit mode lets the frames of a reason pass.
+func passesInAudit(r Reason) bool {
+	switch r {
+	case ForeignMAC, VirtualMAC, UnknownStation, ForeignMACInARP, VirtualMACInARP, ForeignAddress, AddressFamily, OtherProtocol, Forwarded, OtherDestination, SiblingAddress:
+		return true
+	}
+	return false
+}
+
+// followAuditMode begins or ends a watch's findings. The drops up to the beginning become findings. The caller holds m.mu.
+func (m *Monitor) followAuditMode(ctx context.Context, a state.Attachment, w *watch) {
+	if a.IsAudited() == (w.findings != nil) {
+		return
+	}
+	if !a.IsAudited() {
+		w.endAudit()
+		return
+	}
+	w.findings = history{}
+	for reason, r := range w.history {
+		if !passesInAudit(reason) {
+			continue
+		}
+		delete(w.history, reason)
+		if len(r.samples) > 0 {
+			w.findings[reason] = r
+		}
+	}
+	sampling, stop := context.WithCancel(context.WithoutCancel(ctx))
+	w.stopInbound = stop
+	m.samplers.Go(func() {
+		m.keepSampling(sampling, a, m.sampleInbound, func(w *watch) *error { return &w.inboundFailure })
+	})
+}
+
+func (w *watch) endAudit() {
+	if w.findings != nil {
+		w.stopInbound()
+		w.findings = nil
+		w.inboundFailure = nil
+	}
+}
+
+// historyOf returns the history to which the frames of a reason belong.
+func (w *watch) historyOf(reason Reason) history {
+	if w.findings != nil && passesInAudit(reason) {
+		return w.findings
+	}
+	return w.history
+}
+
+// sampleInbound samples the packets that an attachment gets for other addresses, until it fails or ctx ends.
+func (m *Monitor) sampleInbound(ctx context.Context, a state.Attachment) error {
+	wire := sampler.Port{Interface: a.HostIfName, Inbound: true, Allowed: func() sampler.Allowed { return m.portOf(m.latest(a)).allowed() }}
+	wire.Paused = func() { m.notePause(a) }
+	return m.cfg.Sample(ctx, wire, func(s sampler.Sample, _ bool) {
+		p := m.portOf(m.latest(a))
+		m.update(a, func(w *watch) {
+			if w.findings != nil && !p.AwaitsMigration() && p.dropsInbound(s) {
+				w.findings.addSample(time.Now(), p, OtherDestination, s)
+			}
+		})
+	})
+}
+
+// dropsInbound reports whether port security drops a packet on its way to the port, and a user would miss it.
+func (p port) dropsInbound(s sampler.Sample) bool {
+	return s.Destination.IsGlobalUnicast() && !p.allowed().Receives(s.Destination) && !s.ClaimsSource() && !p.isNoise(s)
+}
+
+// settledFindings prunes a watch's findings, and returns the reasons that can be reported.
+func (w *watch) settledFindings(now time.Time, p port) []Reason {
+	h := w.findings
+	h.pruneAllowed(p)
+	settled := h.settled(now)
+	for _, reason := range settled {
+		h[reason].isFinding = true
+	}
+	return slices.DeleteFunc(settled, func(reason Reason) bool {
+		return reason == OtherDestination && !h[reason].isIncomplete && len(h.reportedSamples(reason)) == 0
+	})
+}
+
+// reportedSamples leaves out the packets for an address if those from it are reported, since both have the same remedy.
+func (h history) reportedSamples(reason Reason) []sampler.Sample {
+	return slices.DeleteFunc(slices.Clone(h[reason].samples), func(s sampler.Sample) bool {
+		return reason == OtherDestination && h.hasSource(s.Destination, ForeignAddress, Forwarded, AddressFamily)
+	})
+}
+
+func (m *Monitor) notePause(a state.Attachment) {
+	m.update(a, func(w *watch) { w.lastPause = time.Now() })
+}
+
+// SeesAllFindings reports whether each new sender on an attachment's port would become a finding now.
+func (m *Monitor) SeesAllFindings(a state.Attachment) (sees bool) {
+	m.update(a, func(w *watch) {
+		sees = w.findings != nil && w.samplingFailure == nil && w.inboundFailure == nil && time.Since(w.lastPause) >= pauseTime
+	})
+	return sees && !a.AwaitsMigration() && !mayUseUnknownAddress(a)
+}
+
+// ForgetFindings closes all findings of an attachment.
+func (m *Monitor) ForgetFindings(a state.Attachment) {
+	m.update(a, func(w *watch) { clear(w.findings) })
+}
+
+// DescribeAudited returns the facts from which the audit command concludes what an attachment's findings need.
+func (m *Monitor) DescribeAudited(a state.Attachment) evidence.AuditedPort {
+	m.readClusterNetwork(a)
+	p := m.portOf(a)
+	described := evidence.AuditedPort{Pod: a.Pod, AdoptionRejections: map[netip.Addr]string{}}
+	m.update(a, func(w *watch) {
+		described.DropPort = m.describePort(p)
+		for _, r := range w.findings {
+			for from := range r.sightings {
+				if from.addr.IsValid() && p.isBehindRouter(from.addr) {
+					described.OffLink = append(described.OffLink, from.addr)
+				}
+				if why := m.adoptionRejection(p, from.addr); why != "" {
+					described.AdoptionRejections[from.addr] = why
+				}
+			}
+		}
+	})
+	return described
+}
+
+// TraceFindings is like Trace, but for the frames that pass only because of audit mode.
+func (m *Monitor) TraceFindings(a state.Attachment) (findings []evidence.Drop) {
+	p := m.portOf(a)
+	m.update(a, func(w *watch) {
+		now := time.Now()
+		for _, reason := range w.settledFindings(now, p) {
+			if r := w.findings[reason]; r.isIncomplete && len(r.samples) == 0 {
+				continue // Nothing is left to describe. The entry still has the finding.
+			}
+			findings = append(findings, droprules.DescribeDrop(m.dropOf(now, p, reason, w.findings[reason]), nil))
+		}
+	})
+	return findings
+}

@@ -1,0 +1,191 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package reachability
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"net"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/probe"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/backoff"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/panics"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/siterules"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
+)
+
+// conflictWait is how long another host has to answer a probe for a workload's address.
+const conflictWait = 500 * time.Millisecond
+
+// lookupPeriod says that every third test of an address is a lookup in place of a probe, which a fabric may drop.
+const lookupPeriod = 3
+
+// maxRivals is how many hosts one test asks by unicast.
+const maxRivals = 3
+
+// holderSearch says how to look for another host with a workload's address.
+type holderSearch struct {
+	probes, looksUp bool
+	// rival is a host to ask in any case, or "". A fabric knows only the one of two hosts that has spoken last.
+	rival string
+}
+
+// nextHolderSearch returns a search that takes one frame, unless there is a conflict.
+func (m *member) nextHolderSearch() holderSearch {
+	looksUp := m.rival == "" && (m.conflictTests+1)%lookupPeriod == 0
+	return holderSearch{probes: !looksUp, looksUp: looksUp, rival: m.rival}
+}
+
+// spendSpareFrame makes the address that was tested longest ago due, which finds a host that never speaks first. There is no
+// spare frame if the subnet's sender has to confirm its addresses, because that reply goes to the site too.
+func (s *subnet) spendSpareFrame(now time.Time) {
+	if s.isSpareFrameSpent {
+		s.isSpareFrameSpent = false
+		return
+	}
+	if s.lacksRoutedSender() {
+		s.retryOneSender(now)
+		return
+	}
+	if sender := s.members[s.last.sender]; sender != nil && (probe.NeedsConfirmation(sender.Attachment) || s.retriesPing()) {
+		return
+	}
+	members := slices.DeleteFunc(slices.Collect(maps.Values(s.members)), func(m *member) bool { return !m.exclusive.IsValid() })
+	if len(members) > 0 {
+		slices.MinFunc(members, func(a, b *member) int { return a.conflict.tested.Compare(b.conflict.tested) }).conflict.due = now
+	}
+}
+
+// testConflicts asks whether other hosts have the addresses that are due. It leaves the frame budget to ADDs and renewals first.
+func (m *Monitor) testConflicts(ctx context.Context, s *subnet) {
+	if framebudget.From(ctx).HasQueue() {
+		return
+	}
+	suspects := m.dueMembers(s, func(each *member) *suspicion { return &each.conflict })
+	m.locked(func() {
+		if isStartingPods := time.Since(s.lastAdd) < settleTime; isStartingPods {
+			suspects = suspects[:min(len(suspects), 1)]
+		}
+	})
+	var tests panics.Group
+	for _, suspect := range suspects {
+		tests.Go(func() {
+			other, _ := m.findOtherHolder(ctx, suspect.workload, suspect.nextHolderSearch()) // a test that can't run finds nothing
+			m.withMember(s, suspect.workload, func(tested *member) {
+				tested.recordHolder(time.Now(), other)
+				tested.conflictTests++
+			})
+		})
+	}
+	tests.Wait()
+}
+
+// recordHolder notes the result of findOtherHolder. A double is often missed, because the switches deliver to whichever host has
+// sent last. So it is looked for again while its sightings last.
+func (m *member) recordHolder(now time.Time, other string) {
+	if other == m.sourceMAC() {
+		m.sightings = sightings{count: sightingsOfDouble, last: now}
+		other = ""
+	}
+	m.conflict.recordProblem(now, siterules.ConflictProblem(other, m.exclusive.Addr()))
+	m.rival = other
+	if m.hasLiveDouble(now) {
+		m.conflict.due = now.Add(faultInterval)
+	}
+}
+
+// findOtherHolder returns the MAC address of a host outside of the node that answers for a workload's address, or "". That may be
+// the workload's own MAC address.
+func (m *Monitor) findOtherHolder(ctx context.Context, w workload, search holderSearch) (other string, err error) {
+	if !w.exclusive.IsValid() || !w.Segment().HasOutsideHosts() {
+		return "", errors.New("the node tests only leased and static IPv4 addresses on localnet networks")
+	}
+	addr := w.exclusive.Addr()
+	control := controlAddress(w.exclusive)
+	var silence error
+	err = m.prober.WithCapture(ctx, w.Segment(), []netip.Addr{addr, control}, func(c *probe.Capture) {
+		// With several uplinks the probe may come back, and a guest that is still checking its address would give that up.
+		if c.MayReturn() && probe.NeedsConfirmation(w.Attachment) {
+			silence = m.prober.ConfirmPairing(ctx, w.Attachment, w.sourcePrefix())
+		}
+		if silence != nil {
+			return
+		}
+		other = m.searchHolder(ctx, c, w, search)
+		if other == "" && m.hasAnsweringDouble(ctx, c, w) {
+			other = w.sourceMAC()
+			return
+		}
+		if other != "" && control != w.nextHop && c.Probe(ctx, quick, c.AsUplink, probe.Neighbor{Addr: control}, 0).String() == other {
+			other = "" // it is a proxy, which answers for every address
+		}
+	})
+	return other, cmp.Or(err, silence)
+}
+
+// searchHolder returns the MAC address of another host that answers a unicast for a workload's address, or "". The reply to a
+// broadcast may come from a switch that remembers an earlier holder.
+func (m *Monitor) searchHolder(ctx context.Context, c *probe.Capture, w workload, search holderSearch) string {
+	addr := w.exclusive.Addr()
+	if search.probes {
+		c.Send(ctx, c.AsUplink, probe.Neighbor{Addr: addr}, 0)
+	}
+	if search.looksUp {
+		c.SendLookup(ctx, addr)
+	}
+	if backoff.Sleep(ctx, conflictWait) != nil {
+		return ""
+	}
+	others := []string{search.rival}
+	for _, packet := range fromOutside(c.Recorded()) {
+		if packet.VLAN == w.VLAN && packet.Sender == addr && !slices.Contains(others, packet.SenderMAC) {
+			others = append(others, packet.SenderMAC)
+		}
+	}
+	others = slices.DeleteFunc(others, func(mac string) bool { return mac == "" || m.isOwnMAC(w, mac) })
+	for _, other := range others[:min(len(others), maxRivals)] {
+		mac, _ := net.ParseMAC(other) // package probe has formatted it
+		if c.Probe(ctx, comparing, c.AsUplink, probe.Neighbor{Addr: addr, MAC: mac}, 0) != nil {
+			return other
+		}
+	}
+	return ""
+}
+
+// fromOutside leaves out the packets of senders on the node, including those that have come back through another uplink.
+func fromOutside(packets []probe.ARP) []probe.ARP {
+	isLocal := map[string]bool{}
+	for _, p := range packets {
+		if p.IsOutgoing {
+			isLocal[p.SenderMAC] = true
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(packets), func(p probe.ARP) bool { return isLocal[p.SenderMAC] })
+}
+
+// controlAddress returns an address in the other half of a subnet.
+func controlAddress(own netip.Prefix) netip.Addr {
+	bit := min(own.Bits(), 31)
+	octets := own.Addr().As4()
+	octets[bit/8] ^= 0x80 >> (bit % 8)
+	return netip.AddrFrom4(octets)
+}
+
+// isOwnMAC reports whether a MAC address belongs to any interface of a workload. Linux answers ARP on all of them, and a guest that
+// has just migrated does so from outside.
+func (m *Monitor) isOwnMAC(w workload, mac string) bool {
+	for _, a := range m.cfg.Ports.Records.All() {
+		isStation := slices.ContainsFunc(a.Stations, func(s state.Station) bool { return s.MAC == mac })
+		if a.UID == w.UID && (a.MAC == mac || isStation) {
+			return true
+		}
+	}
+	return false
+}

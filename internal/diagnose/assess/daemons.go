@@ -1,0 +1,146 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package assess
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/dependency"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+)
+
+// Daemons is the state of the daemons' pods.
+type Daemons struct {
+	// Nodes and Controllers have the pods by the node that they serve, "" for all nodes.
+	Nodes, Controllers map[string][]DaemonPod
+	// Answers has what the daemons that were asked have said, by DaemonPod.Name.
+	Answers map[string]DaemonAnswer
+	// IsDeployed says that the controller has a Deployment, though it has no pod.
+	IsDeployed bool
+	// HasZones says that each node is a zone, which needs a controller of its own.
+	HasZones bool
+}
+
+// DaemonPod is a pod of one of the daemons.
+type DaemonPod struct {
+	Name    string // with its namespace
+	IsReady bool
+	// IsFailing says that the process runs, but fails its readiness probe.
+	IsFailing bool
+}
+
+// DaemonAnswer is the result of asking a daemon for its dependencies. It is the zero value for an older daemon.
+type DaemonAnswer struct {
+	Dependencies dependency.States
+	Err          error
+}
+
+// daemonProblem says why a daemon doesn't serve a node. Its finding lacks the subject and the impact.
+type daemonProblem struct {
+	finding.Finding
+	isOfController bool
+	// hasAnswered says that the daemon's dependencies are known.
+	hasAnswered bool
+	failed      dependency.States
+}
+
+// MayServe reports whether a node's daemon works, or nothing is known about that. d may be nil.
+func (d *Daemons) MayServe(node string) bool {
+	return d == nil || d.nodeProblem(node) == nil
+}
+
+// MayControl is MayServe for the controller of a node or zone.
+func (d *Daemons) MayControl(node string) bool {
+	return d == nil || d.controllerProblem(node) == nil
+}
+
+// ZoneProblem says what is wrong with the controller of a node's own zone. It returns "" if nothing is, or without zones.
+func (d *Daemons) ZoneProblem(node string) string {
+	if p := d.controllerProblem(node); d.HasZones && p != nil {
+		return p.Message()
+	}
+	return ""
+}
+
+// Risks returns a finding for each daemon that doesn't serve a node.
+func (d *Daemons) Risks(node string) (risks []finding.Finding) {
+	for _, p := range d.problems(node) {
+		p.Subject = finding.Subject{Kind: finding.Node, Name: node, Node: node}
+		p.Impact = finding.AtRisk
+		risks = append(risks, p.Finding)
+	}
+	return risks
+}
+
+// HasEmbeddedController reports whether the installation has no controller of its own.
+func (d *Daemons) HasEmbeddedController() bool {
+	return len(d.Controllers) == 0 && !d.IsDeployed && !d.HasZones
+}
+
+func (d *Daemons) problems(node string) (problems []daemonProblem) {
+	if d == nil || node == "" {
+		return nil
+	}
+	for _, p := range []*daemonProblem{d.nodeProblem(node), d.controllerProblem(node)} {
+		if p != nil {
+			problems = append(problems, *p)
+		}
+	}
+	return problems
+}
+
+func (d *Daemons) nodeProblem(node string) *daemonProblem {
+	return d.problemOf(d.Nodes[node], podevent.NodeDaemonNotReady, podevent.NodeComponent, node, "leases may not be renewed")
+}
+
+func (d *Daemons) controllerProblem(node string) *daemonProblem {
+	if d.HasEmbeddedController() {
+		return nil
+	}
+	pods, ownZone := d.Controllers[node]
+	if !ownZone {
+		pods = d.Controllers[""]
+	}
+	p := d.problemOf(pods, podevent.ControllerNotReady, podevent.ControllerComponent, node, "ports and policies may be out of date")
+	if p != nil && d.HasZones {
+		p.Observations[0].Text = fmt.Sprintf("zone %s has no working controller: %s", node, p.Observations[0].Text)
+	}
+	return p
+}
+
+// problemOf returns nil if a daemon's pods serve a node. An answer counts more than a pod's status, which the kubelet may be
+// unable to write.
+func (d *Daemons) problemOf(pods []DaemonPod, reason, app, node, risk string) *daemonProblem {
+	isOfController := app == podevent.ControllerComponent
+	for _, pod := range pods {
+		answer := d.Answers[pod.Name]
+		if failed := append(answer.Dependencies.Failing(), dependenciesAfter(answer.Err)...); len(failed) > 0 {
+			return &daemonProblem{ofDependencies(reason, "pod "+pod.Name, failed), isOfController, true, failed}
+		}
+	}
+	var r Result
+	var answer DaemonAnswer
+	remedy := finding.RowOf(reason).Step()
+	switch i := slices.IndexFunc(pods, func(p DaemonPod) bool { return p.IsFailing }); {
+	case len(pods) == 0 && isOfController:
+		r = failed(reason, "no pod of %s serves node %s, so %s", app, node, risk)
+		remedy = "check the replicas, the nodeSelector and the Events of the controller's Deployment or DaemonSet"
+	case len(pods) == 0:
+		r = failed(reason, "no pod of %s serves node %s, so %s, and no new workload can start there", app, node, risk)
+		remedy = "check the nodeSelector, the tolerations and the Events of the node daemon's DaemonSet"
+	case i >= 0: // A standby is ready even if the leader has no database.
+		r = failed(reason, "pod %s is running but not ready, so %s", pods[i].Name, risk)
+		answer = d.Answers[pods[i].Name]
+	case slices.ContainsFunc(pods, func(p DaemonPod) bool { return p.IsReady }):
+		return nil
+	default:
+		r = failed(reason, "pod %s is not ready, so %s", pods[0].Name, risk)
+	}
+	if answer.Err != nil {
+		r = r.alsoSeen("it could not be asked why: %v", answer.Err)
+	}
+	return &daemonProblem{Finding: r.advise(remedy).Finding, isOfController: isOfController, hasAnswered: answer.Dependencies != nil}
+}

@@ -1,0 +1,117 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package assess
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/dependency"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+func failingSince(name dependency.Name, hasLasted bool) dependency.States {
+	return dependency.States{{Name: name, Failing: hasLasted, Since: now, LastError: "refused"}}
+}
+
+func TestTraceBlamesTheDependency(t *testing.T) {
+	type change = func(*evidence.Evidence)
+	lacks := func(name dependency.Name, hasLasted bool) change {
+		return func(e *evidence.Evidence) { e.Node.Dependencies = failingSince(name, hasLasted) }
+	}
+	silent := func(e *evidence.Evidence) {
+		e.Node.Reachability = &evidence.Reachability{Verdict: "unreachable", Reason: podevent.SiteUnreachable}
+		report := entryproblem.Report{Problems: []entryproblem.Problem{{Reason: podevent.SiteUnreachable, Message: "x"}}}
+		e.Subject.Annotations[podnet.Annotation], _ = entryproblem.Node.Write(bound, e.NADKey, report)
+	}
+	absent := func(err error) change { return func(e *evidence.Evidence) { e.Node, e.NodeError = nil, err } }
+	stalled := func(e *evidence.Evidence) { e.Node.VSwitchError = "no answer" }
+	starting := func(e *evidence.Evidence) { failing(e, evidence.StepAwaitOVN, "timeout") }
+	for name, test := range map[string]struct {
+		changes []change
+		want    string
+	}{
+		"only the site":         {[]change{silent}, "outage SiteUnreachable"},
+		"a brief error":         {[]change{lacks(dependency.APIRead, false)}, ""},
+		"a lasting error":       {[]change{lacks(dependency.APIRead, true)}, "at-risk NodeDaemonNotReady"},
+		"an unknown dependency": {[]change{lacks("newer", true)}, "at-risk NodeDaemonNotReady"},
+		"an unwritten address":  {[]change{silent, lacks(dependency.APIWrite, false)}, "outage NodeDaemonNotReady"},
+		"two faults":            {[]change{silent, lacks(dependency.StateDirectory, true)}, "at-risk NodeDaemonNotReady, outage SiteUnreachable"},
+		"a stalled switch":      {[]change{silent, stalled}, "outage OpenVSwitchUnavailable"},
+		"no ovn-controller":     {[]change{starting, lacks(dependency.OVNController, true)}, "outage OVNControllerUnavailable"},
+		"an old verdict":        {[]change{silent, absent(errors.New("no pod"))}, "at-risk NodeDaemonNotReady"},
+		"no Node":               {[]change{absent(ErrNoNode), func(e *evidence.Evidence) { e.Controller = nil }}, "at-risk NodeDaemonNotReady"},
+	} {
+		e := healthy()
+		for _, change := range test.changes {
+			change(e)
+		}
+		if got := impactsOf(Trace(now, *e).Findings()); got != test.want {
+			t.Errorf("%s: got %q, want %q", name, got, test.want)
+		}
+	}
+}
+
+func TestWhatAFailingDaemonHasRecorded(t *testing.T) {
+	for _, test := range []struct {
+		answer         dependency.States
+		recorded, want string
+	}{
+		{nil, podevent.SiteUnreachable, "at-risk NodeDaemonNotReady"},
+		{nil, podevent.DHCPLeaseLost, "outage NodeDaemonNotReady"},
+		{nil, podevent.AddressInUse, "at-risk NodeDaemonNotReady, outage AddressInUse"},
+		{failingSince(dependency.APIWrite, true), podevent.AddressInUse, "at-risk NodeDaemonNotReady"},
+		{failingSince(dependency.Chassis, true), podevent.InterfaceBroken, "outage OVNControllerUnavailable"},
+		{failingSince(dependency.VSwitchd, true), podevent.SiteUnreachable, "outage OpenVSwitchUnavailable"},
+		{failingSince(dependency.OVNController, true), podevent.OVNControllerUnavailable, "outage OVNControllerUnavailable"},
+		{failingSince(dependency.StateDirectory, true), podevent.SiteUnreachable, "at-risk NodeDaemonNotReady, outage SiteUnreachable"},
+	} {
+		e := healthy()
+		node := e.Subject.Spec.NodeName
+		d := &Daemons{Nodes: map[string][]DaemonPod{node: {{Name: "d", IsFailing: true}}}, Answers: map[string]DaemonAnswer{"d": {Dependencies: test.answer}}}
+		recorded := []finding.Finding{{Reason: test.recorded, Impact: finding.Outage}}
+		got := impactsOf(append(Around(e.Subject, e.NADKey, Surroundings{Daemons: d}, recorded), d.Trusted(node, recorded)...))
+		if got != test.want {
+			t.Errorf("%s with %v: got %q, want %q", test.recorded, test.answer, got, test.want)
+		}
+	}
+}
+
+// TestMissingDaemon checks that nobody is sent to the log of a pod that doesn't exist.
+func TestMissingDaemon(t *testing.T) {
+	ready := map[string][]DaemonPod{"n1": {{Name: "d", IsReady: true}}}
+	unready := map[string][]DaemonPod{"n1": {{Name: "d"}}}
+	for name, test := range map[string]struct {
+		daemons      Daemons
+		seen, remedy string
+	}{
+		"no node daemon":      {Daemons{Controllers: ready}, "and no new workload can start there", "check the nodeSelector"},
+		"unready node daemon": {Daemons{Nodes: unready, Controllers: ready}, "leases may not be renewed", "read the log"},
+		"no controller":       {Daemons{Nodes: ready, IsDeployed: true}, "may be out of date", "check the replicas"},
+		"unready controller":  {Daemons{Nodes: ready, Controllers: unready}, "may be out of date", "read the log"},
+	} {
+		got := test.daemons.Risks("n1")
+		if len(got) != 1 || !strings.HasSuffix(got[0].Message(), test.seen) || !strings.HasPrefix(got[0].Remedies[0].Text, test.remedy) {
+			t.Errorf("%s: got %+v", name, got)
+		}
+	}
+}
+
+func TestNewErrorIsNotInOrder(t *testing.T) {
+	for want, dependencies := range map[Verdict]dependency.States{
+		OK:      {{Name: dependency.APIWrite, LastError: "refused"}},
+		Unknown: failingSince(dependency.APIWrite, false),
+	} {
+		e := healthy()
+		e.Node.Dependencies = dependencies
+		if got := Trace(now, *e).at(finding.PlaceDaemon); got.Verdict != want {
+			t.Errorf("got %v (%s), want %v", got.Verdict, got.Message(), want)
+		}
+	}
+}

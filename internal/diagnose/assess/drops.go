@@ -1,0 +1,93 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package assess
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/droprules"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// nodeReportsDrops reports whether the node has said what is dropped. Otherwise, Events are the best evidence.
+func (a *attachment) nodeReportsDrops() bool { return a.Node != nil && a.Node.Drops != nil }
+
+// dropFindings returns the findings about dropped frames. None is a failure, because the attachment's other traffic passes.
+func (a *attachment) dropFindings() (findings []Result) {
+	if apierrors.IsForbidden(a.NodeError) {
+		r := unknown(notAsked)
+		r.Place = finding.PlaceDrops
+		return []Result{r}
+	}
+	if !a.nodeReportsDrops() {
+		return nil
+	}
+	for _, d := range a.Node.Drops {
+		if droprules.IsDropOver(d) {
+			findings = append(findings, ok("earlier, but not now: %s; %s", d.Cause, describeCount(d)))
+			continue
+		}
+		findings = append(findings, a.dropResult(d, ""))
+	}
+	if a.Node.SamplingError != "" {
+		findings = append(findings, warning(podevent.DropsUnknown, "what port security drops is unknown: %s", a.Node.SamplingError).advise("correct that on the node; its daemon keeps retrying"))
+	}
+	if a.Node.DropsUnsettled {
+		findings = append(findings, pending("not known yet: port security has dropped frames, but a start or a new address may explain that; try again in a minute"))
+	}
+	if len(findings) == 0 {
+		findings = append(findings, ok("none by port security or the node's filters"))
+	}
+	for i := range findings {
+		findings[i].Place = finding.PlaceDrops
+	}
+	return findings
+}
+
+// dropResult returns the finding about one Drop. intro begins its observation.
+func (a *attachment) dropResult(d evidence.Drop, intro string) Result {
+	e := droprules.ExplainedBy(d.Cause, d.Remedy)
+	var since time.Time
+	switch {
+	case droprules.HasFacts(d):
+		e = droprules.NewCase(d, *a.Evidence).Explain()
+		since = d.Facts.Since
+	case d.Request != nil:
+		e = droprules.ExplainedBy(d.Cause, "check that no other host has the address, which this older node daemon has not done; then: "+d.Remedy)
+	}
+	reason := droprules.DropReason(d.Reason).FindingReason(podnet.VMName(a.Subject) != "")
+	r := warning(reason, "%s%s; %s%s", intro, e.Cause, describeCount(d), describeSamples(d))
+	r.Observations[0].Time = d.Last
+	r.Observations[0].Since = since
+	impact := droprules.DropImpact(d)
+	// The entry knows better than an older daemon's answer, and than the few frames of a guest that is cut off.
+	isRecorded := slices.ContainsFunc(a.record.NodeProblems, func(p entryproblem.Problem) bool { return p.Reason == reason && !p.Advisory })
+	if isRecorded && (!droprules.HasFacts(d) || !d.Facts.Port.HasAddress) {
+		impact = finding.Outage
+	}
+	return r.withImpact(impact).withRemedies(e.Remedies...)
+}
+
+func describeCount(d evidence.Drop) string {
+	return fmt.Sprintf("at least %d so far (the last at %s)", d.Frames, localTime(d.Last))
+}
+
+// describeSamples returns a last clause with the samples, or "" if there are none.
+func describeSamples(d evidence.Drop) string {
+	if len(d.Samples) == 0 {
+		return ""
+	}
+	samples := podnet.Texts(d.Samples)
+	slices.Reverse(samples)
+	return ", such as " + strings.Join(samples, ", ")
+}

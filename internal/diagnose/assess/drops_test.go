@@ -1,0 +1,44 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package assess
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/tracerow"
+)
+
+func TestDroppedFrames(t *testing.T) {
+	tagged := evidence.Drop{Frames: 3, Cause: "tags are dropped", Remedy: "remove the tag", Samples: []evidence.Frame{{Protocol: "ARP", Tagged: true, VLAN: 20}}}
+	for name, test := range map[string]struct {
+		drops        []evidence.Drop
+		vswitchError string
+		want         string
+	}{
+		"an older node":     {nil, "", "an Event says"},
+		"the Event is over": {[]evidence.Drop{}, "", "all in order"},
+		"ended":             {[]evidence.Drop{{Ended: true}}, "", "all in order"},
+		"present":           {[]evidence.Drop{tagged}, "", "remove the tag\nnothing has failed"},
+		"beside a failure":  {[]evidence.Drop{tagged}, "it is down", "on VLAN 20"},
+	} {
+		e := healthy()
+		e.Events = []string{"ForeignMACDropped: network lan: grant stations"}
+		e.Node.Drops = test.drops
+		e.Node.VSwitchError = test.vswitchError
+		if text := tracerow.Text(Diagnose(now, *e)); !strings.Contains(text, test.want) {
+			t.Errorf("%s: want %q:\n%s", name, test.want, text)
+		}
+	}
+}
+
+func TestDropsAreUnknownWithoutSampler(t *testing.T) {
+	e := healthy()
+	e.Node.Drops = []evidence.Drop{}
+	e.Node.SamplingError = "too many open files"
+	if text := tracerow.Text(Diagnose(now, *e)); !strings.Contains(text, "unknown: too many open files") || strings.Contains(text, "none by port security") {
+		t.Errorf("want the drops to be unknown:\n%s", text)
+	}
+}

@@ -1,0 +1,106 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package healthrules
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/dependency"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+)
+
+// Component counts the pods of one of our programs.
+type Component struct {
+	// Name is the pods' label app.kubernetes.io/name.
+	Name string `json:"name"`
+	// Desired is what its DaemonSets and Deployments ask for, or the number of its pods if there are none.
+	// For the node daemon, it is at least the number of nodes that need one.
+	Desired int `json:"desired"`
+	Ready   int `json:"ready"`
+	// IsUpdating says that not all pods have the latest template yet.
+	IsUpdating bool `json:"updating,omitempty"`
+	// Versions counts the pods by the tag or digest of their image.
+	Versions map[string]int `json:"versions"`
+}
+
+// addDaemons adds what is wrong with the daemons, even on nodes without a workload.
+func (h *Health) addDaemons(c Cluster) {
+	for _, component := range c.Components {
+		switch {
+		case component.Ready < component.Desired:
+			h.Pending = append(h.Pending, fmt.Sprintf("%s has %d of %d pods ready", component.Name, component.Ready, component.Desired))
+		case component.IsUpdating:
+			h.Pending = append(h.Pending, component.Name+" has pods that are not updated yet")
+		}
+	}
+	d := c.Daemons
+	if d == nil {
+		return
+	}
+	if len(d.Nodes) == 0 {
+		h.Pending = append(h.Pending, "no node has a pod of "+podevent.NodeComponent)
+	}
+	if d.HasEmbeddedController() {
+		h.Unread = append(h.Unread, "the controller, which has no pod: it is missing, or runs in another program")
+	}
+	h.Dependencies = map[string]dependency.States{}
+	for pod, answer := range d.Answers {
+		if answer.Dependencies != nil {
+			h.Dependencies[pod] = answer.Dependencies
+		}
+	}
+	nodes := c.nodesThatNeedDaemons()
+	for _, node := range nodes {
+		h.Findings = append(h.Findings, d.Risks(node)...)
+	}
+	if i := slices.IndexFunc(h.Daemons, func(c Component) bool { return c.Name == podevent.NodeComponent }); i >= 0 {
+		unserved := slices.DeleteFunc(slices.Clone(nodes), d.MayServe)
+		h.Daemons[i].Desired = max(h.Daemons[i].Desired, len(nodes))
+		h.Daemons[i].Ready = min(h.Daemons[i].Ready, len(nodes)-len(unserved))
+	}
+}
+
+// nodesThatNeedDaemons returns the nodes that have a node daemon's pod or a workload, or whose resources still attract workloads.
+func (c Cluster) nodesThatNeedDaemons() []string {
+	nodes := sets.KeySet(c.Daemons.Nodes)
+	for _, a := range c.Attachments {
+		nodes.Insert(a.Node)
+	}
+	resources := sets.New(slices.Collect(maps.Values(c.NADResources))...)
+	for _, node := range c.Nodes {
+		for name, quantity := range node.Status.Allocatable {
+			if resources.Has(name) && !quantity.IsZero() && !node.Spec.Unschedulable {
+				nodes.Insert(node.Name)
+			}
+		}
+	}
+	return sets.List(nodes.Delete(""))
+}
+
+// withoutInventedNodes returns the attachments. A pod's owner can name any node, so one that has neither a Node nor a daemon
+// is the fault of that pod alone.
+func (c Cluster) withoutInventedNodes() []ListedAttachment {
+	if len(c.Nodes) == 0 || c.Daemons == nil {
+		return c.Attachments
+	}
+	known := sets.KeySet(c.Daemons.Nodes).Insert("")
+	for _, node := range c.Nodes {
+		known.Insert(node.Name)
+	}
+	all := slices.Clone(c.Attachments)
+	for i, a := range all {
+		if known.Has(a.Node) {
+			continue
+		}
+		all[i].Node = ""
+		all[i].Findings = []finding.Finding{assess.RiskOf(a.subject(), podevent.NodeDaemonNotReady, fmt.Sprintf("the pod's Node %q does not exist", a.Node))}
+	}
+	return all
+}

@@ -1,0 +1,207 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Package healthrules sums up an installation for the command health.
+package healthrules
+
+import (
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/dependency"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// Cluster is what the API says about a whole installation.
+type Cluster struct {
+	// Daemons is nil if nothing is known about their pods.
+	Daemons    *assess.Daemons
+	Components []Component
+	// IsBesideOVNKubernetes says that the networks with OVN-Kubernetes' plugin type are not ours.
+	IsBesideOVNKubernetes bool
+	Nodes                 []*corev1.Node
+	// NADs has the configurations by namespace/name.
+	NADs map[string]nadconfig.Config
+	// NADResources has the nadconfig.NamedResource of each NAD.
+	NADResources map[string]corev1.ResourceName
+	// NADsCreated has the times of their creation, as far as they are known.
+	NADsCreated map[string]time.Time
+	Objects     []ReportedObject
+	Attachments []ListedAttachment
+	// Unread says what could not be read, and why.
+	Unread []string
+}
+
+// ListedAttachment is an attachment as status lists it.
+type ListedAttachment struct {
+	// Workload identifies the pod or VM. Both pods of a migration have the same.
+	Workload          string
+	Pod               types.NamespacedName
+	NAD, Node, Server string
+	Works             bool
+	// IsUnmeasured says that nothing shows whether the attachment reaches the site.
+	IsUnmeasured bool
+	Findings     []finding.Finding
+}
+
+func (a ListedAttachment) subject() finding.Subject {
+	return finding.Subject{Kind: finding.Workload, Namespace: a.Pod.Namespace, Name: a.Pod.Name, Network: a.NAD}
+}
+
+// HealthState is the conclusion about an installation.
+type HealthState string
+
+// These are the states, from the worst to the best.
+const (
+	// Unhealthy means that a finding is an outage or a risk.
+	Unhealthy HealthState = "unhealthy"
+	// NotReady means that a rollout is incomplete, or that the controller has not reported on a change.
+	NotReady HealthState = "not-ready"
+	// HealthUnknown means that nothing wrong was found, but not everything was read.
+	HealthUnknown HealthState = "unknown"
+	Healthy       HealthState = "healthy"
+)
+
+// Health sums up an installation. Its JSON is the output of the command health, so its fields and values are public.
+type Health struct {
+	State     HealthState    `json:"state"`
+	Daemons   []Component    `json:"daemons"`
+	Workloads WorkloadCounts `json:"workloads"`
+	// Dependencies has the lists of the daemons that were asked, by their pods.
+	Dependencies map[string]dependency.States `json:"dependencies,omitempty"`
+	// Networks are sorted with the worst first.
+	Networks []NetworkHealth `json:"networks"`
+	// Resources are those that NADs name for scheduling.
+	Resources []ResourceHealth `json:"resources,omitempty"`
+	// Objects counts the NADs, policies, NetworkQoS objects and grants by their kind.
+	Objects map[string]ObjectCounts `json:"objects"`
+	// Findings are the failed dependencies, the other outages, and then the risks.
+	Findings []finding.Finding `json:"findings"`
+	// Pending has the reasons for the state NotReady, and Unread those for HealthUnknown.
+	Pending []string `json:"pending"`
+	Unread  []string `json:"unread"`
+}
+
+// OfCluster sums up an installation.
+func OfCluster(c Cluster) Health {
+	c = c.withoutDPUNodes()
+	c.Attachments = c.withoutInventedNodes()
+	h := Health{
+		Daemons:   append([]Component{}, c.Components...),
+		Workloads: countWorkloads(c.Attachments),
+		Objects:   map[string]ObjectCounts{},
+		Pending:   []string{},
+		Unread:    append([]string{}, c.Unread...),
+	}
+	h.addDaemons(c)
+	h.addResources(c)
+	h.addNADs(c)
+	h.addObjects(c)
+	h.Findings = distinctFaults(append(h.Findings, originsAmong(c.Attachments)...))
+	h.Networks = c.networks(h.Findings)
+	switch {
+	case len(h.Findings) > 0:
+		h.State = Unhealthy
+	case len(h.Pending) > 0:
+		h.State = NotReady
+	case len(h.Unread) > 0:
+		h.State = HealthUnknown
+	default:
+		h.State = Healthy
+	}
+	return h
+}
+
+// originsAmong returns the attachments' findings without consequences. A workload that can't start has measured nothing, so a
+// neighbor's finding that their node is cut off counts for it too.
+func originsAmong(attachments []ListedAttachment) (origins []finding.Finding) {
+	type place struct{ nad, node string }
+	cutOff := map[place][]finding.Finding{}
+	for _, a := range attachments {
+		for _, f := range a.Findings {
+			if f.Subject.Kind == finding.Segment && assess.CutsOff(f) {
+				cutOff[place{a.NAD, a.Node}] = []finding.Finding{f}
+			}
+		}
+	}
+	for _, a := range attachments {
+		shared := cutOff[place{a.NAD, a.Node}]
+		own := slices.DeleteFunc(slices.Clone(a.Findings), func(f finding.Finding) bool {
+			return len(shared) > 0 && f.Reason == shared[0].Reason && f.Subject.Kind == finding.Workload
+		})
+		origins = append(origins, finding.WithoutConsequences(slices.Concat(own, shared))...)
+	}
+	return origins
+}
+
+// distinctFaults returns the worst finding of each subject and reason, without advice. Every attachment repeats those of
+// its node and network.
+func distinctFaults(findings []finding.Finding) []finding.Finding {
+	type key struct {
+		subject finding.Subject
+		reason  string
+	}
+	assess.SortFindings(findings)
+	distinct := []finding.Finding{}
+	seen := sets.New[key]()
+	for _, f := range findings {
+		switch s := f.Subject; s.Kind {
+		case finding.Node:
+			f.Subject = finding.Subject{Kind: s.Kind, Name: s.Node, Node: s.Node}
+		case finding.Policy:
+			f.Subject.Network = ""
+		case finding.Network:
+			f.Subject = finding.Subject{Kind: s.Kind, Namespace: s.Namespace, Name: s.Name, Network: podnet.NADName(s.Network)}
+		}
+		if k := (key{f.Subject, f.Reason}); assess.IsFault(f) && !seen.Has(k) {
+			seen.Insert(k)
+			distinct = append(distinct, f)
+		}
+	}
+	return distinct
+}
+
+// WorkloadCounts counts pods and VMs, each by its worst attachment.
+type WorkloadCounts struct {
+	Total  int `json:"total"`
+	Outage int `json:"outage"`
+	AtRisk int `json:"atRisk"`
+	// Starting counts those that are not attached yet, without a known fault.
+	Starting int `json:"starting"`
+	// Unmeasured counts the others of which it is unknown whether they reach the site. They don't change the state.
+	Unmeasured int `json:"unmeasured"`
+}
+
+func countWorkloads(attachments []ListedAttachment) WorkloadCounts {
+	all := sets.New[string]()
+	outage := sets.New[string]()
+	faulty := sets.New[string]()
+	notWorking := sets.New[string]()
+	unmeasured := sets.New[string]()
+	for _, a := range attachments {
+		all.Insert(a.Workload)
+		if slices.ContainsFunc(a.Findings, func(f finding.Finding) bool { return f.Impact == finding.Outage }) {
+			outage.Insert(a.Workload)
+		}
+		if slices.ContainsFunc(a.Findings, assess.IsFault) {
+			faulty.Insert(a.Workload)
+		}
+		if !a.Works {
+			notWorking.Insert(a.Workload)
+		}
+		if a.IsUnmeasured {
+			unmeasured.Insert(a.Workload)
+		}
+	}
+	return WorkloadCounts{
+		Total: len(all), Outage: len(outage), AtRisk: len(faulty) - len(outage), Starting: len(notWorking.Difference(faulty)),
+		Unmeasured: len(unmeasured.Difference(faulty).Difference(notWorking)),
+	}
+}

@@ -1,0 +1,115 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package assess
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/tracerow"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// TestFailsExactlyIfBroken has attachments that work in spite of something, and broken ones that few places notice.
+func TestFailsExactlyIfBroken(t *testing.T) {
+	type change = func(*evidence.Evidence)
+	guest := func(e *evidence.Evidence) {
+		e.Subject.Labels = map[string]string{"vm.kubevirt.io/name": "db"}
+		e.Node.Gateway = nil
+	}
+	target := func(e *evidence.Evidence) { e.Controller.Port.Disabled = true }
+	noLease := func(e *evidence.Evidence) {
+		e.Subject.Annotations[podnet.Annotation] = strings.Replace(lost, "lost", "open", 1)
+		e.Node.Address = netip.Prefix{}
+	}
+	overlay := func(e *evidence.Evidence) { *e = *healthyOverlay() }
+	site := func(reply evidence.Reply) change {
+		return func(e *evidence.Evidence) {
+			e.Node.Servers.Servers = nil
+			e.Node.Site = &reply
+		}
+	}
+	cutOff := site(evidence.Reply{Error: "silence"})
+	problem := func(reason string) change {
+		return func(e *evidence.Evidence) { e.Controller.Problems = map[string]string{reason: "x"} }
+	}
+	advisory := func(e *evidence.Evidence) { e.Controller.Advisories = map[string]string{"AddressRefused": "x"} }
+	noIngress := func(e *evidence.Evidence) {
+		e.Controller.Policies = []evidence.Policy{{Name: "default/deny", Isolates: []string{"Ingress"}}}
+	}
+	mistakenKey := func(e *evidence.Evidence) { e.NADConfig = strings.Replace(lan, `"vlanID"`, `"mut":1400,"vlanID"`, 1) }
+	notAdded := func(e *evidence.Evidence) { failing(e, "", "") }
+	mayNotAsk := func(e *evidence.Evidence) {
+		e.Node = nil
+		e.NodeError = apierrors.NewForbidden(schema.GroupResource{}, "", nil)
+	}
+	oldEvent := func(e *evidence.Evidence) {
+		e.Events = []string{`X: failed to find plugin "ovn-k8s-cni-overlay" in path [/x]`}
+	}
+	hanging := func(e *evidence.Evidence) { e.Node.Add = &evidence.Add{Began: now.Add(-time.Minute), Step: "plug"} }
+	for name, test := range map[string]struct {
+		changes []change
+		place   string // where it stops; "" for nowhere
+	}{
+		"guest":                        {[]change{guest}, ""},
+		"holder of a contested one":    {[]change{problem("AddressContested")}, ""},
+		"guest with many addresses":    {[]change{guest, problem("TooManyAddresses")}, ""},
+		"further address refused":      {[]change{guest, advisory}, ""},
+		"client without ingress":       {[]change{noIngress}, ""},
+		"mistaken key, running pod":    {[]change{mistakenKey}, ""},
+		"mistaken key, new pod":        {[]change{mistakenKey, notAdded}, "network"},
+		"Event outlives its cause":     {[]change{mayNotAsk, oldEvent}, ""},
+		"no address, may not ask":      {[]change{notAdded, mayNotAsk}, finding.PlaceCall},
+		"ADD hangs":                    {[]change{notAdded, hanging}, finding.PlaceCall},
+		"guest without a lease":        {[]change{guest, noLease, asksInVain}, "lease"},
+		"target without a lease":       {[]change{guest, noLease, target}, ""},
+		"guest while server is down":   {[]change{guest, site(evidence.Reply{})}, ""},
+		"guest is cut off":             {[]change{guest, cutOff}, finding.PlaceGateway},
+		"source's node is cut off":     {[]change{guest, target, cutOff}, ""},
+		"overlay while server is down": {[]change{overlay, site(evidence.Reply{})}, ""},
+		"overlay is cut off":           {[]change{overlay, cutOff}, finding.PlaceGateway},
+		"policy may stop the test":     {[]change{overlay, cutOff, noIngress}, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			e := healthy()
+			for _, change := range test.changes {
+				change(e)
+			}
+			findings := Diagnose(now, *e)
+			var place string
+			if stop := tracerow.Stop(findings); stop != nil {
+				place = stop.Place
+			}
+			if place != test.place {
+				t.Errorf("it stops at %q, want %q:\n%s", place, test.place, tracerow.Text(findings))
+			}
+			if test.place == "" && slices.ContainsFunc(findings, func(f tracerow.Finding) bool { return f.Verdict == Pending }) {
+				t.Errorf("a check of a working attachment is pending:\n%s", tracerow.Text(findings))
+			}
+		})
+	}
+}
+
+// TestUnfinishedTestOfTheSiteIsReported checks that a test for which the node had no time doesn't count as unnecessary.
+func TestUnfinishedTestOfTheSiteIsReported(t *testing.T) {
+	e := healthy()
+	e.Node.Gateway = nil
+	e.Node.Servers.Servers = nil
+	e.Node.SiteUntested = "context deadline exceeded"
+	findings := Diagnose(now, *e)
+	reported := slices.ContainsFunc(findings, func(f tracerow.Finding) bool {
+		return f.Place == finding.PlaceGateway && f.Verdict == Unknown && strings.Contains(f.Evidence, e.Node.SiteUntested)
+	})
+	if !reported {
+		t.Errorf("the gateway is not unknown:\n%s", tracerow.Text(findings))
+	}
+}

@@ -1,0 +1,244 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package assess
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// layer2 is the layout of an overlay, whose router relays DHCP through a gateway node.
+type layer2 struct {
+	conf   *podnet.NetConf
+	names  topology.Layer2
+	router topology.Router
+}
+
+func (l layer2) uplink() string {
+	return evidence.SegmentName(l.conf.PhysicalNetworkName, l.conf.VLANID)
+}
+
+func (l layer2) describe(*podnet.NetConf) string {
+	return fmt.Sprintf("layer2 overlay %s, with its uplink on %s", l.router.Subnet(), l.uplink())
+}
+
+// moved ignores the uplink, since a change of that leaves the pods where they are.
+func (l layer2) moved(conf *podnet.NetConf, n *evidence.Node) string {
+	if n.Topology != "" || n.PhysicalNetwork == "" {
+		return ""
+	}
+	return describeMove(n, l.describe(conf))
+}
+
+func (layer2) onNode() []place { return nil }
+
+func (l layer2) toServer() []place {
+	return []place{
+		{finding.PlaceGatewayNode, l.lookAtGatewayNode},
+		{finding.PlaceMapping, l.lookAtMapping},
+		{finding.PlaceHop, l.lookAtNextHop},
+		{finding.PlaceServer, lookAtServers},
+		{finding.PlaceScope, l.lookAtScope},
+	}
+}
+
+func (l layer2) hints() hints {
+	return hints{
+		slowLease:     "ovn-controller, which relays DHCP on the pod's node and on the gateway node, may be overloaded or restarting",
+		silentGateway: fmt.Sprintf("OVN answers for the router, %s: check that the lease names no other, and see the logs of the controller and of ovn-controller", l.router.Gateway.Addr()),
+		silentSite: fmt.Sprintf("check the active gateway node's uplink and switch port, the tunnels to that node, and your router's route to %s through %s; if %s never answers ICMP, only the DHCP server may be at fault",
+			l.router.Subnet(), l.router.Uplink.Addr(), l.router.NextHop),
+	}
+}
+
+func (l layer2) needs() []string {
+	r := l.router
+	return []string{
+		fmt.Sprintf("a scope for %s on DHCP server %s, whose pool leaves out %s; requests come with that relay address (giaddr)", r.Subnet(), r.Server, r.Gateway.Addr()),
+		fmt.Sprintf("the router option %s in that scope", r.Gateway.Addr()),
+		fmt.Sprintf("a route to %s through %s, from the server and from all that pods talk to", r.Subnet(), r.Uplink.Addr()),
+		fmt.Sprintf("replies with %s as source address and as server identifier", r.Server),
+		fmt.Sprintf("%s on %s, with %s free and %s as its gateway", l.uplink(), strings.Join(l.conf.DHCP.Relay.Nodes, ", "), r.Uplink, r.NextHop),
+	}
+}
+
+// uplinkOf returns what the controller knows about the uplink. If nothing, it returns nil and a finding that says why.
+func uplinkOf(a *attachment) (*evidence.Uplink, Result) {
+	switch {
+	case a.Controller == nil:
+		return nil, unknown(controllerNotAsked)
+	case a.Controller.Uplink == nil:
+		return nil, unknown("not checked: the controller has no --sb, or is older than this command")
+	case a.Controller.Uplink.Error != "":
+		return nil, unknown("can't read the southbound database: %s", a.Controller.Uplink.Error)
+	}
+	return a.Controller.Uplink, Result{}
+}
+
+func (l layer2) lookAtGatewayNode(a *attachment) Result {
+	uplink, why := uplinkOf(a)
+	if uplink == nil {
+		return why
+	}
+	return withZoneFaults(l.gatewayNode(a, uplink), a.Controller.Zones)
+}
+
+func (l layer2) gatewayNode(a *attachment, uplink *evidence.Uplink) Result {
+	nodes := l.conf.DHCP.Relay.Nodes
+	unknownChassis := fmt.Sprintf("check that ovn-controller is running on %s. If a name is wrong, %s", strings.Join(nodes, ", "), a.changeNetwork("ipam.relay.nodes"))
+	standby := uplink.GatewayNodes(func(g evidence.GatewayNode) bool { return !g.Active })
+	active := uplink.Active()
+	switch {
+	case len(uplink.Gateways) == 0:
+		return failed(podevent.NoGatewayNode, "no gateway node has the uplink's port: OVN has no chassis for it").advise(unknownChassis)
+	case active == nil:
+		return failed(podevent.NoGatewayNode, "no gateway node has the uplink's port: it is not claimed by %s", strings.Join(standby, " or ")).
+			advise("check ovn-controller there, its log, and the tunnels between the nodes")
+	}
+	text := active.Name + " is active"
+	if len(standby) > 0 {
+		text += "; standby: " + strings.Join(standby, ", ")
+	}
+	if len(uplink.Gateways)+len(a.Controller.UnmappedGateways) < len(nodes) {
+		return warning(podevent.UnknownGatewayNode, "%s; OVN has a chassis for only %d of the %d gateway nodes", text, len(uplink.Gateways), len(nodes)).advise(unknownChassis)
+	}
+	if uplink.RouterNode != "" && !a.siteAnswers() {
+		return unknown("not checked: %s should be active, but the controller of its zone hasn't confirmed that", active.Name)
+	}
+	return ok("%s", text)
+}
+
+// lookAtMapping looks at the gateway nodes alone. OVN lets one become active even if it lacks the mapping.
+func (l layer2) lookAtMapping(a *attachment) Result {
+	uplink, why := uplinkOf(a)
+	if uplink == nil {
+		return why
+	}
+	name := l.conf.PhysicalNetworkName
+	lacks := func(g evidence.GatewayNode) bool { return !slices.Contains(g.PhysicalNetworks, name) }
+	lacking := strings.Join(uplink.GatewayNodes(lacks), ", ")
+	switch active := uplink.Active(); {
+	case len(uplink.Gateways) == 0:
+		return pending("there is no gateway node")
+	case active != nil && lacks(*active):
+		return failed(podevent.NoGatewayNode, "the active gateway node, %s, has no bridge mapping for physical network %s", active.Name, name).
+			advise(a.mapBridge(lacking, name))
+	case lacking != "":
+		return warning(podevent.UnmappedGatewayNode, "a failover to %s would cut the network off: no bridge mapping for physical network %s", lacking, name).
+			advise(a.mapBridge(lacking, name)).withImpact(finding.AtRisk)
+	case len(a.Controller.UnmappedGateways) > 0:
+		unmapped := strings.Join(a.Controller.UnmappedGateways, ", ")
+		return warning(podevent.UnmappedGatewayNode, "the controller passes over %s: no bridge mapping for physical network %s", unmapped, name).
+			advise(a.mapBridge(unmapped, name))
+	}
+	return ok("each gateway node has one for physical network %s", name)
+}
+
+// lookAtNextHop goes by the router's ARP cache. An entry may be old, and a missing one counts only after a request.
+func (l layer2) lookAtNextHop(a *attachment) Result {
+	uplink, why := uplinkOf(a)
+	hop := l.router.FirstHop()
+	switch {
+	case a.Node != nil && len(a.Node.Servers.Servers) > 0:
+		return ok("the DHCP server is reached at or through %s", hop)
+	case uplink == nil:
+		return why
+	case uplink.RouterNode != "":
+		return unknown("not checked: the controller on %s, which has the router, doesn't answer", uplink.RouterNode)
+	case uplink.HopMAC != "":
+		return ok("the router has learned that %s is at %s; that may have been earlier", hop, uplink.HopMAC)
+	case !a.surveyed() && !a.stuckAt(evidence.StepAcquireLease):
+		return unknown("the router has no MAC address for %s, but may not have asked for it", hop)
+	case a.siteAnswers() && hop == l.router.NextHop:
+		return ok("%s answers the node's probes", hop)
+	case a.siteAnswers():
+		return warning(podevent.NextHopSilent, "the router has got no answer to ARP from %s, although %s answers", hop, l.router.NextHop).
+			advise("check the DHCP server's host, and ipam.relay.server")
+	}
+	remedy := fmt.Sprintf("check that the active gateway node's bridge exists and reaches %s, that its switch port has the VLAN, and that its ovn-controller is running. If a setting is wrong, %s",
+		hop, a.changeNetwork("ipam.relay or vlanID"))
+	causes := []finding.Candidate{{Name: finding.GatewayUplink.Name, Text: finding.GatewayUplink.Text, Remedy: remedy}, {Name: finding.GatewayDown.Name, Text: "that host is down", Remedy: "check whether others can reach " + hop.String()}}
+	if active := uplink.Active(); active != nil && active.Name != a.node { // The router asks only if a request gets to it.
+		causes = append(causes, finding.Tunnel)
+	}
+	return failed(podevent.NextHopSilent, "the router has got no answer to ARP from %s on %s", hop, l.uplink()).causedBy(causes...)
+}
+
+// surveyed reports whether the node has sent requests to find the DHCP servers.
+func (a *attachment) surveyed() bool {
+	return a.Node != nil && a.Node.HasSurveyed()
+}
+
+// answer returns how the relay's server has answered the node's survey. OVN relays no other server's replies.
+func (l layer2) answer(a *attachment) (s evidence.Server, answers bool) {
+	if a.Node == nil {
+		return evidence.Server{}, false
+	}
+	servers := a.Node.Servers.Servers
+	i := slices.IndexFunc(servers, func(s evidence.Server) bool { return s.Address == l.router.Server })
+	if i < 0 {
+		return evidence.Server{}, false
+	}
+	return servers[i], true
+}
+
+// lookAtScope compares the pod's lease and the offer to the node with the network's subnet and router.
+func (l layer2) lookAtScope(a *attachment) Result {
+	if a.isStatic() || a.isAdopted() {
+		return ok("none is needed")
+	}
+	subnet, router := l.router.Subnet(), l.router.Gateway.Addr()
+	remedy := fmt.Sprintf("give the server's scope the subnet %s and the router %s; if it sends classless static routes (option 121), these must have the default route too", subnet, router)
+	s, _ := l.answer(a)
+	offer := l.mismatch(s.Offer, s.Gateway)
+	var leased netip.Prefix
+	if a.entry.DHCP.Server.IsValid() { // an address that was learned from ARP comes without mask and router
+		leased = a.entry.Leased()
+	}
+	lease := l.mismatch(leased, a.leasedGateway())
+	switch {
+	case lease != "" && s.Offer.IsValid() && offer == "":
+		return failed(podevent.DHCPScopeMismatch, "the pod's lease %s", lease).
+			advise("the server's offers to new clients are right: check for a reservation with options of its own; then wait for the renewal, or " + a.recreate())
+	case lease != "":
+		return failed(podevent.DHCPScopeMismatch, "the pod's lease %s", lease).advise(remedy)
+	case offer != "" && a.hasAddress():
+		return warning(podevent.DHCPScopeMismatch, "the pod has an address, but the server's offer to a new client %s", offer).advise(remedy)
+	case offer != "":
+		return failed(podevent.DHCPScopeMismatch, "the server's offer %s", offer).advise(remedy)
+	case !s.Offer.IsValid() && !leased.IsValid() && a.hasAddress():
+		return skipped("the address has come without a lease, and there is no offer to check")
+	case !s.Offer.IsValid() && !leased.IsValid():
+		return pending("there is no offer or lease to check")
+	}
+	return ok("has subnet %s and router %s", subnet, router)
+}
+
+// mismatch says what is wrong with an address and its gateway; "" for nothing, or if there is no address.
+func (l layer2) mismatch(address netip.Prefix, gateway netip.Addr) string {
+	subnet, router := l.router.Subnet(), l.router.Gateway.Addr()
+	switch {
+	case !address.IsValid():
+		return ""
+	case !subnet.Contains(address.Addr()):
+		return fmt.Sprintf("has %s, which is outside %s", address, subnet)
+	case address.Bits() != subnet.Bits():
+		return fmt.Sprintf("has the wrong subnet mask: %s, but the subnet is %s", address, subnet)
+	case address.Addr() == router:
+		return fmt.Sprintf("has the router's own address, %s", router)
+	case !gateway.IsValid():
+		return fmt.Sprintf("names no usable router; it must be %s", router)
+	case gateway != router:
+		return fmt.Sprintf("has the wrong router option: %s instead of %s", gateway, router)
+	}
+	return ""
+}

@@ -1,0 +1,90 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package assess
+
+import (
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// layout is the part of a diagnosis that depends on the network's topology.
+type layout interface {
+	// describe says where the network is.
+	describe(conf *podnet.NetConf) string
+	// moved says how the network differs from the one that the pod was attached to; "" if it doesn't.
+	moved(conf *podnet.NetConf, n *evidence.Node) string
+	// onNode returns the places that the pod's node needs for the network.
+	onNode() []place
+	// toServer returns the places from the logical switch to the DHCP server.
+	toServer() []place
+	// hints returns the remedies that name the parts on the way.
+	hints() hints
+	// packets returns the packets that test an attachment with an address.
+	packets(a *attachment) []Packet
+	// needs returns what the site must provide.
+	needs() []string
+}
+
+// hints are remedies for findings that all topologies have.
+type hints struct {
+	// slowLease explains a first lease that has come late, and silentGateway one that doesn't answer ARP.
+	slowLease, silentGateway string
+	// silentSite is for a site that doesn't answer the test of Node.Site.
+	silentSite string
+}
+
+// layoutOf chooses the layout. A network whose configuration can't be read counts as localnet.
+func layoutOf(e *evidence.Evidence) layout {
+	conf := nadconfig.Read(podnet.NADName(e.NADKey), e.NADConfig, e.PluginType).Conf
+	if conf == nil {
+		return localnet{}
+	}
+	if router, ok := topology.RouterOf(conf); ok {
+		return layer2{conf: conf, names: topology.Layer2(conf.Name), router: router}
+	}
+	return localnet{}
+}
+
+// Needs returns what the site must provide for an attachment's network, as far as its configuration says.
+func Needs(e evidence.Evidence) []string { return layoutOf(&e).needs() }
+
+// localnet is the layout of a network whose physical network is on every node.
+type localnet struct{}
+
+func (localnet) describe(conf *podnet.NetConf) string {
+	return evidence.SegmentName(conf.PhysicalNetworkName, conf.VLANID)
+}
+
+func (l localnet) moved(conf *podnet.NetConf, n *evidence.Node) string {
+	if n.Topology == "" && (n.PhysicalNetwork == "" || n.PhysicalNetwork == conf.PhysicalNetworkName && n.VLAN == conf.VLANID) {
+		return ""
+	}
+	return describeMove(n, l.describe(conf))
+}
+
+func (localnet) onNode() []place { return []place{{finding.PlaceMapping, lookAtMapping}} }
+
+func (localnet) toServer() []place { return []place{{finding.PlaceServer, lookAtServers}} }
+
+func (localnet) hints() hints {
+	return hints{
+		slowLease:     "a switch on the way may block a port for some time after it comes up: make it an edge port (portfast)",
+		silentGateway: "check the way from the node's bridge to the gateway, and whether others can reach the gateway",
+		silentSite:    "check the node's uplink, that its switch port has the VLAN, and whether others can reach the gateway",
+	}
+}
+
+func (localnet) needs() []string { return nil }
+
+// describeMove says that a pod's network is no longer where it was at the ADD.
+func describeMove(n *evidence.Node, now string) string {
+	was := evidence.SegmentName(n.PhysicalNetwork, n.VLAN)
+	if n.Topology != "" {
+		was = "topology " + n.Topology
+	}
+	return "the pod was attached to " + was + ", but its network has moved to " + now
+}

@@ -1,0 +1,63 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package assess
+
+import (
+	"slices"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/tracerow"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// The functions below are the parts of a diagnosis that need no pod.
+
+// ChangeNetwork returns the remedy for a wrong key of the network's configuration; setting is "" if the key is unknown.
+func ChangeNetwork(e evidence.Evidence, setting string) string {
+	return (&attachment{Evidence: &e}).changeNetwork(setting)
+}
+
+// CheckAt runs one row of Diagnose's table, if that needs no pod. node is the name that the daemon should have.
+func CheckAt(e evidence.Evidence, placeName, node string) tracerow.Finding {
+	return checkAt(e, placeName, node).Row()
+}
+
+func checkAt(e evidence.Evidence, placeName, node string) Result {
+	a := &attachment{Evidence: &e, layout: localnet{}, node: node}
+	a.conf = nadconfig.Read(podnet.NADName(e.NADKey), e.NADConfig, e.PluginType).Conf
+	for _, p := range places(a.layout) {
+		if p.name == placeName && slices.Contains(placesWithoutPod, placeName) {
+			f := p.look(a)
+			f.Place = p.name
+			return f
+		}
+	}
+	return unknown("not checked: %q is no check of a whole network", placeName)
+}
+
+// CheckGatewayNodes checks that a gateway node has the uplink of a layer2 network. Other networks pass.
+func CheckGatewayNodes(e evidence.Evidence) tracerow.Finding { return checkGatewayNodes(e).Row() }
+
+func checkGatewayNodes(e evidence.Evidence) Result {
+	l, isLayer2 := layoutOf(&e).(layer2)
+	if !isLayer2 {
+		return ok("the network needs none")
+	}
+	return l.lookAtGatewayNode(&attachment{Evidence: &e})
+}
+
+// OfferMismatch says how a server's offer contradicts the subnet or router of a layer2 network; "" if it doesn't.
+func OfferMismatch(e evidence.Evidence, s evidence.Server) string {
+	l, isLayer2 := layoutOf(&e).(layer2)
+	if !isLayer2 {
+		return ""
+	}
+	return l.mismatch(s.Offer, s.Gateway)
+}
+
+// CheckPortUsage compares the number of ports with the limit.
+func CheckPortUsage(u evidence.PortUsage) tracerow.Finding {
+	return lookAtPortLimit(&attachment{Evidence: &evidence.Evidence{Node: &evidence.Node{Ports: &u}}}).Row()
+}

@@ -1,0 +1,224 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package assess
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/uplink"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+)
+
+// NetworkTrace is the result of checking a network on its nodes.
+type NetworkTrace struct {
+	// Location says where the network is at the site.
+	Location string
+	// Whole has the checks that are about no single node.
+	Whole   []NetworkCheck
+	Columns []NetworkColumn
+	Nodes   []NodeTrace
+}
+
+// NodeTrace has the checks of one node.
+type NodeTrace struct {
+	Name string
+	// Verdict is the worst one of the checks, or Skipped for a node that isn't meant to have the network.
+	Verdict Verdict
+	Checks  []NetworkCheck
+}
+
+// NetworkCheck is the result of one check. Its remedies never name the node, so that nodes with one fault form one group.
+type NetworkCheck struct {
+	Result
+	// Value is what a table shows, such as the bridge or the MTU.
+	Value string
+	// IsConsequence says that an earlier check of the node has found the same fault.
+	IsConsequence bool
+}
+
+// IsAboutSite reports whether the check depends on what Needs lists.
+func (c NetworkCheck) IsAboutSite() bool {
+	return c.Place == finding.PlaceServer || c.Place == finding.PlaceHop
+}
+
+// Topic names what was checked, for people. The check of the uplink's MTU also finds one that is missing or has no link.
+func (c NetworkCheck) Topic() string {
+	if c.Place == finding.PlaceUplink && c.Reason == podevent.SiteUnreachable {
+		return "uplink"
+	}
+	return c.Place
+}
+
+func (r Result) showing(value string) NetworkCheck { return NetworkCheck{Result: r, Value: value} }
+
+// NetworkColumn is a check that each node gets.
+type NetworkColumn struct {
+	Place, Heading string
+	run            func(networkNode) NetworkCheck
+}
+
+func (n *NetworkFacts) columns() []NetworkColumn {
+	mapping := NetworkColumn{finding.PlaceMapping, "BRIDGE", networkNode.checkMapping}
+	server := NetworkColumn{finding.PlaceServer, "DHCP SERVER", networkNode.checkServers}
+	uplink := NetworkColumn{finding.PlaceUplink, "UPLINK MTU", networkNode.checkUplink}
+	site := NetworkColumn{finding.PlaceUnicast, "UNICAST MTU", networkNode.checkSite}
+	ports := NetworkColumn{finding.PlacePortLimit, "PORTS", networkNode.checkPorts}
+	switch {
+	case n.isLayer2():
+		return []NetworkColumn{mapping, {finding.PlaceHop, "NEXT HOP", networkNode.checkNeighbor}, uplink, server, {finding.PlaceTunnel, "TUNNEL MTU", networkNode.checkTunnel}, ports}
+	case n.IPv6Only:
+		return []NetworkColumn{mapping, {finding.PlaceRouter, "IPV6 ROUTER", networkNode.checkNeighbor}, uplink, ports, site}
+	case n.StaticOnly:
+		return []NetworkColumn{mapping, {finding.PlaceGateway, "GATEWAY", networkNode.checkNeighbor}, uplink, ports, site}
+	}
+	return []NetworkColumn{mapping, server, uplink, ports, site}
+}
+
+// comparedNetwork holds a network, and what all nodes together have found. Silence on one node means little by itself.
+type comparedNetwork struct {
+	*NetworkFacts
+	nodesSummary
+	// whole stands in for a pod, so that the rules of "trace pod" apply.
+	whole *attachment
+	// reaching has, for each host that nodes have asked, the node on which it has answered the largest packets.
+	reaching map[netip.Addr]CheckedNode
+	// leaseNode is a node on which a workload has a lease on the network, or "".
+	leaseNode string
+	// silent counts the nodes that each of these hosts doesn't answer.
+	silent map[netip.Addr]int
+	// unleased is the sum of NodeNetwork.Unleased.
+	unleased int
+	// silentServer is a server that has not answered a pod to which it has given a lease, on a node that is not cut off.
+	silentServer netip.Addr
+	// movedFrom is that of any node.
+	movedFrom *uplink.Settings
+	// usual is the answer of the servers that most nodes have got an offer from.
+	usual []evidence.Server
+	// elsewhere has the servers that one node has found on other VLANs.
+	elsewhere map[int]evidence.Servers
+}
+
+// TraceNetwork draws the conclusions from the nodes' answers.
+func TraceNetwork(now time.Time, network *NetworkFacts, nodes []CheckedNode) NetworkTrace {
+	c := compareNodes(now, network, nodes)
+	t := NetworkTrace{Location: network.vlan(), Whole: c.checkWhole(nodes), Columns: network.columns()}
+	if network.isLayer2() {
+		t.Location = "layer2, with its uplink on " + t.Location
+	}
+	for _, node := range nodes {
+		t.Nodes = append(t.Nodes, c.on(node).trace())
+	}
+	slices.SortStableFunc(t.Nodes, func(a, b NodeTrace) int { return cmp.Compare(a.Name, b.Name) })
+	return t
+}
+
+// Findings returns the conclusion, in the order of SortFindings.
+func (t NetworkTrace) Findings() []finding.Finding {
+	checks := slices.Clone(t.Whole)
+	for _, node := range t.Nodes {
+		checks = append(checks, node.Checks...)
+	}
+	findings := []finding.Finding{}
+	for _, c := range checks {
+		if c.isFinding() && !c.IsConsequence {
+			findings = append(findings, c.Finding)
+		}
+	}
+	SortFindings(findings)
+	return findings
+}
+
+func compareNodes(now time.Time, network *NetworkFacts, nodes []CheckedNode) *comparedNetwork {
+	c := &comparedNetwork{NetworkFacts: network, whole: attachmentOf(now, network.Evidence), usual: usualServers(nodes), reaching: map[netip.Addr]CheckedNode{}}
+	c.silent = map[netip.Addr]int{}
+	c.whole.conf = network.Conf
+	for _, node := range nodes {
+		if node.Answer == nil || disturbs(node.Answer.Dependencies.Failing(), finding.PlaceGateway) {
+			continue
+		}
+		c.add(node.Answer, !c.lacksNodePort(node.Name))
+		if site := node.site(); site.Peer.Is4() && site.Passes > c.reaching[site.Peer].site().Passes {
+			c.reaching[site.Peer] = node
+		}
+		if node.site().Silent {
+			c.silent[node.site().Peer]++
+		}
+		c.unleased += node.found().Unleased
+		if node.found().HasLeases {
+			c.leaseNode = cmp.Or(c.leaseNode, node.Name)
+		}
+		if reply := node.Answer.LeaseHolder; reply != nil && node.site().Reason != podevent.SiteUnreachable {
+			c.silentServer = cmp.Or(c.silentServer, reply.SilentServer)
+		}
+		c.movedFrom = cmp.Or(c.movedFrom, node.Answer.MovedFrom)
+		if len(c.elsewhere) == 0 {
+			c.elsewhere = node.Answer.Elsewhere
+		}
+	}
+	return c
+}
+
+func (c *comparedNetwork) checkWhole(nodes []CheckedNode) []NetworkCheck {
+	a := c.whole
+	checks := []NetworkCheck{a.placed(finding.PlaceNetwork, lookAtNetwork(a).showing("")), a.placed(finding.PlaceController, c.checkController().showing(""))}
+	failed := a.controller().dependencies.Failing()
+	if c.Controller != nil && len(c.Controller.NADProblems) > 0 && disturbs(failed, finding.PlaceNetwork) {
+		checks[0].setUnknown("the controller can't judge it now")
+	}
+	if !c.isLayer2() || c.Rejected() || disturbs(failed, finding.PlaceGatewayNode) {
+		return checks
+	}
+	checks = append(checks, a.placed(finding.PlaceGatewayNode, checkGatewayNodes(c.Evidence).showing("")))
+	if !slices.ContainsFunc(nodes, func(node CheckedNode) bool { return !c.lacksNodePort(node.Name) }) {
+		r := unknown("not checked: a node can only ask the server once it has had a pod on the network").advise("start a pod on the network, and run this check again")
+		checks = append(checks, a.placed(finding.PlaceServer, r.showing("")))
+	}
+	return checks
+}
+
+func (c *comparedNetwork) checkController() Result {
+	daemon := c.whole.controller()
+	switch answer := c.Controller; {
+	case len(daemon.dependencies.Failing()) > 0:
+		return daemon.failure(daemon.dependencies.Failing())
+	case answer == nil && !c.Daemons.HasZones && !c.Daemons.MayControl(""):
+		return lookAtController(c.whole)
+	case answer == nil:
+		return unknown("it does not answer, so whether it accepts the network is not known: %v", c.ControllerError)
+	case answer.NorthboundError != "":
+		r := lookAtNorthbound(c.whole)
+		r.Observations[0].Text = finding.PlaceNorthbound + ": " + r.Observations[0].Text
+		return r
+	case answer.Busy:
+		return unknown("it is busy, so whether it accepts the network is not known")
+	}
+	return lookAtController(c.whole)
+}
+
+// placed completes the result of a check at a place. Without a pod, its subject is never a workload.
+func (a *attachment) placed(place string, c NetworkCheck) NetworkCheck {
+	c.Place = place
+	c.Result = a.complete(Results{c.Result})[0]
+	if c.hasFailed() && finding.RowOf(c.Reason).Has(finding.BlocksStarts) {
+		c.Impact = finding.Outage
+	}
+	switch {
+	case a.node == "":
+		c.Subject = a.subject(finding.Network)
+	case c.Subject.Kind != finding.Node:
+		c.Subject = a.subject(finding.Segment)
+	}
+	return c
+}
+
+// CompareVerdicts orders verdicts, the worst first.
+func CompareVerdicts(a, b Verdict) int {
+	worstFirst := []Verdict{Failed, Warning, Unknown, Pending, OK, Skipped}
+	return slices.Index(worstFirst, a) - slices.Index(worstFirst, b)
+}

@@ -1,0 +1,60 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package assess
+
+import (
+	"strings"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/tracerow"
+)
+
+func TestUndeclaredPortIsNamed(t *testing.T) {
+	e := healthy()
+	ingress := []string{"Ingress"}
+	e.Controller.Policies = []evidence.Policy{{Name: "default/web", Isolates: ingress, Allows: ingress}}
+	e.Controller.UndeclaredPorts = map[string][]string{"default/web": {"Ingress tcp/htpp"}}
+	if text := tracerow.Text(Diagnose(now, *e)); !strings.Contains(text, "tcp/htpp") || strings.Contains(text, "all in order") {
+		t.Errorf("want a warning about the port, got:\n%s", text)
+	}
+}
+
+func TestIncompleteQuarantineIsShown(t *testing.T) {
+	e := healthy()
+	ingress := []string{"Ingress"}
+	e.Controller.Policies = []evidence.Policy{
+		{Name: "default/web", Isolates: ingress, Allows: ingress},
+		{Name: "default/quarantine", Isolates: []string{"Egress", "Ingress"}},
+	}
+	const want = "by MultiNetworkPolicy default/quarantine; Ingress: what MultiNetworkPolicy default/web allows"
+	text := strings.Join(strings.Fields(tracerow.Text(Diagnose(now, *e))), " ")
+	if !strings.Contains(text, want) || strings.Contains(text, "FAILED") {
+		t.Errorf("want a warning with %q, got:\n%s", want, text)
+	}
+}
+
+func TestUndeclaredPortHidesNoClosedDirection(t *testing.T) {
+	e := healthy()
+	e.Controller.Policies = []evidence.Policy{{Name: "default/web", Isolates: []string{"Ingress", "Egress"}, Allows: []string{"Egress"}}}
+	e.Controller.UndeclaredPorts = map[string][]string{"default/web": {"Egress tcp/htpp"}}
+	if text := tracerow.Text(Diagnose(now, *e)); !strings.Contains(text, "tcp/htpp") || !strings.Contains(text, "Ingress: only DHCP") {
+		t.Errorf("want the port and the closed ingress, got:\n%s", text)
+	}
+}
+
+func TestUnreportedPolicyBlocksOnlyWithController(t *testing.T) {
+	for _, isReady := range []bool{true, false} {
+		s := Surroundings{
+			Daemons:            &Daemons{Controllers: map[string][]DaemonPod{"": {{IsReady: isReady}}}},
+			Policies:           []evidence.Policy{{Name: "a/p", Isolates: []string{"Ingress"}}},
+			UnreportedPolicies: []evidence.ObjectProblem{{Kind: "MultiNetworkPolicy", Namespace: "a", Name: "p", Reason: "InvalidPolicy"}},
+		}
+		if got := s.blockingPolicies(&corev1.Pod{}); (len(got) > 0) != isReady {
+			t.Errorf("the controller is ready: %v; got %+v", isReady, got)
+		}
+	}
+}

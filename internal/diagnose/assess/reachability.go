@@ -1,0 +1,145 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package assess
+
+import (
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plaintext"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/siterules"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+func failedBy(j siterules.Judgement) Result { return siteResult(Failed, j) }
+
+func siteResult(verdict Verdict, j siterules.Judgement) Result {
+	r := Result{Verdict: verdict, Finding: j.Explain(finding.Finding{Reason: j.Reason})}
+	if j.IsOwn {
+		r.Subject.Kind = finding.Workload
+	}
+	if j.IsAdvisory {
+		return r.withImpact(finding.Advice)
+	}
+	return r
+}
+
+// lookAtGateway checks that the attachment's traffic gets to the site.
+func lookAtGateway(a *attachment) Result {
+	j := a.measured()
+	switch {
+	case a.Node == nil:
+		return unknown(notAsked)
+	case a.guestIsElsewhere() && j.Reason != podevent.SiteUnreachable && j.Reason != podevent.HostSilent:
+		return skipped(guestElsewhere)
+	case a.hasLostIPv4():
+		return skipped("the node would ask from the IPv4 address, which OVN drops")
+	case a.Node.SiteUntested != "":
+		return a.unconfirmed("not checked: the node could not finish its test: %s", a.Node.SiteUntested)
+	case a.Node.Reachability == nil:
+		return a.gatewayOfOlderNode()
+	case j.Reason == podevent.SiteUnreachable, j.Reason == podevent.GatewaySilent && j.IsHarmful():
+		return failedBy(j)
+	case j.Reason == podevent.GatewaySilent, j.Reason == podevent.HostSilent:
+		return siteResult(Warning, j)
+	case !a.Node.Reachability.Peer.IsValid():
+		return a.withoutPeer(j)
+	case j.Reason == podevent.LargePacketsLost && a.Node.Reachability.Silent:
+		return a.unconfirmed("%s doesn't answer, which alone shows no outage", siterules.HostName(a.Node.Reachability.PeerRole, a.Node.Reachability.Peer))
+	case j.Verdict == sitereport.Unknown:
+		return a.unconfirmed("%s", j.Evidence)
+	}
+	return a.answeringHost()
+}
+
+// withoutPeer is the result for a subnet that has no gateway, or whose gateway is the workload itself.
+func (a *attachment) withoutPeer(j siterules.Judgement) Result {
+	switch {
+	case j.Reason == podevent.LargePacketsLost: // The evidence is about the MTU.
+		return a.unconfirmed("not checked: the node knows no gateway to ask")
+	case j.Verdict == sitereport.Reachable:
+		return ok("the node knows none to ask, but %s", j.Evidence)
+	}
+	return a.unconfirmed("%s", j.Evidence)
+}
+
+// unconfirmed is the result where nothing shows whether the site answers. It is no finding, since healthy sites have it too.
+func (a *attachment) unconfirmed(format string, args ...any) Result {
+	next := nameAHost
+	if a.Node.Reachability != nil && a.Node.Reachability.Silent {
+		next = nameAnotherHost
+	}
+	if a.Subject != nil {
+		next = "ping the workload from a host outside the cluster; to compare the nodes, name a host on the VLAN: kubectl ovn-dhcp trace network " +
+			plaintext.Argument(podnet.NADName(a.NADKey), "NAME") + " --gateway ADDRESS"
+	}
+	return unknown(format, args...).advise(next)
+}
+
+// answeringHost says who has answered whom.
+func (a *attachment) answeringHost() Result {
+	switch {
+	case a.Node.Reachability.IsGuestSilent && a.isRecorded(podevent.NICUnplugged):
+		return ok("the physical network answers the node, and the NIC has been unplugged from the guest")
+	case a.Node.Reachability.IsGuestSilent:
+		return unknown("the physical network answers the node, but the guest doesn't answer ARP for its address on this NIC").
+			advise("check that the guest is running, and that it still has the address")
+	case a.Node.Reachability.Silent:
+		return ok("none is in use, and %s", a.Node.Reachability.Evidence)
+	case a.Node.Reachability.PeerRole == siterules.RoleDHCPServer:
+		return ok("there is none, but %s answers", siterules.HostName(siterules.RoleDHCPServer, a.Node.Reachability.Peer))
+	case a.Node.Reachability.LosesPings && a.entry.DHCP.Server.IsValid() && a.surveyed() && len(a.Node.Servers.Servers) == 0:
+		return warning(podevent.HostSilent, "%s answers ARP but no ping, and no DHCP server answers either", a.Node.Reachability.Peer).
+			advise("look for a filter that drops IP at the node's switch port; if the gateway or a policy always drops ICMP, only the DHCP server is at fault")
+	case a.Node.Reachability.IsOwn && podnet.VMName(a.Subject) == "" && a.Node.Reachability.LosesPings:
+		return ok("answers the pod's address resolution, but not its pings, which a policy or firewall may drop")
+	case a.Node.Reachability.IsOwn && podnet.VMName(a.Subject) == "":
+		return ok("answers the pod")
+	case a.Node.Reachability.LosesPings:
+		return ok("answers the node's address resolution, but not its pings, which a policy or firewall may drop")
+	case a.Node.Reachability.IsOwn:
+		return ok("answers the node, which has asked from the guest's address")
+	}
+	return ok("answers the node")
+}
+
+// lookAtMTU checks that packets of full size pass.
+func lookAtMTU(a *attachment) Result {
+	j := a.measured()
+	switch {
+	case a.Node == nil:
+		return unknown(notAsked)
+	case a.Node.Bottleneck != nil:
+		return lookAtBottleneck(a)
+	case j.Reason == podevent.LargePacketsLost && j.Verdict == sitereport.Reachable:
+		return siteResult(Warning, j)
+	case j.Reason == podevent.LargePacketsLost:
+		return failedBy(j)
+	case j.Verdict != sitereport.Reachable: // the finding about the gateway says why
+		return skipped("not checked: no host has answered a probe")
+	case a.Node.Reachability.Passes == 0 && !a.Node.Reachability.Peer.IsValid(): // only a neighbor has answered
+		return skipped("not checked: the node knows no gateway to send a large probe to")
+	case a.Node.Reachability.Passes == 0:
+		return unknown("not checked: no host has answered a large probe")
+	case a.Node.Reachability.LosesPings:
+		return unknown("%s", j.Evidence)
+	}
+	return ok("%s", j.Evidence)
+}
+
+// otherHolder is the finding about hosts outside of OVN that may have the attachment's address.
+func (a *attachment) otherHolder() Result {
+	const remedy = "find that host by its MAC address; give it another address, or take this one out of the DHCP pool and "
+	switch {
+	case a.Node != nil && a.Node.OtherHolder != nil && a.hasEntry && a.Node.OtherHolder.MAC == a.entry.MAC.String():
+		return resultOf(a.problemFinding(siterules.DoubleProblem(a.Node.OtherHolder.MAC, a.address())))
+	case a.Node != nil && a.Node.OtherHolder != nil && a.Node.OtherHolder.MAC != "":
+		return failed(podevent.DuplicateAddress, "%s", siterules.ConflictProblem(a.Node.OtherHolder.MAC, a.address()).Message).advise(remedy + a.recreate())
+	case a.Controller == nil || a.Controller.Busy:
+		return unknown("not checked: no information from the controller")
+	case a.Node == nil || a.Node.OtherHolder == nil || a.Node.OtherHolder.Error != "" || a.measured().Reason == podevent.SiteUnreachable:
+		return ok("no other pod claims it; hosts outside of the cluster are not checked")
+	}
+	return ok("nobody else claims it: no other pod, and no host that answers an ARP probe")
+}

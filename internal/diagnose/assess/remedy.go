@@ -1,0 +1,73 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package assess
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plaintext"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plugintype"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/propose"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// cudnFields is the same for the fields of its spec, which is immutable.
+var cudnFields = map[string]string{
+	"vlanID":              "spec.network.localnet.vlan",
+	"mtu":                 "spec.network.localnet.mtu",
+	"physicalNetworkName": "spec.network.localnet.physicalNetworkName",
+}
+
+// changeNetwork returns the remedy for a wrong setting of the network. setting is a key of the NAD's
+// configuration, such as "vlanID" or "ipam.answer"; "" if it isn't known which.
+func (a *attachment) changeNetwork(setting string) string {
+	if a.NADOwner == "" {
+		return fmt.Sprintf("correct %s in NetworkAttachmentDefinition %s, and in any other that has the same network name", cmp.Or(setting, "spec.config"), podnet.NADName(a.NADKey))
+	}
+	owner := "ClusterUserDefinedNetwork " + a.NADOwner
+	const reverted = " (edits to its NetworkAttachmentDefinition are reverted)"
+	if setting == "type" {
+		return "set the controller's --plugin-type, which determines the type for " + owner + reverted
+	}
+	if key, ok := propose.CUDNAnnotations[setting]; ok {
+		return "correct annotation " + key + " of " + owner + reverted
+	}
+	if field, ok := cudnFields[setting]; ok {
+		return "delete " + owner + " and the pods that use it, then create it again with the correct " + field + ": its spec.network is immutable" + reverted
+	}
+	return "correct the ovn-dhcp-ipam/ annotations of " + owner + "; to change its immutable spec.network, delete it and the pods that use it, then create it again" + reverted
+}
+
+// mapBridge returns the remedy for a node without a bridge mapping.
+func (a *attachment) mapBridge(node, physicalNetwork string) string {
+	where := "node " + node
+	if a.Subject == nil { // "trace network" prints one remedy for all nodes with the fault.
+		where = "the node"
+	}
+	return fmt.Sprintf("on %s, map it to an existing bridge: ovs-vsctl set Open_vSwitch . external_ids:ovn-bridge-mappings=EXISTING,%s:BRIDGE (if NMState manages the mappings, add it there). If the name is wrong, %s",
+		where, plaintext.Argument(physicalNetwork, "PHYSICAL_NETWORK"), a.changeNetwork("physicalNetworkName"))
+}
+
+// recreate returns the remedy that has the container runtime attach the pod again. Restarting a container doesn't.
+func (a *attachment) recreate() string {
+	if podnet.VMName(a.Subject) != "" {
+		return "restart the virtual machine (virtctl restart), which gives it a new pod"
+	}
+	return "delete the pod and create it again"
+}
+
+// reachDaemon returns the remedy for a node daemon that doesn't answer. The path of its socket
+// follows from the plugin type, so a misspelt type looks like a stopped daemon.
+func (a *attachment) reachDaemon() string {
+	const running = `check that "ovn-dhcp-ipam node" is running there: see its log, and the nodeSelector and tolerations of its DaemonSet`
+	if a.Controller != nil && plugintype.Serves(a.Controller.PluginType, a.PluginType) {
+		return running
+	}
+	if nadconfig.StandardType(a.PluginType) {
+		return fmt.Sprintf("%s. If it is running, compare its --plugin-type with the network's type, %q, and change the NAD's type to the daemon's", running, a.PluginType)
+	}
+	return fmt.Sprintf("if %q is not the daemon's --plugin-type, %s. Otherwise, %s", a.PluginType, a.changeNetwork("type"), running)
+}

@@ -1,0 +1,227 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package assess
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/go-logr/logr"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/component-helpers/resource"
+	scheduling "k8s.io/component-helpers/scheduling/corev1"
+	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/noderesource"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/podend"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/trunk"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// AwaitsPlacement reports whether a pod is not scheduled yet, and requests a resource of ours.
+func AwaitsPlacement(pod *corev1.Pod) bool {
+	return pod.Spec.NodeName == "" && len(networkRequests(pod)) > 0
+}
+
+// CountRequests notes what another pod takes from the pending one.
+func CountRequests(p *evidence.Placement, other, pending *corev1.Pod) {
+	node := other.Spec.NodeName
+	if node == "" || podend.Completed(other) {
+		return
+	}
+	if podnet.SameVM(other, pending) && other.Status.Phase == corev1.PodRunning && isAwaitedTarget(pending) {
+		p.GuestNode = node
+	}
+	if p.Taken == nil {
+		p.Taken = map[string]map[corev1.ResourceName]int64{}
+	}
+	if p.Taken[node] == nil {
+		p.Taken[node] = map[corev1.ResourceName]int64{}
+	}
+	for name, n := range networkRequests(other) {
+		p.Taken[node][name] += n
+	}
+}
+
+// networkRequests returns what a pod needs of our resources. An extended resource always has a limit, which equals its request.
+func networkRequests(pod *corev1.Pod) map[corev1.ResourceName]int64 {
+	requests := map[corev1.ResourceName]int64{}
+	for name, quantity := range resource.PodLimits(pod, resource.PodResourcesOptions{}) {
+		if noderesource.IsOurs(name) && !quantity.IsZero() {
+			requests[name] = quantity.Value()
+		}
+	}
+	return requests
+}
+
+// exclusion says why a pod can't go to a node whatever its networks, or returns "". Affinities to pods are left to the scheduler.
+func exclusion(p *evidence.Placement, pod *corev1.Pod, node *corev1.Node) string {
+	cordon := corev1.Taint{Key: corev1.TaintNodeUnschedulable, Effect: corev1.TaintEffectNoSchedule}
+	isSelected, _ := nodeaffinity.GetRequiredNodeAffinity(pod).Match(node) // An invalid term selects no node.
+	switch {
+	case node.Name == p.GuestNode:
+		return "the VM is already running"
+	case node.Spec.Unschedulable && keepsAway(cordon, pod):
+		return "scheduling is disabled"
+	case !isSelected:
+		return "the labels don't match the pod's nodeSelector or node affinity"
+	}
+	for _, taint := range node.Spec.Taints {
+		if keepsAway(taint, pod) {
+			return "the pod doesn't tolerate the taint " + taint.Key
+		}
+	}
+	return ""
+}
+
+// IsReservedForControlPlane reports whether a node's taints keep ordinary workloads away because it runs the control plane.
+func IsReservedForControlPlane(taints []corev1.Taint) bool {
+	return slices.ContainsFunc(taints, func(taint corev1.Taint) bool {
+		isRole := taint.Key == "node-role.kubernetes.io/control-plane" || taint.Key == "node-role.kubernetes.io/master"
+		return isRole && taint.Effect != corev1.TaintEffectPreferNoSchedule
+	})
+}
+
+// keepsAway reports whether the scheduler never puts a pod on a node with this taint.
+func keepsAway(taint corev1.Taint, pod *corev1.Pod) bool {
+	const comparesNumbers = true // The API accepts such tolerations only if they are enabled.
+	return taint.Effect != corev1.TaintEffectPreferNoSchedule && !scheduling.TolerationsTolerateTaint(logr.Discard(), pod.Spec.Tolerations, &taint, comparesNumbers)
+}
+
+// shortage returns why a node can't give a pod one of its resources.
+func (a *attachment) shortage(requests map[corev1.ResourceName]int64, node *corev1.Node) (o obstacle, isShort bool) {
+	nadOf := map[corev1.ResourceName]string{a.NADResource: podnet.NADName(a.NADKey)}
+	for _, name := range slices.Sorted(maps.Keys(requests)) {
+		offer := noderesource.OfferOf(node, name)
+		if why := WhyNotOffered(offer); why != "" {
+			return ObstacleOf(name, nadOf[name], why), true
+		}
+		if offer.Quantity-a.Placement.Taken[node.Name][name] < requests[name] {
+			return obstacle{fmt.Sprintf("too little of %s is left for the pod, which requests %d", name, requests[name]), freePorts}, true
+		}
+	}
+	return obstacle{}, false
+}
+
+// lacksOnlyTest reports whether a node has all that a pod requests, apart from the resources that it is still testing.
+func lacksOnlyTest(p *evidence.Placement, requests map[corev1.ResourceName]int64, node *corev1.Node) bool {
+	for name, n := range requests {
+		offer := noderesource.OfferOf(node, name)
+		if WhyNotOffered(offer) != noderesource.Testing && offer.Quantity-p.Taken[node.Name][name] < n {
+			return false
+		}
+	}
+	return true
+}
+
+// placementFindings returns the finding of a trace about a pod that our resources keep from all nodes, or nothing.
+func (a *attachment) placementFindings(p *evidence.Placement) []finding.Finding {
+	a.Placement = p
+	r := a.unscheduled()
+	if r.Reason != podevent.NoNodeForNetwork {
+		return nil
+	}
+	return a.withCancelRemedy(a.complete(Results{r})).Findings()
+}
+
+// unscheduled explains a pod that has no node. It blames our resources only if they rule out all nodes that the pod could use.
+func (a *attachment) unscheduled() Result {
+	r := failed(podevent.PodNotRunning, "it is not scheduled to a node yet").advise("see what the scheduler is waiting for: kubectl describe pod")
+	p := a.Placement
+	if p == nil {
+		return r
+	}
+	requests := networkRequests(a.Subject)
+	if p.NodesError != nil {
+		return r.alsoSeen("it requests a network's resource, but the nodes' offers were not read: %v", p.NodesError)
+	}
+	var short, excluded Obstacles
+	var free []string
+	awaitsTest := false
+	for _, node := range p.Nodes {
+		if why := exclusion(p, a.Subject, node); why != "" {
+			excluded.Add(obstacle{text: why}, node.Name)
+		} else if o, isShort := a.shortage(requests, node); isShort {
+			short.Add(o, node.Name)
+			awaitsTest = awaitsTest || lacksOnlyTest(p, requests, node)
+		} else {
+			free = append(free, node.Name)
+		}
+	}
+	switch {
+	case len(free) > 0 && p.PodsError != nil:
+		r = r.alsoSeen("its networks are offered on %s, but other pods may have used them up, and were not read: %v", someNodes(free), p.PodsError)
+	case len(free) > 0:
+		r = r.alsoSeen("its networks have room on %s", someNodes(free))
+	case awaitsTest:
+		r = failed(podevent.PodStarting, "it is not scheduled yet, because a node is still testing its networks")
+	case len(short.order) > 0:
+		r = a.unschedulable(requests)
+	}
+	r.Finding = excluded.Explain(short.Explain(r.Finding))
+	return r
+}
+
+// unschedulable returns the beginning of the finding about a pod that our resources keep from all nodes.
+func (a *attachment) unschedulable(requests map[corev1.ResourceName]int64) Result {
+	r := failed(podevent.NoNodeForNetwork, "it can't be scheduled, because no node that it may use has its networks available")
+	if isAwaitedTarget(a.Subject) { // The guest runs on in its present pod.
+		r = r.withImpact(finding.AtRisk)
+	}
+	if wrong, isWrong := a.wrongResource(); isWrong {
+		return r.alsoSeen("%s", wrong.Message()).withRemedies(wrong.Remedies...)
+	}
+	if a.NADResource != "" && requests[a.NADResource] == 0 {
+		return r.alsoSeen("the pod doesn't request %s, which is the resource of this network", a.NADResource)
+	}
+	return r
+}
+
+func (a *attachment) wrongResource() (r Result, isWrong bool) {
+	nad := podnet.NADName(a.NADKey)
+	mistake := nadconfig.Read(nad, a.NADConfig, a.PluginType).ResourceMistake(a.NADResource)
+	if mistake == "" {
+		return Result{}, false
+	}
+	object := "NetworkAttachmentDefinition " + nad
+	if a.NADOwner != "" {
+		object = "ClusterUserDefinedNetwork " + a.NADOwner
+	}
+	r = warning(podevent.WrongResourceName, "%s: %s", object, mistake).advise("correct the annotation, and recreate the pods that are pending")
+	return r.withImpact(finding.AtRisk), true
+}
+
+// withSchedulingPlace adds a check after that of the network, if the network has opted in.
+func (a *attachment) withSchedulingPlace(all []place) []place {
+	if a.NADResource == "" {
+		return all
+	}
+	network := slices.IndexFunc(all, func(p place) bool { return p.name == finding.PlaceNetwork })
+	return slices.Insert(all, network+1, place{"scheduling", lookAtRequest})
+}
+
+// lookAtRequest finds a workload that the scheduler has placed without regard to its network. Nothing else would show that
+// before a node fails.
+func lookAtRequest(a *attachment) Result {
+	if wrong, isWrong := a.wrongResource(); isWrong {
+		return wrong
+	}
+	if networkRequests(a.Subject)[a.NADResource] > 0 {
+		return ok("the pod requests %s", a.NADResource)
+	}
+	remedy := "add it to the resources.limits of a container, or install the network resources injector for all pods"
+	switch {
+	case trunk.IsVLAN(a.Interface):
+		remedy = "add it to the VM's domain.resources.limits, since nothing requests it for the VLAN of a trunk"
+	case podnet.VMName(a.Subject) != "":
+		remedy = "unless the pod is older than the network's annotation, disable KubeVirt's feature gate ExternalNetResourceInjection, or install the network resources injector"
+	}
+	return warning(podevent.ResourceNotRequested, "the pod doesn't request %s, so the scheduler doesn't consider this network for it", a.NADResource).
+		advise(remedy + " (docs/guides/scheduling.md)")
+}

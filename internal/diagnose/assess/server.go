@@ -1,0 +1,183 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package assess
+
+import (
+	"cmp"
+	"net/netip"
+	"strings"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/trunk"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// lookAtServers looks at which DHCP servers answer on the network, no matter who asks.
+func lookAtServers(a *attachment) Result {
+	if a.isStatic() {
+		return ok("none is asked")
+	}
+	if a.isIPv6Only() {
+		return ok("the network has no IPv4, so no DHCPv4 server is asked")
+	}
+	if a.isStaticOnly() {
+		return ok("the network has none: ipam.ipv4 is static")
+	}
+	if a.isAdopted() {
+		return ok(adoptedNeedsNone)
+	}
+	for _, p := range a.record.NodeProblems {
+		if p.Reason == podevent.DHCPServersDiffer { // The node has heard more than one survey can show.
+			return resultOf(a.problemFinding(p))
+		}
+	}
+	return a.unlessGuestIsStatic(a.afterLoss(a.servers()))
+}
+
+// afterLoss adds to a failure at the DHCP server that the lease is lost, if it is.
+func (a *attachment) afterLoss(f Result) Result {
+	if f.Verdict == Failed && HasLostLease(a.entry) && !a.awaitsFirstLease() {
+		f.Observations[0].Text = "the lease is lost: " + f.Observations[0].Text
+	}
+	return f
+}
+
+// outcomeOfExpiry says what happens to the address if no server renews its lease.
+func (a *attachment) outcomeOfExpiry() string {
+	switch d := a.entry.DHCP; {
+	case d.Answer != nil:
+		return "the guest keeps its address while no server answers"
+	case d.Renewal.Identity != "":
+		return "a guest that uses its address keeps it while no server answers, but its own DHCP client may remove it when the lease ends"
+	}
+	return "the pod loses its address when its lease ends"
+}
+
+// siteAnswers reports whether the node has just had a reply from a host on the attachment's VLAN.
+func (a *attachment) siteAnswers() bool {
+	return a.measured().Verdict == sitereport.Reachable || a.measured().Reason == podevent.LargePacketsLost && !a.Node.Reachability.Silent
+}
+
+// macText names the attachment's MAC address, which a failed ADD has taken out of the annotation again.
+func (a *attachment) macText() string {
+	mac := a.entry.MAC.String()
+	if mac == "" && a.add != nil {
+		mac = a.add.MAC
+	}
+	return strings.TrimSpace("the pod's MAC address " + mac)
+}
+
+func (a *attachment) servers() Result {
+	switch {
+	case a.Node == nil:
+		return unknown(notAsked)
+	case a.conf == nil || a.Node.MappingError != "" || a.Node.VSwitchError != "":
+		return pending("the network can't be reached")
+	case a.Node.Servers.Error != "":
+		return unknown("can't look for DHCP servers: %s", a.Node.Servers.Error)
+	}
+	return a.judgeServersFor(a.dhcpClient())
+}
+
+// judgeServersFor applies the rule about DHCP servers to the survey of the attachment's node, and to those of other nodes.
+func (a *attachment) judgeServersFor(client dhcpClient) Result {
+	f := a.serverFacts()
+	f.client = client
+	other := a.WorkloadWithNeighbor()
+	f.neighbor = other.Neighbor
+	f.neighborIsBorrowed = true
+	for _, n := range a.Compared {
+		if n.Name != a.Node.Name {
+			f.others.add(n, true)
+			continue
+		}
+		f.siteAnswers = f.siteAnswers || n.HasNeighbor()
+		f.lacksNeighbor = n.LacksNeighbor()
+		f.cutOff = cmp.Or(f.cutOff, attachmentOf(a.now, evidence.Evidence{Node: n}).cutOff())
+	}
+	if f.others == (nodesSummary{}) && other.ReachesSite && other.Node != a.Node.Name { // The entry stands in for that node's answer.
+		f.others.connected = 1
+	}
+	return f.judge()
+}
+
+// serverFacts returns the facts that both traces have from one node and the controller.
+func (a *attachment) serverFacts() serverFacts {
+	n := a.Node
+	f := serverFacts{
+		conf: evidence.WiringOf(a.conf), network: a.Evidence, hasSurveyed: true, answers: n.Servers.Servers, elsewhere: n.Elsewhere,
+		holdersServer: n.HoldersServer(), siteAnswers: a.siteAnswers(), cutOff: a.cutOff(), movedFrom: n.MovedFrom,
+	}
+	if n.LeaseHolder != nil {
+		f.leaseNode = n.Name
+		f.ignoresHolder = a.hasAddress() && missesInform(a.conf, n.LeaseHolder.SilentServer)
+	}
+	f.isUnused = a.Controller != nil && a.Controller.SegmentUnused
+	for _, other := range a.OtherWorkloads() {
+		if other.HasGotLease {
+			f.leaseNode = cmp.Or(f.leaseNode, other.Node)
+		}
+		if other.ReachesSite {
+			f.workingNode = cmp.Or(f.workingNode, other.Node)
+		}
+	}
+	return f
+}
+
+// missesInform reports whether a server has ignored a DHCPINFORM that it should answer. That message lacks the options of
+// ipam.provide, by which a server may admit its clients.
+func missesInform(conf *podnet.NetConf, silentServer netip.Addr) bool {
+	return silentServer.IsValid() && len(conf.DHCP.Provide) == 0
+}
+
+// cutOff returns the finding about a node that doesn't reach the site, or nil. A workload that has lost its lease can't show that
+// any more, but its entry remembers it.
+func (a *attachment) cutOff() *Result {
+	if a.measured().Reason == podevent.SiteUnreachable {
+		return new(failedBy(a.measured()))
+	}
+	for _, p := range a.record.NodeProblems {
+		if p.Reason == podevent.SiteUnreachable && !a.hasRechecked(p.Reason) {
+			return new(resultOf(a.problemFinding(p)))
+		}
+	}
+	return nil
+}
+
+// dhcpClient describes the attachment as a client of the servers.
+func (a *attachment) dhcpClient() dhcpClient {
+	d := a.entry.DHCP
+	var exchange evidence.Exchange
+	if a.add != nil && a.add.DHCP != nil {
+		exchange = *a.add.DHCP
+	}
+	c := dhcpClient{
+		macText:         a.macText(),
+		isVM:            podnet.VMName(a.Subject) != "",
+		isStarting:      a.add != nil,
+		isOnTrunk:       trunk.IsVLAN(a.Interface),
+		isAnswered:      exchange.Refusals > 0 || exchange.Conflict != "" || exchange.Mismatch != "",
+		former:          cmp.Or(a.entry.Leased().Addr(), d.Renewal.Lapsed, d.Former, exchange.Former),
+		outcomeOfExpiry: a.outcomeOfExpiry(),
+	}
+	for _, p := range a.record.NodeProblems {
+		if p.DHCP.Address.Is4() {
+			c.former = cmp.Or(c.former, p.DHCP.Address)
+		}
+	}
+	c.wasServed = c.former.IsValid() || d.State == podnet.StateLost && !a.awaitsFirstLease()
+	c.isAskedFor = c.isStarting || !c.isVM || d.Answer != nil
+	isRetrying := a.add != nil && a.add.DHCP != nil && a.add.Ended.IsZero()
+	switch lease := lookAtLease(a); {
+	case a.hasAddress() && (lease.Reason != podevent.DHCPNoLease || !lease.hasFailed() || a.hasConfirmedAddress()):
+		c.need = needsRenewals
+		c.lacksRenewals = lease.Reason == podevent.DHCPRenewalUnanswered && lease.Impact == finding.AtRisk || lease.Reason == podevent.DHCPLeaseOverdue
+	case isRetrying || lease.hasFailed() && a.Node.RenewalError == "" && lease.Reason != podevent.PortSecurityDropped:
+		c.need = needsLease
+	}
+	return c
+}

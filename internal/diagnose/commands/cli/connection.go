@@ -1,0 +1,143 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+
+	"github.com/spf13/cobra"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/connrules"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/commands/conncheck"
+)
+
+// The exit statuses of "trace --to" for a connection that is not allowed. An error has the status 1, as in all commands.
+const (
+	exitDenied  exitStatus = 2
+	exitUnknown exitStatus = 3
+)
+
+// addConnectionFlag adds --to, with its part of the help.
+func (c *traceCommand) addConnectionFlag(cmd *cobra.Command, program string) {
+	cmd.Flags().StringVar(&c.to, "to", "", "Check whether policies allow a connection to `HOST[:PORT[/PROTOCOL]]`. HOST is pod/[NAMESPACE/]NAME, vm/[NAMESPACE/]NAME or an IP address. PROTOCOL is tcp (the default), udp or sctp. Without a port, trace checks whether a ping is allowed")
+	completeFlag(cmd, "to", c.source.completeDestination)
+	cmd.Long += `
+
+With --to, trace says whether MultiNetworkPolicies allow a connection, without sending a packet.
+With --to, the exit status is 0 if the connection is allowed, 2 if it is wholly or partly denied,
+3 if trace can't tell, and 1 after an error.`
+	cmd.Example += "\n\n" + examples(program, `
+# Check whether policies let one virtual machine connect to another
+$ trace vm/app --to vm/db:5432`)
+}
+
+func (c *traceCommand) runConnection(cmd *cobra.Command, args []string) error {
+	misplaced := []string{"packet", "ovn-pod", "watch"}
+	if i := slices.IndexFunc(misplaced, cmd.Flags().Changed); i >= 0 {
+		return fmt.Errorf("flags --to and --%s can't be used together", misplaced[i])
+	}
+	source, err := parseHost(args)
+	if err != nil {
+		return err
+	}
+	destination, err := parseDestination(c.to)
+	if err != nil {
+		return fmt.Errorf("flag --to: %q: %w", c.to, err)
+	}
+	paths, err := c.collectPaths(cmd.Context(), chosenDaemonNamespace(cmd), source, destination)
+	switch {
+	case cmd.Context().Err() != nil:
+		return errors.New("interrupted") // The context's own error would give the exit status of an allowed connection.
+	case errors.Is(err, conncheck.ErrNotOnNetwork):
+		return fmt.Errorf("flag --network: %q: %w", c.network, err)
+	case err != nil:
+		return err
+	}
+	return reportConnection(connrules.JudgeConnection(destination.service, paths), c.output)
+}
+
+func (c *traceCommand) collectPaths(ctx context.Context, daemonNamespace string, source hostArg, destination destinationArg) ([]connrules.PathFacts, error) {
+	from, api, err := c.open()
+	if err != nil {
+		return nil, err
+	}
+	if source.workload.kind == addressKind { // such as a MAC address
+		if source.workload, c.network, err = c.source.resolve(ctx, from, source.workload, c.network); err != nil {
+			return nil, err
+		}
+	}
+	if destination.workload.kind == addressKind {
+		if destination.workload, _, err = c.source.resolve(ctx, from, destination.workload, ""); err != nil {
+			return nil, fmt.Errorf("flag --to: %w", err)
+		}
+	}
+	progress := startProgress(os.Stderr)
+	defer progress.stop()
+	progress.set("reading pods and policies")
+
+	q := conncheck.Question{Service: destination.service, PluginType: c.daemons.pluginType, Labels: selectorLabels(ctx, api, daemonNamespace)}
+	if c.network != "" {
+		q.UsesNetwork = networkMatcher(ctx, from, c.network)
+	}
+	namespace := cmp.Or(c.source.namespace(api), "default")
+	if q.From, err = source.target(ctx, from, namespace); err != nil {
+		return nil, err
+	}
+	if q.To, err = destination.target(ctx, from, namespace); err != nil {
+		return nil, fmt.Errorf("flag --to: %w", err)
+	}
+	paths, err := conncheck.Collect(ctx, from, q)
+	if err != nil || api == nil {
+		return paths, err
+	}
+	reader := healthReader{api: api, namespace: daemonNamespace}
+	err = reader.refresh(ctx)
+	for i := range paths {
+		if reader.last != nil {
+			paths[i].Daemons = &reader.last.Daemons
+		}
+		paths[i].AreDaemonsUnread = err != nil && !reader.foundNone
+	}
+	return paths, nil
+}
+
+// target reads the pod of a workload. It is no error if the user may not do that.
+func (h hostArg) target(ctx context.Context, from cluster, namespace string) (conncheck.Target, error) {
+	t := conncheck.Target{Address: h.addr, Namespace: cmp.Or(h.workload.namespace, namespace)}
+	if h.addr.IsValid() {
+		return t, nil
+	}
+	pod, err := find(ctx, from, h.workload.kind, t.Namespace, h.workload.name)
+	if apierrors.IsForbidden(err) {
+		t.Unread = conncheck.ReadError("the pods of namespace "+t.Namespace, err)
+		return t, nil
+	}
+	t.Pod = pod
+	return t, err
+}
+
+// reportConnection prints a result, and returns its exit status.
+func reportConnection(result connrules.Connection, output outputFormat) error {
+	if !output.isDocument() {
+		fmt.Print(conncheck.Text(result, outputWidth()))
+	} else if err := output.print(result); err != nil {
+		return err
+	}
+	switch result.Verdict {
+	case connrules.AccessAllowed:
+		return nil
+	case connrules.AccessUnknown:
+		if output.isDocument() {
+			printWarnings(result.Doubts())
+		}
+		return exitUnknown
+	}
+	return exitDenied
+}

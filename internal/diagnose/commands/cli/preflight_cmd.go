@@ -1,0 +1,116 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/commands/preflight"
+)
+
+// preflightTimeout limits each request of preflight, unless --request-timeout is set.
+const preflightTimeout = 30 * time.Second
+
+// preflightCommand has the flags of preflight.
+type preflightCommand struct {
+	preflight.Options
+	source *sourceFlags
+	output string
+}
+
+func newPreflight(program string, source *sourceFlags) *cobra.Command {
+	c := &preflightCommand{source: source}
+	cmd := &cobra.Command{
+		Use:   "preflight",
+		Short: "Check a cluster and print the install command for it",
+		Long: `Check a cluster and print the install command for it. preflight only reads from the cluster.
+The exit status is 1 if preflight can't propose an install command for the cluster.`,
+		Example: examples(program, `
+# Print only the install command, for an image in your registry
+$ preflight --image registry.example.com/ovn-dhcp-ipam:v0.10.0-dev -o command`),
+		RunE: func(cmd *cobra.Command, args []string) error { return c.run(cmd.Context(), args) },
+	}
+	flags := cmd.Flags()
+	flags.StringVarP(&c.Namespace, "namespace", "n", defaultNamespace, "The `namespace` to install into")
+	flags.StringVar(&c.Image, "image", "", "The `image` that you pushed with \"make push\", including its tag")
+	flags.StringVar(&c.PullSecret, "pull-secret", "", "The `name` of the Secret that nodes use to pull the image")
+	flags.StringVar(&c.NB, "nb", os.Getenv("OVN_NB_DB"), "The `endpoints` of a central northbound database; $OVN_NB_DB sets the default")
+	flags.StringVar(&c.SB, "sb", os.Getenv("OVN_SB_DB"), "The `endpoints` of a central southbound database; $OVN_SB_DB sets the default")
+	flags.StringVarP(&c.output, "output", "o", "", "Output `format`: json, or command to print only the install command (default: text)")
+	completeFlag(cmd, "output", oneOf("command", "json"))
+	completeFlag(cmd, "namespace", source.completeNamespaces)
+	return cmd
+}
+
+func (c *preflightCommand) run(ctx context.Context, args []string) error {
+	if len(args) > 0 {
+		return fmt.Errorf("unexpected argument %q", args[0])
+	}
+	if c.output != "" && c.output != "json" && c.output != "command" {
+		return fmt.Errorf("flag -o: %q is not json or command", c.output)
+	}
+	if name := c.source.overrides.Context.Cluster; name != "" {
+		return fmt.Errorf("flag --cluster: %q: Helm has no such flag and could install into another cluster; use --context", name)
+	}
+	if err := checkPreflightOptions(c.Options); err != nil {
+		return err
+	}
+	user, err := c.source.user()
+	if err != nil {
+		return err
+	}
+	config := user.RESTConfig()
+	if !c.source.kubernetes.Changed(clientcmd.FlagTimeout) {
+		config.Timeout = preflightTimeout
+	}
+	cluster, err := preflight.Read(ctx, config, c.Options)
+	if err != nil {
+		return err
+	}
+	c.Kubeconfig = c.source.kubeconfig
+	c.Context = c.source.overrides.CurrentContext
+	translated, omitted := helmFlags(c.source.overridden())
+	c.HelmFlags = translated
+	report := preflight.Analyze(cluster, c.Options)
+	for _, name := range omitted {
+		report.ToDo = append(report.ToDo, "The install command doesn't include --"+name+". Configure that setting in the kubeconfig that Helm uses.")
+	}
+	return printPreflight(report, c.output)
+}
+
+// helmNames has Helm's names of kubectl's flags. --token is left out so that it is never printed.
+var helmNames = map[string]string{
+	clientcmd.FlagAPIServer:        "kube-apiserver",
+	clientcmd.FlagImpersonate:      "kube-as-user",
+	clientcmd.FlagImpersonateGroup: "kube-as-group",
+	clientcmd.FlagCAFile:           "kube-ca-file",
+	clientcmd.FlagInsecure:         "kube-insecure-skip-tls-verify",
+	clientcmd.FlagTLSServerName:    "kube-tls-server-name",
+}
+
+// helmFlags translates kubectl's flags to Helm's, and returns the names of those that it can't translate.
+func helmFlags(flags []*pflag.Flag) (translated, omitted []string) {
+	for _, f := range flags {
+		name, ok := helmNames[f.Name]
+		if !ok {
+			omitted = append(omitted, f.Name)
+			continue
+		}
+		values := []string{f.Value.String()}
+		if repeated, ok := f.Value.(pflag.SliceValue); ok {
+			values = repeated.GetSlice()
+		}
+		for _, value := range values {
+			translated = append(translated, "--"+name+"="+value)
+		}
+	}
+	return translated, omitted
+}

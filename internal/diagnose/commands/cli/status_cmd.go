@@ -1,0 +1,153 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/commands/lookup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/status"
+)
+
+// statusCommand has the flags of status.
+type statusCommand struct {
+	statusOptions
+	source           *sourceFlags
+	allNamespaces    bool
+	selector, output string
+}
+
+func newStatus(program string, source *sourceFlags) *cobra.Command {
+	c := &statusCommand{source: source}
+	cmd := &cobra.Command{
+		Use:   "status [pod/NAME | vm/NAME | IP | MAC]",
+		Short: "List pods with their addresses, leases and problems",
+		Long: `List the pods on DHCP networks, with their addresses, leases and problems.
+Given an IP or MAC address, status finds the pods that use it, by default in all namespaces.
+To find the cause of a pod's problem, use the trace command.`,
+		Example: examples(program, `
+# List the pods of all namespaces that have a problem
+$ status -A --problems
+
+# Find the workload that has a MAC address
+$ status 0a58.c000.0239`),
+		ValidArgsFunction: source.completeResource,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			c.daemonNamespace = chosenDaemonNamespace(cmd)
+			return c.run(cmd.Context(), args)
+		},
+	}
+	source.addObjects(cmd)
+	flags := cmd.Flags()
+	flags.BoolVarP(&c.allNamespaces, "all-namespaces", "A", false, "List the pods of all namespaces")
+	flags.StringVarP(&c.selector, "selector", "l", "", "List only pods that match this label `selector`")
+	flags.StringVar(&c.node, "node", "", "List only pods on this `node`")
+	flags.StringVar(&c.network, "network", "", "List only interfaces on the NetworkAttachmentDefinition `[NAMESPACE/]NAME`")
+	flags.BoolVar(&c.troubled, "problems", false, "List only interfaces that don't work or are at risk")
+	flags.BoolVarP(&c.watch, "watch", "w", false, "After listing, watch for changes; -o json then prints one interface per line")
+	flags.StringVarP(&c.output, "output", "o", "", "Output `format`: json, yaml or wide")
+	source.addDaemonNamespace(cmd, "the daemons' pods")
+	completeFlag(cmd, "output", oneOf("json", "wide", "yaml"))
+	completeFlag(cmd, "node", source.completeNodes)
+	return cmd
+}
+
+func (c *statusCommand) run(ctx context.Context, args []string) error {
+	only, err := c.resource(args)
+	if err != nil {
+		return err
+	}
+	selector, err := labels.Parse(c.selector)
+	if err != nil {
+		return fmt.Errorf("flag --selector: %q: %w", c.selector, err)
+	}
+	printer, err := status.NewPrinter(os.Stdout, c.output, c.watch, time.Now)
+	if err != nil {
+		return fmt.Errorf("flag -o: %w", err)
+	}
+	from, api, err := c.source.open()
+	if err != nil {
+		return err
+	}
+	if !c.allNamespaces {
+		c.namespace = c.source.namespace(api)
+	}
+	if only.name != "" {
+		only = c.source.locate(ctx, from, only)
+		err := c.narrowTo(ctx, from, only)
+		if c.watch && errors.Is(err, errNoLivePod) {
+			printLine(os.Stderr, "%v; still watching", err)
+		} else if err != nil {
+			return err
+		}
+	}
+	if api != nil {
+		api.PodSelector = selector.String()
+	}
+	c.selects = func(pod *corev1.Pod) bool {
+		if only.name != "" && only.kind != addressKind {
+			return resourceName(only.kind, pod) == only.name
+		}
+		return selector.Matches(labels.Set(pod.Labels))
+	}
+	return listAttachments(ctx, from, c.statusOptions, gapWarner{printer, c.output == string(formatJSON) || c.output == string(formatYAML)})
+}
+
+// gapWarner names what could not be read on the standard error, where no pipe hides it. A document lists that too.
+type gapWarner struct {
+	status.Printer
+	isDocument bool
+}
+
+func (w gapWarner) End(unread []string) error {
+	var listed []string
+	if w.isDocument {
+		listed = unread
+	}
+	err := w.Printer.End(listed)
+	for _, what := range unread {
+		printLine(os.Stderr, "not read: %s", what)
+	}
+	return err
+}
+
+// narrowTo limits the list to where a workload or an address is, and returns an error if there is none.
+func (c *statusCommand) narrowTo(ctx context.Context, from cluster, only resourceArg) error {
+	if only.kind != addressKind {
+		c.namespace = only.namespace
+		_, err := find(ctx, from, only.kind, only.namespace, only.name)
+		return err
+	}
+	address, err := lookup.ParseAddress(only.name)
+	if err != nil {
+		return err
+	}
+	search := addressSearch{from: from, address: address, network: c.network, daemonNamespace: c.daemonNamespace}
+	if !c.allNamespaces {
+		search.namespace = only.namespace
+	}
+	c.holders, err = search.explain(ctx)
+	c.address = &address
+	c.namespace = search.namespace
+	return err
+}
+
+// resource returns the pod, virtual machine or address that the arguments name, if any.
+func (c *statusCommand) resource(args []string) (resourceArg, error) {
+	if len(args) == 0 {
+		return resourceArg{}, nil
+	}
+	if c.allNamespaces && !looksLikeAddress(args[0]) || c.selector != "" {
+		return resourceArg{}, fmt.Errorf("unexpected argument %q: you can't combine a name with --all-namespaces or --selector", args[0])
+	}
+	return parseResourceOrAddress(args)
+}

@@ -1,0 +1,136 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package healthview
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/healthrules"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// fault is what the findings of a group have in common besides their network.
+type fault struct {
+	kind           finding.Kind
+	impact         finding.Impact
+	reason, causes string
+}
+
+func faultOf(f finding.Finding) fault {
+	if f.Reason == podevent.FailedCreatePodSandBox || f.Reason == podevent.NotAttached {
+		return fault{f.Subject.Kind, f.Impact, f.Reason, wordingOf(f.Message())}
+	}
+	causes := []string{f.Dependency}
+	for _, c := range f.Causes {
+		causes = append(causes, c.Name)
+	}
+	slices.Sort(causes)
+	return fault{f.Subject.Kind, f.Impact, f.Reason, strings.Join(causes, ",")}
+}
+
+// wordingOf returns the words of an error that has no reason of its own, without names and numbers. The result only chooses
+// which errors one example can stand for.
+func wordingOf(message string) string {
+	words := slices.DeleteFunc(strings.Fields(message), func(word string) bool { return strings.ContainsAny(word, `0123456789/"`) })
+	return strings.Join(words, " ")
+}
+
+// group has the findings of one fault on one network.
+type group struct {
+	fault
+	// network is nil for findings that belong to none, such as those of a node.
+	network  *healthrules.NetworkHealth
+	findings []finding.Finding
+	// repeats counts the earlier groups with the same fault.
+	repeats int
+	// turn counts the earlier groups that, like this one, are only about the workloads of one namespace.
+	turn int
+}
+
+// groupFindings returns the groups, failed dependencies first, and then outages. Within an impact, every fault comes once before any
+// comes again, so that one on many networks hides no other.
+func groupFindings(h healthrules.Health) (groups []group) {
+	networks := map[string]*healthrules.NetworkHealth{} // by NAD
+	for i, n := range h.Networks {
+		for _, nad := range n.NADs {
+			networks[nad] = &h.Networks[i]
+		}
+	}
+	counts := map[fault]int{}
+	for _, f := range h.Findings {
+		own := faultOf(f)
+		network := networks[podnet.NADName(f.Subject.Network)]
+		i := slices.IndexFunc(groups, func(g group) bool { return g.network == network && g.fault == own })
+		if i < 0 {
+			i = len(groups)
+			groups = append(groups, group{fault: own, network: network, repeats: counts[own]})
+			counts[own]++
+		}
+		groups[i].findings = append(groups[i].findings, f)
+	}
+	slices.SortStableFunc(groups, func(a, b group) int { return cmp.Or(a.rank()-b.rank(), a.repeats-b.repeats) })
+	return takeTurns(groups)
+}
+
+// takeTurns keeps one namespace from filling the screen, since its users can write Events with any reason.
+func takeTurns(groups []group) []group {
+	turns := map[string]int{}
+	for i, g := range groups {
+		namespace := g.findings[0].Subject.Namespace
+		isOfOthers := func(f finding.Finding) bool { return f.Subject.Namespace != namespace }
+		if g.kind == finding.Workload && !slices.ContainsFunc(g.findings, isOfOthers) {
+			groups[i].turn = turns[namespace]
+			turns[namespace]++
+		}
+	}
+	const share = shownGroups - 1
+	slices.SortStableFunc(groups, func(a, b group) int {
+		return cmp.Or(a.turn/share-b.turn/share, a.rank()-b.rank(), max(a.turn, a.repeats)-max(b.turn, b.repeats))
+	})
+	return groups
+}
+
+func (g group) rank() int {
+	switch {
+	case g.findings[0].Dependency != "":
+		return 0
+	case g.impact == finding.Outage:
+		return 1
+	}
+	return 2
+}
+
+func (g group) heading() string {
+	subjects := sets.New[string]()
+	for _, f := range g.findings {
+		subjects.Insert(f.Subject.String())
+	}
+	first := g.findings[0].Subject
+	whom := first.String()
+	if len(subjects) > 1 {
+		whom = fmt.Sprintf("%d cases, such as %s", len(subjects), whom)
+	}
+	heading := fmt.Sprintf("%s: %s (%s)", g.impact.Heading(), g.reason, whom)
+	if g.network == nil || first.Kind == finding.Network || first.Kind == finding.Segment {
+		return heading
+	}
+	return heading + " on network " + g.network.Name
+}
+
+// reasonsOf returns the distinct reasons of some groups.
+func reasonsOf(groups []group) (reasons []string) {
+	for _, g := range groups {
+		if !slices.Contains(reasons, g.reason) {
+			reasons = append(reasons, g.reason)
+		}
+	}
+	return reasons
+}

@@ -1,0 +1,218 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Package healthview prints the result of "health" on one screen.
+package healthview
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plaintext"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/healthrules"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// healthLines is the most lines that health prints, unless the causes and one network need more. On a terminal of 24,
+// that leaves room for its error and the prompt.
+const healthLines = 22
+
+// Screen is the text of health.
+type Screen struct {
+	healthrules.Health
+	// Version is that of the command.
+	Version string
+	Now     time.Time
+	Width   int
+	// Full lifts the limits on the number and the length of lines.
+	Full bool
+}
+
+// Text returns the findings, the summary and the table of networks.
+func (s Screen) Text() string {
+	head := append(s.summary(), s.resources()...)
+	unread := s.listed("not read", s.Unread)
+	for i, line := range unread {
+		unread[i] = s.fit(line, s.Width) // An error has its cause at the end.
+	}
+	lists := slices.Concat(s.listed("pending", s.Pending), unread, s.unmeasured(), s.dependencies())
+	const frame = 4 // These are two empty lines, the table's header, and the line with further reasons.
+	problems := s.cutEnds(s.problems(healthLines - frame - len(head) - len(s.Networks) - len(lists)))
+	if len(problems) > 0 {
+		head = slices.Concat(problems, []string{""}, head)
+	}
+	head = append(head, s.cutEnds(lists)...)
+	var b strings.Builder
+	if s.Full && len(s.Findings) > 0 {
+		b.WriteString(strings.TrimPrefix(finding.Text(s.Findings, s.Now, s.Width), "\n") + "\n")
+	}
+	for _, line := range append(head, s.networks(healthLines-len(head))...) {
+		b.WriteString(s.fit(line, s.Width) + "\n")
+	}
+	return b.String()
+}
+
+// fit makes a text printable, and no longer than width.
+func (s Screen) fit(text string, width int) string {
+	text = plaintext.Line(text)
+	if s.Full || len([]rune(text)) <= width {
+		return text
+	}
+	return plaintext.Shorten(text, width)
+}
+
+// cutEnds makes lines printable, and cuts off what exceeds the width. That keeps columns, and leaves no hole in a message.
+func (s Screen) cutEnds(lines []string) (cut []string) {
+	for _, line := range lines {
+		if !s.Full {
+			line = plaintext.CutEnd(line, s.Width)
+		}
+		cut = append(cut, plaintext.Line(line))
+	}
+	return cut
+}
+
+func (s Screen) summary() []string {
+	var daemons, versions, objects []string
+	pods := map[string]int{} // by version
+	for _, d := range s.Daemons {
+		daemons = append(daemons, fmt.Sprintf("%s %d/%d", strings.TrimPrefix(d.Name, "ovn-dhcp-ipam-"), d.Ready, d.Desired))
+		for version, n := range d.Versions {
+			pods[version] += n
+		}
+	}
+	for _, version := range slices.Sorted(maps.Keys(pods)) {
+		versions = append(versions, fmt.Sprintf("%s (%s)", version, plaintext.Count(pods[version], "pod")))
+	}
+	for _, kind := range []struct{ name, label string }{{"NetworkAttachmentDefinition", "NADs"}, {"MultiNetworkPolicy", "policies"}, {"NetworkQoS", "QoS"}, {"NetworkGrant", "grants"}} {
+		if n := s.Objects[kind.name]; n.Total > 0 {
+			objects = append(objects, kind.label+" "+totalWith(n.Total, slices.Concat(ifAny(n.Broken, "broken"), ifAny(n.Unconfirmed, "unconfirmed"))))
+		}
+	}
+	none := "none"
+	noObjects := "no policies or grants"
+	if len(s.Unread) > 0 {
+		none = "none seen"
+		noObjects += " seen"
+	}
+	workloads := none
+	if s.Workloads.Total > 0 {
+		workloads = totalWith(s.Workloads.Total, workloadTroubles(s.Workloads))
+	}
+	return []string{
+		"State:      " + string(s.State),
+		"Daemons:    " + cmp.Or(strings.Join(daemons, ", "), none),
+		"Versions:   " + strings.Join(append(versions, s.Version+" (this command)"), ", "),
+		"Workloads:  " + workloads,
+		"Objects:    " + cmp.Or(strings.Join(objects, ", "), noObjects),
+	}
+}
+
+// unmeasured returns the lines that keep "healthy" from claiming more than was observed.
+func (s Screen) unmeasured() (lines []string) {
+	if s.Workloads.Unmeasured > 0 {
+		lines = append(lines, "connectivity is unknown for "+plaintext.Count(s.Workloads.Unmeasured, "workload")+"; see REACHABILITY in status -o wide")
+	}
+	hasLeases := slices.ContainsFunc(s.Networks, func(n healthrules.NetworkHealth) bool { return len(n.Servers) > 0 })
+	if hasLeases && s.State == healthrules.Healthy {
+		lines = append(lines, "health sends no request to the DHCP servers; to test them, run trace network")
+	}
+	return lines
+}
+
+// dependencies returns, with --full, a line for each daemon that was asked.
+func (s Screen) dependencies() (lines []string) {
+	if !s.Full {
+		return nil
+	}
+	for _, pod := range slices.Sorted(maps.Keys(s.Dependencies)) {
+		lines = append(lines, "dependencies of "+pod+": "+strings.Join(assess.DescribeDependencies(s.Dependencies[pod]), ", "))
+	}
+	return lines
+}
+
+// ifAny returns a text such as "2 broken", or nothing for 0.
+func ifAny(n int, what string) []string {
+	if n == 0 {
+		return nil
+	}
+	return []string{fmt.Sprint(n, " ", what)}
+}
+
+func totalWith(total int, parts []string) string {
+	if len(parts) == 0 {
+		return strconv.Itoa(total)
+	}
+	return fmt.Sprintf("%d (%s)", total, strings.Join(parts, ", "))
+}
+
+func workloadTroubles(n healthrules.WorkloadCounts) []string {
+	return slices.Concat(ifAny(n.Outage, "in outage"), ifAny(n.AtRisk, "at risk"), ifAny(n.Starting, "starting"))
+}
+
+// networks returns an empty line and the table in so many lines, but always with the worst network.
+func (s Screen) networks(room int) []string {
+	if len(s.Networks) == 0 {
+		return nil
+	}
+	shown := s.Networks
+	if rows := max(2, room-2); !s.Full && len(shown) > rows {
+		shown = shown[:rows-1]
+	}
+	var b strings.Builder
+	table := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
+	fmt.Fprint(table, "\nNETWORK\tSEGMENT\tNODES\tWORKLOADS\tLEASES FROM\tPROBLEMS")
+	for _, n := range shown {
+		fmt.Fprint(table, "\n", strings.Join(s.networkRow(n), "\t"))
+	}
+	_ = table.Flush() // A strings.Builder doesn't fail.
+	lines := s.cutEnds(strings.Split(b.String(), "\n"))
+	rest := s.Networks[len(shown):]
+	if len(rest) == 0 {
+		return lines
+	}
+	faulty := len(rest) - len(slices.DeleteFunc(slices.Clone(rest), healthrules.NetworkHealth.HasFault))
+	return append(lines, fmt.Sprintf("and %d more networks, %d with problems; --full lists all", len(rest), faulty))
+}
+
+func (s Screen) networkRow(n healthrules.NetworkHealth) []string {
+	segment := n.PhysicalNetwork
+	if n.VLAN != 0 {
+		segment += fmt.Sprint("/", n.VLAN)
+	}
+	if n.Topology == podnet.TopologyLayer2 {
+		segment = n.Topology
+	}
+	servers := strings.Join(n.Servers, ",")
+	if !s.Full && len(servers) > s.Width/4 {
+		servers = fmt.Sprintf("%s +%d", n.Servers[0], len(n.Servers)-1)
+	}
+	problems := strings.Join(append(workloadTroubles(n.Workloads), n.Problems...), ", ")
+	if problems == "" && len(s.Unread) > 0 {
+		problems = "unknown"
+	}
+	row := []string{s.fit(n.Name, s.Width/4), s.fit(segment, s.Width/5), strconv.Itoa(n.Nodes), strconv.Itoa(n.Workloads.Total), servers, problems}
+	for i, cell := range row {
+		row[i] = cmp.Or(plaintext.Line(cell), "-")
+	}
+	return row
+}
+
+// listed returns one line with the first of some items, or with --full a line for each.
+func (s Screen) listed(label string, items []string) (lines []string) {
+	if len(items) > 1 && !s.Full {
+		return []string{fmt.Sprintf("%s (%d in all, see --full): %s", label, len(items), items[0])}
+	}
+	for _, item := range items {
+		lines = append(lines, label+": "+item)
+	}
+	return lines
+}

@@ -1,0 +1,120 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package netcheck
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plaintext"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+)
+
+const (
+	// maxValue is the most bytes of a value in the table.
+	maxValue = 64
+	// maxNamed is how many nodes a problem names. The table has all of them.
+	maxNamed = 5
+)
+
+// Text returns the report for a terminal: each finding once, a row for each node, and which checks have not passed. With onlyProblems, the
+// table leaves out the nodes that have passed or were skipped.
+func (r Report) Text(onlyProblems bool, width int) string {
+	var notes, findings, verdicts string
+	for _, p := range r.problems() {
+		isFinding := p.Verdict == assess.Failed || p.Verdict == assess.Warning
+		if isFinding {
+			findings += finding.Text([]finding.Finding{p.finding()}, r.time, width)
+		} else {
+			notes += p.note(width)
+		}
+		if isFinding || len(p.nodes) == 0 { // The summary counts only what is unknown about nodes.
+			verdicts += plaintext.Wrap("", p.heading(), width)
+		}
+	}
+	header := line("network %s (%s)", r.Network, r.Source) + line("%s, MTU %d", r.checked.Location, r.MTU)
+	parts := []string{header, strings.TrimPrefix(findings, "\n"), r.table(onlyProblems), notes, r.needs(width), verdicts + r.summary()}
+	return strings.Join(slices.DeleteFunc(parts, func(part string) bool { return part == "" }), "\n")
+}
+
+func (r Report) needs(width int) string {
+	if len(r.Needs) == 0 || !slices.ContainsFunc(r.problems(), (*problem).IsAboutSite) {
+		return ""
+	}
+	text := "the physical network must provide\n"
+	for _, need := range r.Needs {
+		text += plaintext.Wrap("  * ", need, width)
+	}
+	return text
+}
+
+func (r Report) table(onlyProblems bool) string {
+	rows := slices.DeleteFunc(slices.Clone(r.Nodes), func(n NodeReport) bool {
+		return onlyProblems && (n.Verdict == assess.OK || n.Verdict == assess.Skipped)
+	})
+	if len(rows) == 0 {
+		return ""
+	}
+	var text strings.Builder
+	w := tabwriter.NewWriter(&text, 0, 0, 3, ' ', 0)
+	cells := []string{"NODE", "RESULT"}
+	for _, c := range r.checked.Columns {
+		cells = append(cells, c.Heading)
+	}
+	fmt.Fprintln(w, strings.Join(cells, "\t"))
+	for _, row := range rows {
+		cells = []string{plaintext.Line(row.Node), mark(row.Verdict)}
+		for _, c := range r.checked.Columns {
+			cells = append(cells, row.cell(c.Place))
+		}
+		fmt.Fprintln(w, strings.Join(cells, "\t"))
+	}
+	_ = w.Flush() // a strings.Builder doesn't fail
+	return text.String()
+}
+
+// cell returns a node's value at a place, with a mark if it is the reason for a problem.
+func (n NodeReport) cell(place string) string {
+	i := slices.IndexFunc(n.Findings, func(f Finding) bool { return f.Place == place })
+	if i < 0 {
+		return "-"
+	}
+	value := plaintext.Shorten(plaintext.Escape(n.Findings[i].Value), maxValue)
+	switch n.Findings[i].Verdict {
+	case assess.Failed, assess.Warning:
+		return cmp.Or(value, "error") + " (!)"
+	case assess.Unknown:
+		return cmp.Or(value, "?")
+	}
+	return cmp.Or(value, "-")
+}
+
+func (r Report) summary() string {
+	counts := r.counts()
+	var parts []string
+	for _, verdict := range []assess.Verdict{assess.OK, assess.Warning, assess.Unknown, assess.Failed, assess.Skipped} {
+		if counts[verdict] > 0 {
+			parts = append(parts, fmt.Sprintf("%d %s", counts[verdict], verdict))
+		}
+	}
+	if len(parts) == 0 {
+		return ""
+	}
+	return line("%s: %s", plaintext.Count(len(r.Nodes), "node"), strings.Join(parts, ", "))
+}
+
+func mark(verdict assess.Verdict) string {
+	if verdict == assess.Failed {
+		return "FAILED"
+	}
+	return string(verdict)
+}
+
+func line(format string, args ...any) string {
+	return plaintext.Line(fmt.Sprintf(format, args...)) + "\n"
+}

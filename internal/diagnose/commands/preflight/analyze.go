@@ -1,0 +1,292 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package preflight
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/resource"
+	"k8s.io/apimachinery/pkg/util/version"
+	"k8s.io/utils/ptr"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plaintext"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
+)
+
+// What the chart has if no value says otherwise.
+const (
+	defaultCNIBinDir  = "/opt/cni/bin"
+	defaultKubeletDir = "/var/lib/kubelet"
+	defaultRunDir     = "/var/run/openvswitch"
+	nodeDaemonSet     = "ovn-dhcp-ipam-node"
+)
+
+// Options are what the user says, since the cluster can't.
+type Options struct {
+	Namespace string
+	// Image is a name with a tag. It may be empty, like the fields below.
+	Image      string
+	PullSecret string
+	// NB and SB are the endpoints of central databases.
+	NB, SB string
+	// Kubeconfig and Context have chosen the cluster, so the command needs them too.
+	Kubeconfig, Context string
+	// HelmFlags has further flags that Helm needs to reach the cluster, as --NAME=VALUE.
+	HelmFlags []string
+}
+
+// analysis collects the findings, and the command that follows from them.
+type analysis struct {
+	Report
+	cluster Cluster
+	options Options
+	helm    helmCommand
+}
+
+// Analyze says what a cluster has, and how to install on it.
+func Analyze(c Cluster, o Options) Report {
+	a := &analysis{cluster: c, options: o, helm: helmCommand{options: o}}
+	if c.DaemonSetsErr != nil {
+		a.unknown("DaemonSets", "%v", c.DaemonSetsErr)
+	}
+	supported := a.kubernetes()
+	a.ovnKubernetes()
+	a.helm.set("form", string(a.Form))
+	if !a.kubeOVN() {
+		a.Form = ""
+	}
+	a.dpuNodes()
+	a.image()
+	a.multus()
+	a.crds()
+	a.networks()
+	a.directory("CNI plugins", "paths.cniBin", c.cniBinDir(), defaultCNIBinDir)
+	a.directory("kubelet", "paths.kubelet", c.kubeletDir(), defaultKubeletDir)
+	a.directory("Open vSwitch socket", "paths.ovsRun", c.ovsRunDir(), defaultRunDir)
+	a.databases()
+	a.installed()
+	a.unknown("physical networks", "the API doesn't have them; on a node: ovs-vsctl get Open_vSwitch . external_ids:ovn-bridge-mappings")
+	if supported && a.Form != "" {
+		a.Command = a.helm.String()
+	}
+	return a.Report
+}
+
+func (a *analysis) kubernetes() (supported bool) {
+	c := a.cluster
+	a.found("Kubernetes", "%s", c.Version)
+	if c.IDErr != nil {
+		a.unknown("cluster ID", "%v", c.IDErr)
+	} else {
+		a.found("cluster ID", "%s; MAC addresses derive from it", cmp.Or(flagValue(c.nodeDaemons(), "--cluster-id"), c.ID))
+	}
+	if strings.Contains(c.Version, "+k3s") {
+		a.helm.valuesFile = "values-k3s.yaml"
+	}
+	if v, err := version.ParseGeneric(c.Version); err == nil && v.LessThan(version.MajorMinor(1, 30)) {
+		a.todo("Upgrade Kubernetes to 1.30 or later, for the admission policies.")
+		return false
+	}
+	return true
+}
+
+// ovnKubernetes chooses the form. It chooses none on a guess.
+func (a *analysis) ovnKubernetes() {
+	const subject = "OVN-Kubernetes"
+	c := a.cluster
+	found := c.OVNKubernetes
+	ovnkube := c.ovnkubeNode()
+	if ovnkube != nil {
+		found.Evidence = nameOf(ovnkube)
+		found.Zones = cmp.Or(found.Zones, installation.UnknownZones)
+	}
+	if hasDatabases(ovnkube) {
+		found.Zones = installation.ZonePerNode
+	}
+	if c.OVNKubernetesErr != nil && found.Form() != installation.Interconnect {
+		a.unknown(subject, "%v", c.OVNKubernetesErr)
+		a.todo("Run this again as a user who may list nodes, pods and DaemonSets, and read ConfigMaps.")
+		return
+	}
+	a.Form = found.Form()
+	if !found.Present() {
+		a.found(subject, "none")
+		return
+	}
+	a.found(subject, "with %s (%s)", found.Zones, found.Evidence)
+	switch found.Zones {
+	case installation.UnknownZones:
+		a.todo("Wait until OVN-Kubernetes has set up a node, and run this again.")
+	case installation.MultiNodeZones:
+		a.todo("Each zone needs a controller of its own, which the chart doesn't have: see docs/installation/ovn-kubernetes.md.")
+	}
+	if c.isOpenShift() {
+		a.helm.valuesFile = "values-openshift.yaml"
+		return
+	}
+	a.helm.valuesFile = cmp.Or(a.helm.valuesFile, "values-ovn-kubernetes.yaml")
+}
+
+func (c Cluster) isOpenShift() bool {
+	ovnkube := c.ovnkubeNode()
+	return ovnkube != nil && ovnkube.Namespace == "openshift-ovn-kubernetes"
+}
+
+// dpuNodes reports the nodes on which the chart runs no daemon.
+func (a *analysis) dpuNodes() {
+	const subject = "DPUs and their hosts"
+	switch c := a.cluster; {
+	case c.DPUNodesErr != nil:
+		a.unknown(subject, "%v", c.DPUNodesErr)
+	case c.DPUNodes > 0:
+		a.found(subject, "%s, where the node daemon won't run (docs/guides/cni-dhcp-daemon.md#hosts-of-dpus)", plaintext.Count(c.DPUNodes, "node"))
+	}
+}
+
+func (a *analysis) image() {
+	if a.options.Image == "" {
+		a.todo("Push the image by \"make push IMAGE=REGISTRY/NAME:TAG\", and pass its name to --image, or set the shell's variable IMAGE.")
+		a.helm.setFromShell("image.repository", "${IMAGE%:*}")
+		a.helm.setFromShell("image.tag", "${IMAGE##*:}")
+	} else {
+		repository, tag := SplitImage(a.options.Image)
+		a.helm.set("image.repository", repository)
+		a.helm.set("image.tag", tag)
+	}
+	if a.options.PullSecret != "" {
+		a.helm.set("imagePullSecrets[0].name", a.options.PullSecret)
+	}
+	switch err := a.cluster.PullSecretErr; {
+	case apierrors.IsNotFound(err):
+		a.todo("Create the pull secret %s/%s (docs/installation/kubernetes.md#install-with-helm).", a.options.Namespace, a.options.PullSecret)
+	case err != nil:
+		a.unknown("pull secret", "%v", err)
+	}
+}
+
+// SplitImage splits the name of an image. The tag includes a digest that follows it; it is "" if there is no tag.
+func SplitImage(image string) (repository, tag string) {
+	name, _, _ := strings.Cut(image, "@")
+	colon := strings.LastIndex(name, ":")
+	if colon <= strings.LastIndex(name, "/") {
+		return name, ""
+	}
+	return name[:colon], image[colon+1:]
+}
+
+func (a *analysis) multus() {
+	ds := a.cluster.multus()
+	if ds == nil {
+		a.unknown("Multus", "no DaemonSet that could be read runs it; make sure that it is installed")
+		return
+	}
+	daemon := containers(ds)[0] // the API refuses a DaemonSet without containers
+	kind := "thin"
+	if isThick(ds) {
+		kind = "thick"
+		a.multusMemory(daemon.Resources.Limits.Memory())
+	}
+	image := daemon.Image
+	_, tag := SplitImage(image)
+	v, err := version.ParseGeneric(tag)
+	if err != nil {
+		a.found("Multus", "%s (%s)", kind, nameOf(ds))
+		a.unknown("Multus' version", "the name of its image has none: %s", image)
+		return
+	}
+	a.found("Multus", "%s, %s (%s)", v, kind, nameOf(ds))
+	if v.LessThan(version.MajorMinor(4, 1)) {
+		a.todo("Upgrade Multus to 4.1 or later to use ClusterUserDefinedNetworks (docs/reference/limits.md).")
+	}
+}
+
+// multusMemory checks the limit of thick Multus, in whose container each ADD waits for its lease.
+func (a *analysis) multusMemory(limit *resource.Quantity) {
+	const needed = "300Mi"
+	if !limit.IsZero() && limit.Cmp(resource.MustParse(needed)) < 0 {
+		a.todo("Raise Multus' memory limit from %s to %s: pods that wait for DHCP can exhaust it (docs/installation/kubernetes.md#thin-and-thick-multus).", limit, needed)
+	}
+}
+
+// directory reports a directory of the nodes, and sets the chart's value for it.
+func (a *analysis) directory(subject, value string, dir directory, chartDefault string) {
+	if dir.path == "" {
+		assumed := chartDefault
+		if a.helm.valuesFile != "" {
+			assumed = "the one in deploy/chart/" + a.helm.valuesFile
+		}
+		a.unknown(subject, "no DaemonSet shows the directory; if it is not %s, add --set %s=DIR", assumed, value)
+		return
+	}
+	a.found(subject, "%s (mounted by %s)", dir.path, dir.mountedBy)
+	if dir.path != chartDefault || a.helm.valuesFile != "" {
+		a.helm.set(value, dir.path)
+	}
+}
+
+func (a *analysis) databases() {
+	const subject = "OVN databases"
+	c := a.cluster
+	if a.Form == installation.Interconnect {
+		a.directory("OVN database sockets", "paths.ovnRun", c.ovnRunDir(), defaultRunDir)
+		return
+	}
+	nb := cmp.Or(a.options.NB, c.centralEndpoint("north"))
+	sb := cmp.Or(a.options.SB, c.centralEndpoint("south"))
+	if nb == "" {
+		why := cmp.Or(c.DatabasesErr, errors.New("the API doesn't have their endpoints"))
+		a.unknown(subject, "%v", why)
+		a.todo("Say where OVN's databases are: pass --nb and --sb, or export OVN_NB_DB and OVN_SB_DB.")
+		a.helm.setFromShell("databases.northbound", "${OVN_NB_DB:?}")
+		a.helm.setFromShell("databases.southbound", "${OVN_SB_DB-}")
+		return
+	}
+	a.found(subject, "northbound %s, southbound %s (not tried)", nb, cmp.Or(sb, "none"))
+	a.helm.set("databases.northbound", nb)
+	a.helm.set("databases.southbound", sb)
+	if strings.Contains(nb+sb, "ssl:") {
+		a.todo("Create the Secret %s/ovn-databases with tls.key, tls.crt and ca.crt for the databases.", a.options.Namespace)
+	}
+}
+
+// centralEndpoint returns the endpoints behind a port of OVN-Kubernetes' Service; "" if there are none. The
+// Service's name won't do: the controller has to ask each server of a cluster whether it leads.
+func (c Cluster) centralEndpoint(portName string) string {
+	scheme := "tcp:"
+	if env(c.ovnkubeNode(), "OVN_SSL_ENABLE") == "yes" {
+		scheme = "ssl:"
+	}
+	var endpoints []string
+	for _, slice := range c.Databases {
+		for _, port := range slice.Ports {
+			if ptr.Deref(port.Name, "") != portName || port.Port == nil {
+				continue
+			}
+			for _, server := range slice.Endpoints {
+				endpoints = append(endpoints, scheme+net.JoinHostPort(server.Addresses[0], fmt.Sprint(*port.Port)))
+			}
+		}
+	}
+	return strings.Join(endpoints, ",")
+}
+
+// installed reports an installation that is there already.
+func (a *analysis) installed() {
+	ds := a.cluster.nodeDaemons()
+	if ds == nil {
+		return
+	}
+	form := installation.Form(env(ds, installation.FormVariable))
+	a.found("ovn-dhcp-ipam", "installed, %s (%s)", cmp.Or(form, "an earlier version"), nameOf(ds))
+	if form != "" && a.cluster.OVNKubernetes.Check(form) != nil {
+		a.todo("Replace the installation: its form %s is wrong for this cluster (docs/installation/ovn-kubernetes.md).", form)
+		return
+	}
+	a.todo("The command is for a new installation. To upgrade the one that is there, see docs/operations/upgrade.md.")
+}

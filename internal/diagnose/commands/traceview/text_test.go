@@ -1,0 +1,50 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package traceview
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/tracerow"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+)
+
+func TestTraceBeginsWithItsConclusion(t *testing.T) {
+	const width = 80
+	long := strings.Repeat("a frame is dropped, ", 40)
+	for impact, fails := range map[finding.Impact]bool{finding.Outage: true, finding.Advice: false} {
+		traced := Attachment{
+			Findings: []tracerow.Finding{
+				{Place: finding.PlaceMapping, Verdict: assess.OK, Evidence: "br-ex"},
+				{Place: finding.PlaceNetwork, Verdict: assess.OK, Evidence: "VLAN 10"},
+				{Place: finding.PlaceMTU, Verdict: assess.Warning, Evidence: "no finding says this"},
+				{Place: finding.PlaceDrops, Verdict: assess.Warning, Evidence: long + "twice"},
+			},
+			Assessment: []finding.Finding{{
+				Reason: "Dropped", Impact: impact, Observations: []finding.Observation{{Text: long + "twice"}},
+				Remedies: []finding.Remedy{{Text: long + "so grant it"}},
+			}},
+		}
+		text := traced.Text(time.Now(), width)
+		if (traced.Failure() != nil) != fails || strings.Contains(text, "nothing has failed") == fails || !strings.HasPrefix(text, "\n"+impact.Heading()) {
+			t.Errorf("%s: the error is %v after:\n%s", impact, traced.Failure(), text)
+		}
+		for _, want := range []string{"twice", "it\n", "see Dropped above", "no finding says this", "VLAN 10"} {
+			if strings.Count(text, want) != 1 {
+				t.Errorf("%s: want %q once:\n%s", impact, want, text)
+			}
+		}
+		if strings.Contains(text, "br-ex") == fails || strings.Contains(text, "1 more check") != fails {
+			t.Errorf("%s: only a trace that fails should count its passed checks:\n%s", impact, text)
+		}
+		for line := range strings.SplitSeq(text, "\n") {
+			if len(line) > width {
+				t.Errorf("this line is longer than %d characters: %s", width, line)
+			}
+		}
+	}
+}

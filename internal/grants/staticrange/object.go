@@ -1,0 +1,234 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package staticrange
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/labels"
+	kjson "sigs.k8s.io/json"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1alpha1"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/parse/jsonerr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/grants/privileges"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// Object is what a NetworkGrant says by itself.
+type Object struct {
+	// Item names no namespace if there is a Selector. WithNamespaces adds them.
+	Item
+	Selector labels.Selector
+	// NAD is the "namespace/name" of a NAD that should define the network, or "".
+	NAD      string
+	Standing Standing
+	// Mode is the port security of the spec, and RecordedMode that of the last spec that has been in effect. Each may be "".
+	Mode, RecordedMode v1alpha1.PortSecurityMode
+	// isNew means that the spec is known never to have been edited.
+	isNew bool
+	// namesNetwork means that the spec has the network's name, which otherwise is taken from the NAD's own.
+	namesNetwork bool
+	// confirmedNAD is the NAD that has been found to define the network, or "".
+	confirmedNAD string
+}
+
+// ParseObject reads a NetworkGrant. It repeats the CRD's checks, which a directory of objects doesn't make.
+func ParseObject(from *unstructured.Unstructured) Object {
+	spec, decodeErr := decodeSpec(from)
+	network, networkErr := networkName(spec.Network)
+	selector, selectorErr := namespaceSelector(spec)
+	ranges, rangesErr := rangesOf(spec)
+	rules, rulesErr := rulesOf(spec, ranges)
+	audited, auditErr := auditedPods(spec)
+	it := Item{Origin: v1alpha1.NetworkGrantKind + " " + from.GetName(), Network: network, AuditedPods: audited}
+	it.Err = cmp.Or(decodeErr, networkErr, selectorErr, auditErr, rangesErr, rulesErr)
+	if it.Err == nil {
+		it.Ranges, it.Appliances = ranges, rules
+	} else {
+		it.salvageSpec(spec)
+	}
+	o := Object{Item: it.WithNamespaces(spec.Namespaces), Selector: selector, NAD: spec.Network.NetworkAttachmentDefinition, namesNetwork: spec.Network.Name != ""}
+	o.Mode = spec.PortSecurity
+	o.isNew = from.GetGeneration() == 1
+	o.readStatus(from)
+	return o
+}
+
+func (it *Item) salvageSpec(spec v1alpha1.NetworkGrantSpec) {
+	it.unbounded = spec.Adoption != nil && len(spec.Ranges) == 0
+	for _, r := range spec.Ranges {
+		it.salvageRange(writtenRange(r))
+		// The mistake may be in the name of the role Gateway, so any role keeps an adopted gateway reserved.
+		if spec.Privileges != nil && len(spec.Privileges.Roles) > 0 && r.Gateway != "" && r.Gateway != r.Addresses {
+			it.salvageRange(written{addresses: r.Gateway, subnet: string(r.Subnet)})
+		}
+	}
+	for _, subnet := range spec.Subnets {
+		it.salvageSubnet(string(subnet))
+	}
+}
+
+// decodeSpec returns the readable fields even after an error.
+func decodeSpec(from *unstructured.Unstructured) (spec v1alpha1.NetworkGrantSpec, err error) {
+	data, _ := json.Marshal(from.Object["spec"]) // it was read from JSON
+	unknown, err := kjson.UnmarshalStrict(data, &spec)
+	if err := cmp.Or(append(unknown, err)...); err != nil {
+		return spec, fmt.Errorf("spec: %w", jsonerr.Explain(data, err))
+	}
+	return spec, nil
+}
+
+// networkName returns the name of a network. It reads no NAD, so that a NAD's owner can't move the grant.
+func networkName(ref v1alpha1.NetworkReference) (string, error) {
+	nad := ref.NetworkAttachmentDefinition
+	_, nadName, _ := strings.Cut(nad, "/")
+	name := cmp.Or(ref.Name, nadName)
+	switch {
+	case nad != "" && nadName == "":
+		return name, invalid("spec.network.networkAttachmentDefinition", nad, "must be NAMESPACE/NAME")
+	case strings.Contains(ref.Name, "/"):
+		return "", invalid("spec.network.name", ref.Name, "must be the name in the NAD's configuration, not the NAD's own")
+	case (name == "") == (ref.ClusterUserDefinedNetwork == ""):
+		return "", errors.New("spec.network: set either clusterUserDefinedNetwork, or networkAttachmentDefinition, name or both")
+	}
+	return cmp.Or(name, podnet.ClusterNetworkName(ref.ClusterUserDefinedNetwork)), nil
+}
+
+// namespaceSelector checks to whom a grant goes. It returns nil if the grant names its namespaces.
+func namespaceSelector(spec v1alpha1.NetworkGrantSpec) (labels.Selector, error) {
+	if (len(spec.Namespaces) == 0) == (spec.NamespaceSelector == nil) {
+		return nil, errors.New("spec: set either namespaces or namespaceSelector")
+	}
+	if spec.NamespaceSelector == nil {
+		return nil, below("spec", written{namespaces: spec.Namespaces}.checkNamespaces())
+	}
+	selector, err := metav1.LabelSelectorAsSelector(spec.NamespaceSelector)
+	if err != nil {
+		return nil, fmt.Errorf("spec.namespaceSelector: %w", err)
+	}
+	if selector.Empty() {
+		return nil, errors.New("spec.namespaceSelector: must not be empty; for all namespaces, use matchExpressions: [{key: kubernetes.io/metadata.name, operator: Exists}]")
+	}
+	return selector, nil
+}
+
+// below puts a path before an error that begins with a field's name. It returns nil for nil.
+func below(path string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%s.%w", path, err)
+}
+
+func writtenRange(r v1alpha1.AddressRange) written {
+	return written{addresses: r.Addresses, subnet: string(r.Subnet), gateway: r.Gateway, dns: r.DNS}
+}
+
+func rangesOf(spec v1alpha1.NetworkGrantSpec) (Ranges, error) {
+	adoption, err := adoptionOf(spec)
+	if err != nil {
+		return nil, err
+	}
+	var ranges Ranges
+	for i, from := range spec.Ranges {
+		path := fmt.Sprintf("spec.ranges[%d]", i)
+		if _, _, err := parseAddresses(from.Addresses); err != nil {
+			return nil, invalid(path+".addresses", from.Addresses, err.Error())
+		}
+		r, err := writtenRange(from).parse()
+		if err != nil {
+			return nil, below(path, err)
+		}
+		if slices.ContainsFunc(ranges, r.contradicts) {
+			return nil, invalid(path+".addresses", from.Addresses, "overlaps an earlier range, which has another subnet or gateway")
+		}
+		r.Adoption = adoption
+		ranges = append(ranges, r)
+	}
+	if grantsGatewayRole(spec) {
+		return withGatewayRanges(ranges)
+	}
+	return ranges, nil
+}
+
+func adoptionOf(spec v1alpha1.NetworkGrantSpec) (*Adoption, error) {
+	from := spec.Adoption
+	if from == nil {
+		return nil, nil
+	}
+	if len(spec.Ranges) == 0 {
+		return nil, errors.New("spec: adoption needs ranges")
+	}
+	adoption, err := writtenAdoption{
+		adopt:        from.Enabled,
+		perNIC:       nilIfZero(int(from.AddressesPerNIC)),
+		perNamespace: nilIfZero(int(from.AddressesPerNamespace)),
+		keepFor:      nilIfZero(from.KeepFor),
+	}.parse()
+	return adoption, below("spec.adoption", err)
+}
+
+func nilIfZero[T comparable](value T) *T {
+	var zero T
+	if value == zero {
+		return nil
+	}
+	return &value
+}
+
+// rulesOf returns a rule for each of a grant's further subnets, and those that have its privileges.
+func rulesOf(spec v1alpha1.NetworkGrantSpec, ranges Ranges) (Appliances, error) {
+	var rules Appliances
+	for i, text := range spec.Subnets {
+		subnet, err := written{subnet: string(text)}.parseWithoutRange()
+		if err != nil {
+			return nil, fmt.Errorf("spec.subnets[%d]: %w", i, err)
+		}
+		rules = append(rules, ApplianceRule{Subnet: subnet})
+	}
+	granted, err := privilegesOf(spec, rules.subnets(ranges))
+	switch {
+	case err != nil:
+		return nil, below("spec.privileges", err)
+	case granted.IsEmpty() && len(ranges) == 0 && spec.PortSecurity == "":
+		return nil, errors.New("spec: set ranges or privileges, or portSecurity")
+	case granted.IsEmpty():
+		return rules, nil
+	case len(ranges) == 0:
+		return append(rules, ApplianceRule{Privileges: granted}), nil
+	}
+	for _, r := range ranges {
+		rules = append(rules, ApplianceRule{Privileges: granted, Range: &r})
+	}
+	return rules, nil
+}
+
+// privilegesOf returns the privileges of a grant that names these subnets.
+func privilegesOf(spec v1alpha1.NetworkGrantSpec, subnets []netip.Prefix) (podnet.Privileges, error) {
+	from := cmp.Or(spec.Privileges, &v1alpha1.Privileges{})
+	granted, err := privileges.NewWritten(from.RoutedPrefixes, from.VirtualMACs, from.Roles, int(from.Stations)).Parse()
+	if err != nil {
+		return granted, err
+	}
+	if len(granted.VirtualMACs) > 0 && len(spec.Namespaces) != 1 {
+		return granted, errors.New("virtualMACs needs exactly one name in namespaces")
+	}
+	for _, p := range granted.RoutedPrefixes {
+		if !slices.ContainsFunc(subnets, func(subnet netip.Prefix) bool { return subnet.Addr().Is4() == p.Addr().Is4() }) {
+			return granted, invalid("routedPrefixes", p.String(), "needs the network's own subnet of the same family, in subnets or ranges")
+		}
+		if podnet.PrefixesCover(subnets, p) {
+			return granted, invalid("routedPrefixes", p.String(), "is inside the network's own subnet: use virtual IPs for addresses on the link")
+		}
+	}
+	return granted, nil
+}

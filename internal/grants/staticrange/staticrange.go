@@ -1,0 +1,170 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Package staticrange reads the ranges from which a cluster administrator lets namespaces take static addresses and
+// virtual IPs, and the privileges of appliances, from NetworkGrants, an annotation and a flag. It decides what they allow.
+package staticrange
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/grants/granttext"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/addrspan"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// Annotation is the annotation of a ClusterUserDefinedNetwork that has its ranges. Its copy on a NAD counts for
+// nothing, since tenants may be able to write NADs.
+const Annotation = "ovn-dhcp-ipam/static-ranges"
+
+// Range is the addresses from First to Last, their settings, and who may use them.
+type Range struct {
+	First, Last netip.Addr
+	podnet.Grant
+	Namespaces []string
+	// Adoption is nil unless the range is open to adoption.
+	Adoption *Adoption
+	// void marks the range of a void item in a List.
+	void bool
+	// access is zero unless the range is the address of a gateway that workloads may have.
+	access gatewayAccess
+}
+
+func (r Range) span() addrspan.Span { return addrspan.Span{First: r.First, Last: r.Last} }
+
+// Contains reports whether an address is in the range.
+func (r Range) Contains(a netip.Addr) bool { return r.span().Contains(a) }
+
+// String returns the range as it is written.
+func (r Range) String() string { return r.span().String() }
+
+// Prefixes returns the fewest prefixes that together are the range.
+func (r Range) Prefixes() []netip.Prefix { return r.span().Prefixes() }
+
+func (r Range) overlaps(other Range) bool { return r.Contains(other.First) || other.Contains(r.First) }
+
+// contradicts reports whether two ranges give an address different settings.
+func (r Range) contradicts(other Range) bool {
+	otherGateway := r.Gateway.IsValid() && other.Gateway.IsValid() && r.Gateway != other.Gateway
+	return r.overlaps(other) && (r.Subnet != other.Subnet || otherGateway)
+}
+
+// describeLink returns the settings that contradicts compares.
+func (r Range) describeLink() string {
+	if !r.Gateway.IsValid() {
+		return r.Subnet.String()
+	}
+	return fmt.Sprintf("%s via %s", r.Subnet, r.Gateway)
+}
+
+// role returns what an address of the range's subnet is if no pod can have it; "" if one can.
+func (r Range) role(a netip.Addr) string {
+	if a == r.Gateway {
+		return "the gateway's address"
+	}
+	return r.subnetRole(a)
+}
+
+// subnetRole is like role, but ignores the gateway.
+func (r Range) subnetRole(a netip.Addr) string {
+	switch {
+	case r.Subnet.Bits() >= a.BitLen()-1: // RFC 3021
+		return ""
+	case a == r.Subnet.Addr():
+		return "the address of the subnet " + r.Subnet.String()
+	case a.Is4() && a == addrspan.LastOf(r.Subnet):
+		return "the broadcast address of " + r.Subnet.String()
+	}
+	return ""
+}
+
+// reserved returns the addresses that have a role.
+func (r Range) reserved() []netip.Addr {
+	candidates := []netip.Addr{r.Gateway, r.Subnet.Addr(), addrspan.LastOf(r.Subnet)}
+	return slices.DeleteFunc(candidates, func(a netip.Addr) bool { return !a.IsValid() || r.role(a) == "" })
+}
+
+// Ranges are those of one network. They may overlap, so that namespaces share some addresses and not others.
+type Ranges []Range
+
+// Contains reports whether an address is in any of the ranges.
+func (all Ranges) Contains(a netip.Addr) bool {
+	return slices.ContainsFunc(all, func(r Range) bool { return r.Contains(a) })
+}
+
+// Overlaps reports whether any of the ranges has an address of a prefix.
+func (all Ranges) Overlaps(p netip.Prefix) bool {
+	return slices.ContainsFunc(all, func(r Range) bool { return r.Contains(p.Addr()) || p.Contains(r.First) })
+}
+
+// ContainsValid is like Contains, but ignores the ranges of void items.
+func (all Ranges) ContainsValid(a netip.Addr) bool {
+	return slices.ContainsFunc(all, func(r Range) bool { return !r.void && r.Contains(a) })
+}
+
+// Grant returns the grant for a request from a namespace, or why the ranges don't allow it.
+func (all Ranges) Grant(namespace string, request *podnet.Static) (*podnet.Grant, error) {
+	all = all.ForRequest(namespace, request)
+	grant := &podnet.Grant{}
+	for _, a := range request.All() {
+		r, err := all.find(namespace, a)
+		if err != nil {
+			return nil, err
+		}
+		if a == request.IPv4() {
+			grant = &r.Grant
+		}
+	}
+	if request.RequestsVirtualIP(grant.Gateway) {
+		grant.Gateway = netip.Addr{} // a gateway has no route via itself
+	}
+	return grant, nil
+}
+
+// find returns the first range from which a namespace may take an address.
+func (all Ranges) find(namespace string, a netip.Addr) (Range, error) {
+	for _, r := range all {
+		if r.givesGateway(a) {
+			return r, nil
+		}
+		if a == r.Gateway {
+			return Range{}, fmt.Errorf("%s is %s: %s", a, r.role(a), granttext.GatewayNeeds)
+		}
+		if role := r.role(a); role != "" {
+			return Range{}, fmt.Errorf("%s is %s", a, role)
+		}
+	}
+	var usable []string
+	for _, r := range all {
+		if !slices.Contains(r.Namespaces, namespace) {
+			continue
+		}
+		if r.Contains(a) {
+			return r, nil
+		}
+		usable = append(usable, r.String())
+	}
+	if len(usable) == 0 {
+		return Range{}, fmt.Errorf("namespace %s may not use %s: no static range names the namespace; a cluster administrator can grant one (docs/guides/static-addresses.md)", namespace, a)
+	}
+	return Range{}, fmt.Errorf("%s is outside the static ranges of namespace %s: %s", a, namespace, strings.Join(usable, ", "))
+}
+
+// hasRole reports whether any of the ranges says that no pod can have an address.
+func (all Ranges) hasRole(a netip.Addr) bool {
+	return slices.ContainsFunc(all, func(r Range) bool { return r.role(a) != "" })
+}
+
+// addressLostTo returns a usable address of the ranges that the gateway or subnet of a further range would make
+// unusable, or the zero Addr. Those in ceded are unusable already.
+func (all Ranges) addressLostTo(r Range, ceded []netip.Addr) netip.Addr {
+	for _, a := range r.reserved() {
+		if all.Contains(a) && !all.hasRole(a) && !slices.Contains(ceded, a) {
+			return a
+		}
+	}
+	return netip.Addr{}
+}
