@@ -298,3 +298,110 @@ func hostsNamedIn(leases []dhcp.Lease) (out []infrastructureHost) {
 	}
 	return out
 }
+
+// MACResult is what Recheck has found out about an attachment's MAC address.
+type MACResult struct {
+	// UsedBy describes the host that has the same MAC address. It is empty if there is none.
+	UsedBy string
+	// MAC is the address that the host has: the attachment's own, or a virtual one.
+	MAC string
+	// Final says that the gateway and the servers are known now, so the check need not be repeated.
+	Final bool
+}
+
+// Recheck searches a segment for its gateway and servers again, and compares their MAC addresses with those of the
+// attachments that couldn't be checked during the ADD. It returns the results by attachment key.
+func (s *MACChecker) Recheck(ctx context.Context, on state.Segment, unchecked []state.Attachment) (map[string]MACResult, error) {
+	ipv6 := !slices.ContainsFunc(unchecked, state.Attachment.HasIPv4)
+	staticOnly := !slices.ContainsFunc(unchecked, func(a state.Attachment) bool { return a.HasIPv4() && !a.StaticOnly })
+	there, err := s.findHosts(ctx, hostSearch{on: on, ipv6: ipv6, staticOnly: staticOnly, background: true}, dhcp.Lease{}, nil)
+	if err != nil {
+		return nil, fmt.Errorf("find the MAC addresses of the gateway and the DHCP servers on %s: %w", on, err)
+	}
+	results := map[string]MACResult{}
+	for _, a := range unchecked {
+		result, err := s.hostWithMAC(ctx, a, there.hosts)
+		if err != nil {
+			return nil, err
+		}
+		result.Final = len(there.hosts) > 0 && !there.silentGateway
+		results[a.Key()] = result
+	}
+	return results, nil
+}
+
+// hostWithMAC describes the host that has a MAC address of an attachment, if there is one. It skips the
+// attachment itself, which is running by now and may be one of the hosts, such as the network's DNS server.
+func (s *MACChecker) hostWithMAC(ctx context.Context, a state.Attachment, hosts []infrastructureHost) (MACResult, error) {
+	for _, x := range hosts {
+		found := MACResult{UsedBy: fmt.Sprintf("the %s, %s", x.role, x.addr), MAC: x.mac.String()}
+		if takesVirtualMACOf(a, x) {
+			return found, nil
+		}
+		if x.mac.String() != a.MAC || slices.Contains(a.Static.All(), x.addr) {
+			continue
+		}
+		pod, err := s.pods.PodOf(ctx, a)
+		if pod == nil {
+			return MACResult{}, err
+		}
+		e, _, _ := s.pods.Annotation().Entry(pod, a.NADKey) // an unreadable entry has no address
+		if !slices.ContainsFunc(e.AllAddrs(), func(p netip.Prefix) bool { return p.Addr() == x.addr }) {
+			return found, nil
+		}
+	}
+	return MACResult{}, nil
+}
+
+// CheckStation compares the MAC address of a station behind an attachment with those of the gateway and the servers. own is
+// the station's address, if it has one: it may be one of these hosts itself.
+func (s *MACChecker) CheckStation(ctx context.Context, a state.Attachment, mac string, own netip.Addr) (MACResult, error) {
+	where := hostSearch{on: a.Segment()}
+	unlock, err := s.locks.Lock(ctx, where.on.String(), nil)
+	if err != nil {
+		return MACResult{}, err
+	}
+	defer unlock()
+	known, _ := s.known.Load(where)
+	there, _ := known.(hostSnapshot)
+	hasMAC := func(x infrastructureHost) bool { return x.mac.String() == mac && x.addr != own }
+	// A cached host is not searched for again as in Check, since a guest could cause any number of searches.
+	if time.Since(there.at) >= hostsTTL {
+		lease, _ := s.leases.Get(a)
+		there, err = s.findHosts(ctx, where, lease, nil)
+		if err != nil {
+			return MACResult{}, fmt.Errorf("find the MAC addresses of the gateway and the DHCP servers on %s: %w", where.on, err)
+		}
+		s.known.Store(where, there)
+	}
+	result := MACResult{Final: len(there.hosts) > 0 && !there.silentGateway && !there.partial}
+	if i := slices.IndexFunc(there.hosts, hasMAC); i >= 0 {
+		result.UsedBy = fmt.Sprintf("the %s, %s", there.hosts[i].role, there.hosts[i].addr)
+	}
+	return result, nil
+}
+
+// vrrpOverIPv6 is the fifth byte of the virtual MAC addresses of VRRP over IPv6 (RFC 9568, 7.3).
+const vrrpOverIPv6 = 2
+
+// takesVirtualMACOf reports whether an attachment could take a host's traffic with one of its virtual MAC addresses. It
+// can't if the host is its own group of members, which may be the network's gateway.
+func takesVirtualMACOf(a state.Attachment, x infrastructureHost) bool {
+	if !slices.Contains(a.Static.Privileges().VirtualMACs, x.mac.String()) {
+		return false
+	}
+	// An IPv6 router is known only by its link-local address, which can't be a virtual IP.
+	mayBeThisRouter := x.addr.Is6() && a.HasRole(podnet.RoleIPv6Router)
+	return !slices.Contains(a.Static.VirtualIPs(), x.addr) && !mayBeThisRouter
+}
+
+// checkIPv6Routers rejects a virtual MAC address that an IPv6 router has. It is for an attachment with IPv4, for which
+// Check otherwise finds only the hosts that leases name.
+func (s *MACChecker) checkIPv6Routers(ctx context.Context, a *state.Add) error {
+	isForIPv6 := func(mac net.HardwareAddr) bool { return mac[4] == vrrpOverIPv6 }
+	if !a.HasIPv4() || !slices.ContainsFunc(a.VirtualMACs(), isForIPv6) {
+		return nil
+	}
+	_, err := s.checkHosts(ctx, a, hostSearch{on: a.Segment(), ipv6: true})
+	return err
+}

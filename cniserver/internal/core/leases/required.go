@@ -17,6 +17,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
@@ -106,4 +107,13 @@ func lostLeaseAdvice(a state.Attachment) string {
 		return ""
 	}
 	return fmt.Sprintf("; the pod requests %s with ips, and accepts no other address", a.RequiredAddr)
+}
+
+// checkRelayedOffer returns an error for an offer of the relay's own address, which OVN wouldn't let the pod use.
+func checkRelayedOffer(a *state.Add, offer dhcp.Lease) error {
+	router, ok := topology.RouterOf(a.Conf)
+	if !ok || offer.Addr.Addr() != router.Gateway.Addr() {
+		return nil
+	}
+	return fmt.Errorf("DHCP server %s offers %s, which is the address of the network's router: remove it from the server's pool", offer.Server, router.Gateway.Addr())
 }

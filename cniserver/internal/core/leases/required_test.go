@@ -10,7 +10,9 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/testonly/cnitest"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 func TestStoredLeaseMustHaveRequiredAddress(t *testing.T) {
@@ -21,5 +23,19 @@ func TestStoredLeaseMustHaveRequiredAddress(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), "ips") {
 			t.Errorf("checkStoredLease(%s) = %v, want an error about ips", stored, err)
 		}
+	}
+}
+
+func relayedAdd() *state.Add {
+	relay := &podnet.Relay{Server: "10.2.0.2", Address: "10.1.0.50/24", NextHop: "10.1.0.1"}
+	return &state.Add{Conf: &podnet.NetConf{Subnets: "10.50.0.0/24", DHCP: podnet.IPAM{Relay: relay}}}
+}
+
+func TestOfferOfRoutersAddress(t *testing.T) {
+	if err := checkOffer(relayedAdd(), cnitest.Lease("10.50.0.1")); err == nil || !strings.Contains(err.Error(), "remove it from the server's pool") {
+		t.Errorf("the router's address: %v", err)
+	}
+	if err := checkOffer(relayedAdd(), cnitest.Lease("10.50.0.2")); err != nil {
+		t.Errorf("another address: %v", err)
 	}
 }

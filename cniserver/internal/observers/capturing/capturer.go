@@ -4,7 +4,7 @@
 // Package capturing records the frames of one workload, at its ports and at the node's uplinks, for the command "capture".
 //
 // A capture has one packet socket for all of the node's devices. So its frames stay in order, and it outlasts the ports of a
-// pod whose ADD keeps failing. A filter in the kernel (filter.go) passes the candidates, and a selection (selection.go)
+// pod whose ADD keeps failing. A filter in the kernel passes the candidates, and a selection
 // decides which of them concern the workload. The socket's buffer is the only queue of frames. If the client is slow, the kernel drops
 // and counts the copies, and nothing else in the daemon waits. A capture sends no frame, and changes no device.
 package capturing

@@ -302,3 +302,51 @@ func (c *Collector) probeGateway(ctx context.Context, a state.Attachment, lease 
 	}
 	return &evidence.Reply{From: []netip.Addr{hop}, MAC: mac.String()}
 }
+
+// droppedTTL is how long the trace command reports that a guest has used an address that isn't its own. It equals the
+// default lifetime of an Event.
+const droppedTTL = time.Hour
+
+// leaseOf returns what the node knows about an attachment's lease, or nil if there is none.
+func (c *Collector) leaseOf(a state.Attachment) *evidence.Lease {
+	lease, ok := c.leases.Get(a)
+	if a.UsesObservedGuestAddress() {
+		lease = a.Watched.State.Lease
+	}
+	if !ok || !lease.Addr.IsValid() {
+		return nil
+	}
+	out := &evidence.Lease{Stored: !a.OnStoredLease.IsZero() && !lease.Acquired.After(a.OnStoredLease)}
+	if !a.IsVM() || a.OVNAnswersGuest() && !a.AwaitsMigration() {
+		out.Expires = c.leases.WallClock(lease.Expires)
+		out.Renews = c.leases.WallClock(lease.Renew)
+	}
+	return out
+}
+
+// recentlyUsedUnassignedAddress returns the address that a guest has recently used although it isn't assigned to the guest,
+// or nil if there is none.
+func (c *Collector) recentlyUsedUnassignedAddress(a state.Attachment) *evidence.Dropped {
+	if a.Watched == nil {
+		return nil
+	}
+	port := a.Watched.State
+	addr := port.Claim.Reported
+	if !addr.IsValid() || addr == port.Lease.Addr.Addr() || c.leases.Now().Sub(port.Claim.At) > droppedTTL {
+		return nil
+	}
+	return &evidence.Dropped{Address: addr, Time: c.leases.WallClock(port.Claim.At)}
+}
+
+// bottleneckOf returns the device that is too small for an attachment's packets, or nil if none is known to be.
+func (c *Collector) bottleneckOf(ctx context.Context, a state.Attachment) *evidence.Bottleneck {
+	mtu := a.MTU
+	if lease, _ := c.leases.Get(a); lease.MTU > 0 {
+		mtu = min(mtu, lease.MTU)
+	}
+	device, overhead, err := c.vswitch.WayOut(ctx, a.Segment())
+	if err != nil || device.Down || device.MTU == 0 || mtu+overhead <= device.MTU {
+		return nil
+	}
+	return &evidence.Bottleneck{Device: evidence.Device(device), Overhead: overhead, MTU: mtu}
+}

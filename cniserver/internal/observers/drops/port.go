@@ -12,9 +12,43 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/ovnversion"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/droprules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/addrspan"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/sampler"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// Reason says why frames are dropped.
+type Reason = droprules.DropReason
+
+// These are the reasons of port security.
+const (
+	VLANTag          = droprules.DropVLANTag
+	ForeignMAC       = droprules.DropForeignMAC
+	VirtualMAC       = droprules.DropVirtualMAC
+	UnknownStation   = droprules.DropUnknownStation
+	ForeignMACInARP  = droprules.DropForeignMACInARP
+	VirtualMACInARP  = droprules.DropVirtualMACInARP
+	ForeignAddress   = droprules.DropForeignAddress
+	AddressFamily    = droprules.DropAddressFamily
+	OtherProtocol    = droprules.DropOtherProtocol
+	Forwarded        = droprules.DropForwarded
+	OtherDestination = droprules.DropOtherDestination
+)
+
+// These are the reasons of the node's nftables rules.
+const (
+	EndedLease          = droprules.DropEndedLease
+	SiblingAddress      = droprules.DropSiblingAddress
+	NodeAddress         = droprules.DropNodeAddress
+	DHCPServer          = droprules.DropDHCPServer
+	DHCPRelay           = droprules.DropDHCPRelay
+	InvalidDHCP         = droprules.DropInvalidDHCP
+	RouterAdvertisement = droprules.DropRouterAdvertisement
+	HiddenHeader        = droprules.DropHiddenHeader
+	DHCPRate            = droprules.DropDHCPRate
+	NeighborRate        = droprules.DropNeighborRate
+	NeighborAnswerRate  = droprules.DropNeighborAnswerRate
 )
 
 // bridgeGroupPrefix begins the addresses of STP, LACP and LLDP, which no switch forwards.

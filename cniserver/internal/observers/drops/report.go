@@ -10,11 +10,13 @@ import (
 	"slices"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/backoff"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/metrics"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/droprules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
@@ -144,4 +146,44 @@ func ForOlderCommands(drops []evidence.Drop) *evidence.Forwarded {
 		}
 	}
 	return nil
+}
+
+func newFrameCounter() *prometheus.CounterVec {
+	return prometheus.NewCounterVec(prometheus.CounterOpts{
+		Name: "ovn_dhcp_ipam_node_dropped_frames_total",
+		Help: "Frames that port security or the node's filters have dropped. Some drops go uncounted when a workload floods the network.",
+	}, []string{"physical_network", "reason"})
+}
+
+// FrameCounter returns the metric of dropped frames.
+func (m *Monitor) FrameCounter() prometheus.Collector { return m.frames }
+
+// LastingDrops returns the metric of the attachments whose drops last.
+func (m *Monitor) LastingDrops() prometheus.Collector {
+	return metrics.NewCensus("ovn_dhcp_ipam_node_dropping_attachments", "Pod interfaces whose frames keep being dropped.",
+		[]string{"physical_network", "reason"}, func(one func(...string)) {
+			m.cfg.Attachments.Survey(func(a state.Attachment) {
+				m.update(a, func(w *watch) {
+					for _, reason := range w.history.lasting(time.Now()) {
+						one(a.Segment().Label(), string(reason))
+					}
+				})
+			})
+		})
+}
+
+// createSeries starts the counts of an attachment's network at zero. Prometheus sees no increase in a series' first value.
+func (m *Monitor) createSeries(a state.Attachment) {
+	for _, reason := range droprules.DropReasons() {
+		m.frames.WithLabelValues(a.Segment().Label(), string(reason))
+	}
+}
+
+// exportCounts adds an attachment's new drops to the metric.
+func (m *Monitor) exportCounts(now time.Time, a state.Attachment, h history) {
+	for _, reason := range h.settled(now) {
+		r := h[reason]
+		m.frames.WithLabelValues(a.Segment().Label(), string(reason)).Add(float64(r.frames - r.exported))
+		r.exported = r.frames
+	}
 }

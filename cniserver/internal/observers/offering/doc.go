@@ -19,7 +19,7 @@
 //  1. It finds a node that claims to be answered, the witness, and publishes a challenge for it.
 //  2. The witness tests the segment, and replaces its proof if it is answered and has had no silence of its own just before.
 //  3. The node asks the witness's peer, and hears nothing.
-//  4. Both repeat that. The node is then cut off, unless that peer may be another rack's gateway (neighbor.go).
+//  4. Both repeat that. The node is then cut off, unless that peer may be another rack's gateway (see tester.needsNeighbor).
 //
 // That lasts only while the witness is ready and not cut off itself, so the nodes can't all withhold a resource. Each node
 // watches only itself and its challengers, so its cost doesn't grow with the cluster.

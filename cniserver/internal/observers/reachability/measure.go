@@ -17,6 +17,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/siterules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
 const (
@@ -227,4 +228,25 @@ func (m *Monitor) answersLastSender(ctx context.Context, s *subnet) bool {
 		}
 	})
 	return last.canSend() && m.isAnswered(ctx, last.workload, once) == outcome.Passed
+}
+
+// readRoutes finds out which members a silent gateway concerns. A pod has a route through it only if somebody has asked for one.
+func (m *Monitor) readRoutes(s *subnet) {
+	var workloads []workload
+	m.locked(func() {
+		if s.last == nil || !s.last.HasAnswered || siterules.Judge(s.last.Observation).Reason != podevent.GatewaySilent {
+			return
+		}
+		for _, each := range s.members {
+			workloads = append(workloads, each.workload)
+		}
+	})
+	for _, w := range workloads {
+		lacksRoute := m.lacksRoute(w)
+		m.withMember(s, w, func(read *member) { read.lacksRoute = lacksRoute })
+	}
+}
+
+func (m *Monitor) lacksRoute(w workload) bool {
+	return m.cfg.LacksRouteVia != nil && m.cfg.LacksRouteVia(w.Attachment, w.nextHop)
 }

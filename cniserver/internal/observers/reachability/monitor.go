@@ -4,18 +4,26 @@
 package reachability
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"net/netip"
 	"sync"
+	"time"
 
 	"golang.org/x/sync/semaphore"
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/links"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/probe"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/reconcile"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/outcome"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
 // Config is what a Monitor needs.
@@ -163,4 +171,203 @@ func (m *Monitor) stopListeningIfUnused(physicalNetwork string) bool {
 	}
 	delete(m.listening, physicalNetwork)
 	return true
+}
+
+// Check returns the work that keeps the members of the subnets current.
+func (m *Monitor) Check() reconcile.Check {
+	return reconcile.Check{
+		Name: "measure reachability",
+		Run: reconcile.Once(func(_ context.Context, a state.Attachment) error {
+			if a.State != state.Adding {
+				m.follow(a.Key())
+			} else if !m.cfg.OnlyOnRequest { // The node has to hear all servers that answer the ADD.
+				m.locked(func() {
+					m.serversOn(a.Segment())
+					m.listenTo(a.Segment().PhysicalNetwork)
+				})
+			}
+			return nil
+		}),
+		DueOnWrite:  func(state.Attachment) bool { return true },
+		DueOnSurvey: func(a state.Attachment) bool { return a.IsLive() && !m.cfg.OnlyOnRequest && !m.update(a, nil) },
+		Unlocked:    true, WithoutRecord: true,
+		Failure: "can't measure whether a pod reaches the physical network; will retry",
+	}
+}
+
+// update calls change, unless that is nil, if an attachment is a member of a subnet. It reports whether it is.
+func (m *Monitor) update(a state.Attachment, change func(*subnet, *member)) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	s := m.subnetOfMember(a.Segment(), a.Key())
+	if s == nil {
+		return false
+	}
+	if change != nil {
+		change(s, s.members[a.Key()])
+	}
+	return true
+}
+
+// follow adds, updates, moves or removes the member of an attachment.
+func (m *Monitor) follow(key string) {
+	p, isLive := m.cfg.Ports.Live(key)
+	isLive = isLive && !m.cfg.OnlyOnRequest && !m.cfg.Ports.Records.IsReplaced(p.Attachment)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	var old *subnet
+	for on := range m.segments {
+		old = cmp.Or(old, m.subnetOfMember(on, key))
+	}
+	if old != nil && (!isLive || old.members[key].Sequence != p.Sequence) {
+		delete(old.members, key)
+		old = nil
+	}
+	if !isLive {
+		return
+	}
+	w := workloadOf(p)
+	s := m.subnetFor(w)
+	if s == nil {
+		s = m.addSubnetFor(w)
+	}
+	if old != nil && old != s {
+		s.takeOver(time.Now(), old, w)
+	}
+	s.put(time.Now(), s.lendNextHop(w))
+}
+
+// takeOver moves a member from another subnet. A gateway that is silent after an edit of the network or the DHCP scope is an
+// outage, but the gateway of a workload's new prefix has no history.
+func (s *subnet) takeOver(now time.Time, old *subnet, w workload) {
+	m := old.members[w.Key()]
+	delete(old.members, w.Key())
+	if m.hasGateway && m.prefix == w.prefix || old.on != s.on {
+		s.hasAnswered = s.hasAnswered || old.hasAnswered
+	}
+	s.members[w.Key()] = &member{workload: m.workload, isInherited: m.isInherited, double: m.double, defenses: m.defenses, sightings: m.sightings}
+	if old.on == s.on && m.prefix == w.prefix {
+		s.recallCaller(now, s.members[w.Key()], m.published.Problem.Caller)
+	}
+	s.offerSender(now, w)
+}
+
+// put adds or updates a member. A new address is tested, and so is a subnet that has got a better sender.
+func (s *subnet) put(now time.Time, w workload) {
+	m := s.members[w.Key()]
+	if m == nil {
+		s.members[w.Key()] = &member{workload: w, isInherited: true}
+		s.offerSender(now, w)
+		return
+	}
+	hasChanged := m.source != w.source || m.exclusive != w.exclusive
+	m.workload = w
+	if hasChanged {
+		m.isolation = suspicion{due: now.Add(settleTime)}
+		m.conflict = suspicion{due: now.Add(settleTime)}
+		s.offerSender(now, w)
+	}
+}
+
+func (s *subnet) offerSender(now time.Time, w workload) {
+	if w.source.IsValid() && (s.last == nil || s.last.FromNode || s.last.Reply == outcome.Passed && w.mtu > s.last.MTU) {
+		s.measureSoon(now)
+	}
+	s.wakeUp()
+}
+
+// Added takes note of what a successful ADD has found out.
+func (m *Monitor) Added(a *state.Add) {
+	lacksRoute := !a.NextHopAnswered && m.lacksRoute(workload{Attachment: a.Attachment, nextHop: a.Lease.Gateway})
+	m.follow(a.Key())
+	m.update(a.Attachment, func(s *subnet, added *member) {
+		now := time.Now()
+		s.lastAdd = now
+		added.isInherited = false
+		added.lacksRoute = lacksRoute
+		added.conflict.raise(now)
+		switch {
+		case s.on.IsRouted():
+			s.hasAnswered = s.hasAnswered || a.Guest.SourceReachesSite
+			added.isolation.raise(now)
+		case !a.NextHopAnswered && a.Guest.SourceReachesSite:
+			s.hasAnswered = true
+			s.answersSource = true
+			added.isolation.raise(now)
+			s.examineSoon(now)
+		case !a.NextHopAnswered:
+			added.isolation.raise(now)
+		case s.isCutOff() || !s.hasAnswered:
+			s.hasAnswered = true
+			s.measureSoon(now)
+		}
+		s.wakeUp()
+	})
+}
+
+// OnPodUpdate takes over what the previous daemon has written into a pod's entries, so that a restart forgets no outage.
+func (m *Monitor) OnPodUpdate(pod *corev1.Pod) {
+	for _, a := range m.cfg.Ports.Records.OfPod(pod) {
+		if !m.inherited[a.Key()] {
+			continue
+		}
+		m.follow(a.Key())
+		m.update(a, func(s *subnet, old *member) {
+			if old.isInherited {
+				annotation := m.cfg.Pods.Annotation().Value(pod)
+				s.inherit(time.Now(), old, sitereport.ReportIn(annotation, a.NADKey), entryproblem.Node.Read(annotation)[a.NADKey].Problems)
+			}
+		})
+	}
+}
+
+func (s *subnet) inherit(now time.Time, m *member, report sitereport.Report, problems []entryproblem.Problem) {
+	m.isInherited = false
+	if m.peer().IsValid() && hadAnswered(report, problems) {
+		s.hasAnswered = true
+		s.hasAnsweredItself = true
+	}
+	if report.PassedBefore > s.sizes.byAnyProbe {
+		s.sizes = sizeHistory{byPing: report.PassedBefore, byAnyProbe: report.PassedBefore}
+		s.examineSoon(now)
+	}
+	if m.lease.Address.IsValid() {
+		s.segment.servers.inherit(m.lease.Address, entryproblem.Problem{})
+	}
+	for _, p := range problems {
+		if p.SilentPeer == m.peer() && s.last == nil {
+			s.silentSince = cmp.Or(s.silentSince, p.SilentSince)
+		}
+		switch p.Reason {
+		case podevent.SiteUnreachable:
+			s.wasCutOff = true
+			s.recallCaller(now, m, p.Caller)
+			if p.Causes == finding.Reflection.Name {
+				s.reflection.due = now
+			}
+			m.isolation.raise(now)
+		case podevent.DHCPServersDiffer:
+			s.segment.servers.inherit(p.Server, p)
+		case podevent.DuplicateAddress:
+			if p.Causes == finding.MACInUse.Name {
+				m.sightings = sightings{count: sightingsOfDouble, last: now}
+				continue
+			}
+			m.conflict = suspicion{due: now, hasFailed: true, problem: p}
+		}
+	}
+	s.wakeUp()
+}
+
+// hadAnswered reports whether an entry shows that the workload's peer has answered an earlier daemon.
+func hadAnswered(report sitereport.Report, problems []entryproblem.Problem) bool {
+	for _, p := range problems {
+		switch p.Reason {
+		case podevent.GatewaySilent:
+			return p.SilentPeer.IsValid() || !p.Advisory || p.Causes == finding.GatewayDown.Name // Older daemons store only the cause.
+		case podevent.HostSilent:
+			return true
+		}
+	}
+	return report.Verdict != sitereport.Unknown && !report.NeverAnswered
 }

@@ -9,7 +9,9 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitesurvey"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/siterules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
@@ -130,4 +132,51 @@ func (m *Monitor) FindOtherHolder(ctx context.Context, a state.Attachment) (stri
 		})
 	}
 	return other, err
+}
+
+// Doubt has a segment's working subnets measured now, because an ADD there gets no answer. It does so at most once in an interval.
+func (m *Monitor) Doubt(on state.Segment) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	now := time.Now()
+	for _, s := range m.subnetsOn(on) {
+		if s.accepted == nil || s.accepted.Reply != outcome.Passed || now.Sub(s.lastDoubted) < interval {
+			continue
+		}
+		s.lastDoubted = now
+		s.isUnconfirmed = true
+		s.due = now
+		s.wakeUp()
+	}
+}
+
+// MayBeOutdated reports whether an attachment's result waits for a measurement that Doubt has asked for, or that confirms a change.
+func (m *Monitor) MayBeOutdated(a state.Attachment) (mayBe bool) {
+	m.update(a, func(s *subnet, _ *member) { mayBe = s.isUnconfirmed || s.accepted != s.last })
+	return mayBe
+}
+
+// Summary reports whether the site answers any of the node's workloads on a segment, and if so, who does. It sends nothing.
+func (m *Monitor) Summary(on state.Segment) (outcome.Result, probe.Neighbor) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	result := outcome.Untested
+	for _, s := range m.subnetsOn(on) {
+		switch e := s.accepted; {
+		case e == nil || len(s.members) == 0:
+		case e.Reply == outcome.Passed:
+			return outcome.Passed, e.hop
+		case e.Witness.IsValid():
+			return outcome.Passed, e.witness
+		case e.Reply == outcome.Failed:
+			result = outcome.Failed
+		}
+	}
+	return result, probe.Neighbor{}
+}
+
+// IsOwnWorkload reports whether a host runs on this node, and so answers even if the node is cut off.
+func (m *Monitor) IsOwnWorkload(on state.Segment, host probe.Neighbor) bool {
+	reply := sitesurvey.Result{Question: sitesurvey.Question{Host: host.Addr}, MAC: host.MAC.String()}
+	return len(m.withoutOwnWorkloads(on, sitesurvey.Results{reply})) == 0
 }

@@ -6,13 +6,16 @@ package reachability
 import (
 	"cmp"
 	"context"
+	"math"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/outcome"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/siterules"
 )
 
@@ -196,4 +199,222 @@ func (m *Monitor) ServerProblemOn(on state.Segment) (worst *entryproblem.Problem
 		}
 	}
 	return worst
+}
+
+const (
+	// maxServers and maxTransactions limit a serverLog, since any host on the VLAN can make up replies.
+	maxServers, maxTransactions = 16, 256
+	// offerTime is how long all servers may take to answer a client. dnsmasq pings an address for three seconds first.
+	offerTime = 5 * time.Second
+	// A server is gone if it has been silent while searchesUntilGone searches have begun. The last of these may not be over yet.
+	searchesUntilGone = 3
+)
+
+// serverLog holds what the node has heard from the DHCP servers of one VLAN. Monitor.mu guards it.
+type serverLog struct {
+	servers []*heardServer
+	// transactions are the recent ones, and lastNumber is the number of the newest.
+	transactions []*transaction
+	lastNumber   int
+	// searches counts the transactions with an offer, but only one in each offerTime. lastSearch is when it last grew.
+	searches   int
+	lastSearch time.Time
+	// lastUsed is when the segment was last seen to have a workload or an ADD.
+	lastUsed time.Time
+}
+
+type transaction struct {
+	id     probe.Transaction
+	number int
+	began  time.Time
+	// answers has one item for each server.
+	answers []evidence.Server
+}
+
+type heardServer struct {
+	addr netip.Addr
+	mac  string
+	// firstOffer and firstAnswer are the numbers of its earliest transactions, or math.MaxInt. Only an offer shows that other
+	// servers could have answered too.
+	firstOffer, firstAnswer int
+	// firstHeard and lastHeard are values of serverLog.searches.
+	firstHeard, lastHeard int
+	// Of each server that has answered the same client, the latest such answer is in rivals if it has contradicted this server's, or
+	// else in partners.
+	rivals, partners []evidence.Server
+	// isInherited says that it has granted a lease before the daemon started. recorded is the problem that the previous daemon
+	// has found with such a lease, or the zero value.
+	isInherited bool
+	recorded    entryproblem.Problem
+}
+
+// find returns the record of a server, or nil.
+func (l *serverLog) find(addr netip.Addr) *heardServer {
+	if i := slices.IndexFunc(l.servers, func(s *heardServer) bool { return s.addr == addr }); i >= 0 {
+		return l.servers[i]
+	}
+	return nil
+}
+
+// add returns the record of a server, or nil if it has none and the log is full.
+func (l *serverLog) add(addr netip.Addr) *heardServer {
+	if s := l.find(addr); s != nil {
+		return s
+	}
+	if len(l.servers) == maxServers {
+		l.servers = slices.DeleteFunc(l.servers, l.isGone)
+	}
+	if len(l.servers) == maxServers {
+		return nil
+	}
+	s := &heardServer{addr: addr, firstOffer: math.MaxInt, firstAnswer: math.MaxInt, lastHeard: l.searches}
+	l.servers = append(l.servers, s)
+	return s
+}
+
+func (l *serverLog) isGone(s *heardServer) bool {
+	return s == nil || l.searches-s.lastHeard >= searchesUntilGone
+}
+
+// hear notes a reply, and reports whether it shows a new contradiction between two servers.
+func (l *serverLog) hear(now time.Time, reply probe.ServerReply) (isNews bool) {
+	s := l.add(reply.From.Addr)
+	if s == nil {
+		return false
+	}
+	if s.mac == "" {
+		s.firstHeard = l.searches
+	}
+	if s.mac == "" || l.isGone(s) { // Two relays would otherwise change the message of a problem all the time.
+		s.mac = reply.From.MAC.String()
+	}
+	s.lastHeard = l.searches
+	if !reply.Lease.IsValid() {
+		return false
+	}
+	t := l.transactionOf(now, reply)
+	s.lastHeard = l.searches
+	s.firstAnswer = min(s.firstAnswer, t.number)
+	if reply.IsOffer {
+		s.firstOffer = min(s.firstOffer, t.number)
+	}
+	answer := evidence.Server{Address: s.addr, MAC: s.mac, Offer: reply.Lease, Gateway: reply.Gateway}
+	if hasServer(t.answers, s.addr) {
+		return false
+	}
+	for _, other := range t.answers {
+		if peer := l.find(other.Address); peer != nil {
+			peer.compare(other, answer)
+			isNews = s.compare(answer, other) || isNews
+		}
+	}
+	t.answers = append(t.answers, answer)
+	return isNews
+}
+
+func hasServer(answers []evidence.Server, addr netip.Addr) bool {
+	return slices.ContainsFunc(answers, func(s evidence.Server) bool { return s.Address == addr })
+}
+
+func (l *serverLog) transactionOf(now time.Time, reply probe.ServerReply) *transaction {
+	l.transactions = slices.DeleteFunc(l.transactions, func(t *transaction) bool { return now.Sub(t.began) > 2*offerTime })
+	if i := slices.IndexFunc(l.transactions, func(t *transaction) bool { return t.id == reply.Transaction }); i >= 0 {
+		return l.transactions[i]
+	}
+	if reply.IsOffer && now.Sub(l.lastSearch) > offerTime {
+		l.searches++
+		l.lastSearch = now
+	}
+	l.lastNumber++
+	t := &transaction{id: reply.Transaction, number: l.lastNumber, began: now}
+	if len(l.transactions) < maxTransactions {
+		l.transactions = append(l.transactions, t)
+	}
+	return t
+}
+
+// compare notes how another server has answered the same client, and reports whether that makes it a new rival.
+func (s *heardServer) compare(own, other evidence.Server) (isNewRival bool) {
+	list, opposite := &s.partners, &s.rivals
+	if siterules.Contradict(own, other) {
+		list, opposite = opposite, list
+	}
+	isOther := func(answer evidence.Server) bool { return answer.Address == other.Address }
+	*opposite = slices.DeleteFunc(*opposite, isOther)
+	if i := slices.IndexFunc(*list, isOther); i >= 0 {
+		(*list)[i] = other
+		return false
+	}
+	if len(*list) == maxServers {
+		return false
+	}
+	*list = append(*list, other)
+	return list == &s.rivals
+}
+
+// inherit notes a lease that is older than the daemon, with the problem that its entry has. That may be the zero value.
+func (l *serverLog) inherit(server netip.Addr, recorded entryproblem.Problem) {
+	if s := l.add(server); s != nil {
+		s.isInherited = true
+		s.recorded = cmp.Or(s.recorded, recorded)
+	}
+}
+
+// rivalryOf returns what the log knows about the strongest rival of a lease's server. A lease that a partner supports has none.
+func (l *serverLog) rivalryOf(lease evidence.Server) (r siterules.Rivalry, ok bool) {
+	s := l.find(lease.Address)
+	if s == nil {
+		return r, false
+	}
+	lease.MAC = s.mac
+	if slices.ContainsFunc(s.partners, func(partner evidence.Server) bool {
+		return partner.MAC != s.mac && !siterules.Contradict(lease, partner)
+	}) {
+		return r, false
+	}
+	isSameDevice := func(partner evidence.Server) bool { return partner.MAC == s.mac } // It may have an identifier in each subnet.
+	for _, offer := range s.rivals {
+		other := l.find(offer.Address)
+		if l.isGone(other) || slices.ContainsFunc(other.partners, isSameDevice) {
+			continue
+		}
+		seniority := s.seniorityOver(other, lease.Offer.Overlaps(offer.Offer))
+		if !ok || seniority == siterules.Later && r.Seniority != siterules.Later || r.Seniority == siterules.Earlier {
+			r = siterules.Rivalry{Lease: lease, Other: offer, Seniority: seniority}
+			r.IsNewcomer = s.wasWrong() || s.firstHeard-other.firstHeard >= searchesUntilGone
+			ok = true
+		}
+	}
+	return r, ok
+}
+
+// seniorityOver says which of two servers was there first. In a split scope, all older leases may be from one server by chance.
+func (s *heardServer) seniorityOver(other *heardServer, shareSubnet bool) siterules.Seniority {
+	switch {
+	case s.wasWrong():
+		return siterules.Later
+	case other.wasWrong(), s.firstOffer < other.firstAnswer:
+		return siterules.Earlier
+	case other.firstOffer < s.firstAnswer:
+		return siterules.Later
+	case s.isInherited == other.isInherited, s.recorded.AtRisk, other.recorded.AtRisk:
+		return siterules.Together
+	case s.isInherited:
+		return siterules.Earlier
+	case shareSubnet:
+		return siterules.Together
+	}
+	return siterules.Later
+}
+
+func (s *heardServer) wasWrong() bool { return s.recorded.Reason != "" && !s.recorded.AtRisk }
+
+// recordedProblemOf returns what the previous daemon has found about a server's leases, unless the server has since been heard
+// for long enough to judge it anew.
+func (l *serverLog) recordedProblemOf(server netip.Addr) entryproblem.Problem {
+	s := l.find(server)
+	if s == nil || s.mac != "" && s.lastHeard-s.firstHeard >= searchesUntilGone {
+		return entryproblem.Problem{}
+	}
+	return s.recorded
 }
