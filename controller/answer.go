@@ -4,24 +4,31 @@
 package controller
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/unixsocket"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/daemondump"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/tracesocket"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/sbdb"
 )
 
 // answerTimeout limits the answer to a question: a database may be unreachable, and the loop may
@@ -159,4 +166,143 @@ func (l *loop) answer(db Database, q evidence.Question) evidence.Controller {
 		out.Port = port
 	}
 	return out
+}
+
+// maxObjectProblems limits the problems of policies, and those of grants, in one answer.
+const maxObjectProblems = 10
+
+// objectProblems returns the problems of the policies and grants that may be meant for a port.
+func (l *loop) objectProblems(k rowgroup.Key) []evidence.ObjectProblem {
+	pod := l.source.Pod(k.Namespace(), k.Pod())
+	if pod == nil { // A pod whose ADD has failed may lack a grant.
+		return l.describeProblems(l.state.GrantProblemsFor(k, nil))
+	}
+	return slices.Concat(l.describeProblems(l.policyProblems(k, pod.Labels)), l.describeProblems(l.state.GrantProblemsFor(k, pod.Labels)))
+}
+
+func (l *loop) policyProblems(k rowgroup.Key, podLabels map[string]string) (problems []problem.Problem) {
+	for o, namesNetwork := range l.state.PoliciesMeantFor(k, podLabels) {
+		for reason, message := range l.problems.Messages(o) {
+			isAboutOtherNetwork := namesNetwork && reason == ReasonNetworkUnusable
+			if !isAboutOtherNetwork {
+				problems = append(problems, problem.New(o, reason, message))
+			}
+		}
+	}
+	return problems
+}
+
+func (l *loop) describeProblems(problems []problem.Problem) (described []evidence.ObjectProblem) {
+	slices.SortStableFunc(problems, func(a, b problem.Problem) int {
+		return cmp.Or(a.Object.Compare(b.Object), cmp.Compare(a.Reason, b.Reason))
+	})
+	for _, p := range problems[:min(len(problems), maxObjectProblems)] {
+		described = append(described, l.state.DescribeProblem(p.Object, p.Reason, plaintext.Line(p.Message)))
+	}
+	return described
+}
+
+// uplink returns what the southbound database has about the uplink that a question names; nil if it names none.
+func (c *Controller) uplink(ctx context.Context, q evidence.Question) *evidence.Uplink {
+	if q.Overlay == nil || c.sb == nil {
+		return nil
+	}
+	port := topology.Layer2(q.Overlay.Network).RouterToUplink()
+	gateways, err := c.sb.Gateways(ctx, port)
+	if err != nil {
+		return &evidence.Uplink{Error: err.Error()}
+	}
+	mac, err := c.sb.Neighbor(ctx, port, q.Overlay.Hop)
+	if err != nil {
+		return &evidence.Uplink{Error: err.Error()}
+	}
+	return &evidence.Uplink{HopMAC: mac, Gateways: gatewayNodes(gateways)}
+}
+
+// gatewayNodes returns the nodes of gateway chassis, in their order. A node that was reinstalled has two chassis until
+// somebody deletes the previous one. Its active chassis stands for it, or else its first.
+func gatewayNodes(gateways []sbdb.Gateway) []evidence.GatewayNode {
+	var nodes []evidence.GatewayNode
+	for _, g := range gateways {
+		node := evidence.GatewayNode{Name: cmp.Or(g.Hostname, g.Chassis), Active: g.Active, PhysicalNetworks: g.PhysicalNetworks}
+		i := slices.IndexFunc(nodes, func(other evidence.GatewayNode) bool { return other.Name == node.Name })
+		if i < 0 {
+			nodes = append(nodes, node)
+		} else if node.Active {
+			nodes[i] = node
+		}
+	}
+	return nodes
+}
+
+// withZones adds the gateway nodes of other zones, which the southbound database doesn't list. Both arguments may be nil.
+func withZones(uplink *evidence.Uplink, zones *evidence.Zones) *evidence.Uplink {
+	if uplink == nil || zones == nil {
+		return uplink
+	}
+	merged := *uplink
+	merged.Gateways = slices.Clone(zones.Gateways)
+	for i, g := range merged.Gateways {
+		switch {
+		case !g.Active:
+		case g.Name != zones.Own:
+			merged.RouterNode = g.Name
+		case len(uplink.Gateways) == 0:
+			merged.Gateways[i].Active = false
+		default:
+			merged.Gateways[i] = uplink.Gateways[0]
+		}
+	}
+	return &merged
+}
+
+const (
+	// groupsPerRound keeps a dump from delaying the loop's own work.
+	groupsPerRound = 100
+	// roundTimeout is how long a dump waits for the loop's next round.
+	roundTimeout = 30 * time.Second
+)
+
+var errNoRound = errors.New("the controller is busy, or has no connection to the northbound database")
+
+// dump writes the product's northbound rows as the database has them, for a bug report.
+func (c *Controller) dump(ctx context.Context, w io.Writer) error {
+	keys, err := betweenRounds(ctx, c, Database.Keys)
+	if err != nil {
+		return err
+	}
+	slices.Sort(keys)
+	for some := range slices.Chunk(keys, groupsPerRound) {
+		text, err := betweenRounds(ctx, c, func(db Database) string { return textOfGroups(db, some) })
+		if err != nil {
+			return err
+		}
+		if _, err := io.WriteString(w, text); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func textOfGroups(db Database, keys []string) string {
+	var text strings.Builder
+	for _, key := range keys {
+		text.WriteString(db.Rows(key, nbdb.Rows{}).String())
+	}
+	return text.String()
+}
+
+// betweenRounds has the loop read from the database, whose rows no other goroutine may touch.
+func betweenRounds[T any](ctx context.Context, c *Controller, read func(Database) T) (T, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, roundTimeout, errNoRound)
+	defer cancel()
+	result := make(chan T, 1)
+	c.pending.call(func(db Database) { result <- read(db) })
+	select {
+	case value := <-result:
+		return value, nil
+	case <-ctx.Done():
+		var none T
+		return none, context.Cause(ctx)
+	}
 }

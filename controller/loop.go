@@ -296,65 +296,6 @@ func (l *loop) reconcile(ctx context.Context, db Database) error {
 // contain does work that no object is to blame for. If it panics, the log and the metric show that, and the loop goes on.
 func (l *loop) contain(work, subject string, do func()) { _ = l.panics.Do(work, subject, do) }
 
-// lookAtAll reads objects from the source again. Nodes come first: what a pod gets depends on its node.
-func (l *loop) lookAtAll(objects map[object.Ref]bool) {
-	for o := range objects {
-		if o.Kind == object.KindNode {
-			l.state.Contain("look", o, func() { l.lookAtNode(o.Name) })
-		}
-	}
-	for o := range objects {
-		l.look(o)
-	}
-}
-
-// look reads an object from the source again.
-func (l *loop) look(o object.Ref) {
-	if o.Kind != object.KindNode {
-		l.state.Contain("look", o, func() { l.store(o) })
-	}
-}
-
-func (l *loop) rereadNAD(name string) {
-	l.look(object.NAD(name))
-	l.updateRanges()
-}
-
-// store passes an object of any kind but Node from the source to the state.
-func (l *loop) store(o object.Ref) {
-	if o.Name == "" && l.granting.rights != nil {
-		l.state.SetRangesForbidden(o.Kind, l.granting.rights.IsForbidden(o.Kind))
-		return
-	}
-	switch o.Kind {
-	case object.KindPod:
-		update := l.storePod(o)
-		l.forget(update.Guests)
-		l.problems.Set(o.String(), update.Problems)
-		if update.Attached {
-			l.problems.Track(o)
-		}
-	case object.KindNAD:
-		nad := l.state.SetNAD(o, l.source.Object(o.Kind, o.Namespace, o.Name))
-		l.ownership.SetNAD(o.NamespacedName(), nad)
-		l.foreign.SetNAD(o.NamespacedName(), nad)
-		if nad.Ours {
-			l.problems.Track(o)
-		}
-	case object.KindNamespace:
-		l.problems.Set(o.String(), l.state.SetNamespace(o.Name, l.source.Object(o.Kind, o.Namespace, o.Name)))
-		l.problems.Track(o)
-	case object.KindClusterNetwork:
-		l.problems.Set(o.String(), l.state.SetClusterNetwork(o.Name, l.source.Object(o.Kind, o.Namespace, o.Name)))
-		l.problems.Track(o)
-	case object.KindGrant:
-		l.state.SetGrant(o.Name, l.source.Object(o.Kind, o.Namespace, o.Name))
-		l.problems.Track(o)
-	case object.KindPolicy, object.KindQoS:
-		l.storePolicyObject(o)
-	}
-}
-
 // reportPolicyObjects reports on the policies and QoS that were compiled again, if
 // they concern our networks.
 func (l *loop) reportPolicyObjects() {
@@ -395,16 +336,6 @@ func (l *loop) reportNADs() {
 func (l *loop) reportForeignNADs(db Database) {
 	if problems, checked := l.foreign.Check(time.Now(), db); checked {
 		l.problems.Set("plugin types", problems)
-	}
-}
-
-// lookAtNode reads a node again and, if it has changed, the pods on it.
-func (l *loop) lookAtNode(name string) {
-	node := l.source.Node(name)
-	l.zone.setNode(name, node)
-	l.storeNodeAddresses(name, node)
-	for _, pod := range l.state.SetNode(name, node) {
-		l.look(pod)
 	}
 }
 

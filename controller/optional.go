@@ -182,3 +182,26 @@ func logMissingInterfaces(db Database, log *slog.Logger) {
 		log.Info("the northbound database lacks optional interfaces; using fallbacks", "missing", missing)
 	}
 }
+
+// northdVersionReader is an optional interface of a Database.
+type northdVersionReader interface {
+	// NorthdVersion is like nbdb.Session.NorthdVersion.
+	NorthdVersion(context.Context) (string, error)
+}
+
+var _ northdVersionReader = (*nbdb.Session)(nil)
+
+// readNorthdVersion stores the version of ovn-northd at the start of a session. Only the series matters, and a new one
+// converts the database, which ends the session.
+func (l *loop) readNorthdVersion(ctx context.Context) error {
+	reader := l.features.northd
+	if reader == nil {
+		return nil
+	}
+	version, err := reader.NorthdVersion(ctx)
+	if err != nil {
+		return err
+	}
+	l.state.SetNorthdVersion(version)
+	return nil
+}

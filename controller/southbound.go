@@ -297,3 +297,20 @@ func (l *loop) unboundFor(now time.Time, k rowgroup.Key) time.Duration {
 	}
 	return now.Sub(since)
 }
+
+// ageMACBindings returns the expired bindings of a MAC address, and wakes the loop when the next one
+// expires. Every pod on a learner's network has bindings, so each MAC address gets a timer: recalls are
+// searched in every round.
+func (l *loop) ageMACBindings(now time.Time, h observedMAC, bindings []sbdb.MACBinding) []sbdb.MACBinding {
+	if timer, ok := l.learning.expiries[h]; ok {
+		timer.Stop()
+		delete(l.learning.expiries, h)
+	}
+	expired, next := learning.ExpiredMACBindings(now, bindings)
+	if next.IsZero() {
+		return expired
+	}
+	pending := l.pending // the timer may outlive the loop
+	l.learning.expiries[h] = time.AfterFunc(next.Sub(now), func() { pending.addObserved(h.routerPort, h.mac) })
+	return expired
+}

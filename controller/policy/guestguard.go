@@ -180,3 +180,158 @@ func SlotsIn(rows nbdb.Rows) map[string]int {
 	}
 	return slots
 }
+
+// NodeAddresses returns the address set of the nodes' IPv4 addresses that ChoosingGuests must not send from.
+func (n Network) NodeAddresses() nbdb.AddressSet {
+	return n.addressSet(familyIPv4, ownerCluster, id{idName, "nodeAddresses"})
+}
+
+// NodeGuard returns NodeAddresses, and the ACLs that keep ChoosingGuests from using them. Their ARP from such an address
+// reaches only the learner, so that the controller can report it. learner.Name is empty if the network has no learner.
+func (n Network) NodeGuard(switchName string, learner LearnerPort) nbdb.Rows {
+	nodes := n.NodeAddresses()
+	name := nodes.ExternalIDs[idName]
+	from := func(field string) string {
+		return fmt.Sprintf("eth.src == {$%s} && %s == {$%s}", n.ChoosingGuests().Name, field, nodes.Name)
+	}
+	acls := []nbdb.ACL{
+		n.guard(switchName, name, "nodeGuard", priorityTaken, from("ip4.src"), actionDrop),
+		n.ingressGuard(switchName, name, "nodeGuardARP", learner.Priority-1, from("arp.spa"), actionDrop),
+	}
+	if learner.Name != "" {
+		match := fmt.Sprintf("outport == %q && arp", learner.Name)
+		acls = append(acls, n.ingressGuard(switchName, name, "nodeGuardToLearner", learner.Priority, match, actionAllow))
+	}
+	return nbdb.Rows{AddressSets: []nbdb.AddressSet{nodes}, ACLs: acls}
+}
+
+// OVNKubeGuests returns the address set of those ChoosingGuests that ovnkube-node has attached.
+func (n Network) OVNKubeGuests() nbdb.AddressSet {
+	return n.addressSet(familyMAC, ownerCluster, id{idName, "ovnkubePorts"})
+}
+
+// OVNKubeGuestGuard returns OVNKubeGuests, and the ACLs that let their ARP from PinnedAddresses reach only the learner.
+// No node daemon watches these guests, so nothing else shows that one has been leased the address of another port.
+// Each of their ports also needs OwnARP. What comes from the physical network has been checked on the sender's node.
+func (n Network) OVNKubeGuestGuard(switchName, localnetPort string, learner LearnerPort) nbdb.Rows {
+	guests := n.OVNKubeGuests()
+	name, of := guests.ExternalIDs[idName], inSet("eth.src", guests)
+	taken := and(of, inSet("arp.spa", n.PinnedAddresses()))
+	return nbdb.Rows{AddressSets: []nbdb.AddressSet{guests}, ACLs: []nbdb.ACL{
+		n.guard(switchName, name, "takenARPAllow", priorityAsking, taken, actionAllow),
+		n.ingressGuard(switchName, name, "takenARPToLearner", learner.Priority, and(fmt.Sprintf("outport == %q", learner.Name), of, "arp"), actionAllow),
+		n.ingressGuard(switchName, name, "takenARPPhysical", learner.Priority, and(fmt.Sprintf("inport == %q", localnetPort), of, "arp"), actionAllow),
+		n.ingressGuard(switchName, name, "takenARPToOthers", learner.Priority-1, taken, actionDrop),
+	}}
+}
+
+// OwnARP returns the ACL that exempts a guest's ARP from its own IPv4 addresses from OVNKubeGuestGuard.
+func (n Network) OwnARP(switchName, port, mac string, learner LearnerPort, own []netip.Addr) nbdb.ACL {
+	match := fmt.Sprintf("eth.src == %s && arp.spa == {%s}", mac, strings.Join(compactTexts(own), ", "))
+	return n.ingressGuard(switchName, port, "ownARP", learner.Priority, match, actionAllow)
+}
+
+// UnseenGuests returns the address set of those OpenGuests whose node can't hear which address they want to adopt.
+func (n Network) UnseenGuests() nbdb.AddressSet {
+	return n.addressSet(familyMAC, ownerCluster, id{idName, "unseenPorts"})
+}
+
+// LearnerPort is the switch port of the router that learns addresses from ARP.
+type LearnerPort struct {
+	Name string
+	// Priority is below those of the ACLs by which the learner ignores a port, and at least two above those of policies.
+	Priority int
+}
+
+// UnseenGuestGuard returns UnseenGuests, and the ACLs that let their ARP from the ranges reach only the learner. No
+// other host may see that ARP, because the address hasn't been checked yet. Without ranges, they do so for all ARP but
+// probes, and the switch also needs SlotARP.
+func (n Network) UnseenGuestGuard(switchName string, learner LearnerPort, ranges []netip.Prefix) nbdb.Rows {
+	unseen := n.UnseenGuests()
+	of := fmt.Sprintf("eth.src == {$%s}", unseen.Name)
+	match := and(of, "arp")
+	if len(ranges) > 0 {
+		match = and(of, fmt.Sprintf("arp.spa == {%s}", strings.Join(podnet.Texts(ranges), ", ")))
+	}
+	name := unseen.ExternalIDs[idName]
+	acls := []nbdb.ACL{
+		n.guard(switchName, name, "unseenPortAllowARP", priorityAsking, match, actionAllow),
+		n.ingressGuard(switchName, name, "unseenPortToLearner", learner.Priority, fmt.Sprintf("outport == %q && %s", learner.Name, match), actionAllow),
+		n.ingressGuard(switchName, name, "unseenPortToOthers", learner.Priority-1, match, actionDrop),
+	}
+	if len(ranges) == 0 {
+		acls = append(acls, n.ingressGuard(switchName, name, "unseenPortProbe", learner.Priority, and(of, matchProbe), actionAllow))
+	}
+	return nbdb.Rows{AddressSets: []nbdb.AddressSet{unseen}, ACLs: acls}
+}
+
+// SlotARP returns an ACL for each of so many GuestSlots, which exempts ARP from the slot's addresses from
+// UnseenGuestGuard.
+func (n Network) SlotARP(switchName string, learner LearnerPort, slots int) (acls []nbdb.ACL) {
+	for i := range slots {
+		guest, own, name, index := n.slotSets(i)
+		match := fmt.Sprintf("eth.src == {$%s} && arp.spa == {$%s}", guest.Name, own.Name)
+		ids := n.externalIDs(ownerCluster, name, index, id{idDirection, string(Ingress)})
+		acls = append(acls, acl(switchName, Ingress, learner.Priority, match, actionAllow, ids))
+	}
+	return acls
+}
+
+// SiblingARPGuard returns the ACL that leaves the answer to ARP to the port that owns an address. ofSiblings are the IPv4
+// addresses of the pod's other ports. Linux answers on all of them, and a neighbor would pick any. But OVN tracks
+// connections for each port, and drops a reply that arrives at another port than the request has left.
+func (n Network) SiblingARPGuard(switchName, port string, ofSiblings []netip.Addr) nbdb.ACL {
+	match := fmt.Sprintf("inport == %q && arp.op == 2 && arp.spa == {%s}", port, strings.Join(compactTexts(ofSiblings), ", "))
+	return n.guard(switchName, port, "siblingARPGuard", priorityServing, match, actionDrop)
+}
+
+// GuestWithSiblings returns the ACL that lets a guest send from the IPv4 addresses of its other ports while this one is
+// open, although they may be PinnedAddresses. Policies apply in a later stage.
+func (n Network) GuestWithSiblings(switchName, port string, ofSiblings []netip.Addr) nbdb.ACL {
+	match := and(fmt.Sprintf("inport == %q", port), sentFrom(compactTexts(ofSiblings)))
+	return n.guard(switchName, port, "siblingAllow", priorityAsking, match, actionAllow)
+}
+
+// Once a switch has a policy, OVN lets the replies on a tracked connection, and the ICMP errors about it, pass before any
+// ACL. An open port could send these from any address. So what it sends from other addresses than its own is kept out of
+// conntrack, and the guards decide about it as they do without a policy.
+//
+// No ACL can exempt a packet from a stateless one, and a negated set would multiply the flows of its members. So an address
+// set lists the prefixes that are not the port's own.
+
+// ReplySlot names the IPv4 sources from which one of OpenGuests can have tracked connections. The zero ReplySlot is free.
+type ReplySlot struct {
+	MAC     string
+	Sources []netip.Prefix
+}
+
+const replySlotName = "openPortUntracked"
+
+// CountReplySlots returns how many slots of ReplyGuard are among some rows.
+func CountReplySlots(rows nbdb.Rows) (count int) {
+	for _, row := range rows.ACLs {
+		if row.ExternalIDs[idName] == replySlotName {
+			count++
+		}
+	}
+	return count
+}
+
+// ReplyGuard returns an ACL and two address sets for each slot. The sets have their members.
+func (n Network) ReplyGuard(switchName string, slots []ReplySlot) nbdb.Rows {
+	var rows nbdb.Rows
+	everything := netip.PrefixFrom(netip.IPv4Unspecified(), 0)
+	for i, slot := range slots {
+		ids := []id{{idName, replySlotName}, {idRule, strconv.Itoa(i)}}
+		guest, foreign := n.addressSet(familyMAC, ownerCluster, ids...), n.addressSet(familyIPv4, ownerCluster, ids...)
+		guest.Addresses, foreign.Addresses = nbdb.NewMembers(), nbdb.NewMembers()
+		if slot.MAC != "" {
+			guest.Addresses = nbdb.NewMembers(slot.MAC)
+			foreign.Addresses = nbdb.NewMembers(podnet.Texts(cut(everything, slot.Sources))...)
+		}
+		match := fmt.Sprintf("eth.src == {$%s} && ip4.src == {$%s}", guest.Name, foreign.Name)
+		rows.AddressSets = append(rows.AddressSets, guest, foreign)
+		rows.ACLs = append(rows.ACLs, acl(switchName, Egress, priorityUntracked, match, actionAllowStateless, n.externalIDs(ownerCluster, ids...)))
+	}
+	return rows
+}

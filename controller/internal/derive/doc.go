@@ -34,10 +34,10 @@
 // # Conflicts and bad input
 //
 // A port's name has one owner at a time, and so have MAC addresses, DHCP client identifiers and IP addresses on a segment
-// (netdef/segment.go). Two ports may want the same one, the names of two networks or NADs may collide, or two NADs may
+// (netdef/networks.go). Two ports may want the same one, the names of two networks or NADs may collide, or two NADs may
 // define one network differently. The one that is already in the database then wins, or else the older one. The other is
 // rejected, and gets a problem. A pod on a dead node loses all of these once it is being deleted, and loses its IP
-// address once its lease has expired (arbiter/expiry.go).
+// address once its lease has expired (arbiter/holder.go).
 //
 // One admission decides about the IP addresses of all sources (arbiter/admission.go).
 //
@@ -45,7 +45,7 @@
 // on its switch, under ovn-dhcp-ipam/settings (package netsettings).
 //
 // A pod keeps its rows if its annotation can't be read, or if its NAD is deleted or becomes invalid. If the NAD is changed
-// to name another network, the port moves there as a newcomer, unless any port of the NAD has a grant (netdef/moves.go).
+// to name another network, the port moves there as a newcomer, unless any port of the NAD has a grant (netdef/nads.go).
 //
 // These decisions survive the loss of the database. An entry with an address proves that its NAD was served. Where that is
 // not enough, the entry gets a port record, which replaces the row as evidence (nbrows/record.go). A rule that asks which
@@ -55,7 +55,7 @@
 // # Panics
 //
 // A panic is contained in the work on one object or group of rows. An object that can't be read is replaced by a
-// stand-in that counts as invalid (input/standins.go). A group that can't be derived keeps its rows, except that a
+// stand-in that counts as invalid (input/objects.go). A group that can't be derived keeps its rows, except that a
 // policy then allows nothing (failures.go). Where many NADs or grants add up to one result, halving finds
 // those that cause the panic, and they count as invalid.
 //
@@ -68,8 +68,8 @@
 // of the entry (arbiter/holder.go).
 //
 // A zone's database holds the addresses of other zones only where its own rules need them: as the peers of a policy or QoS
-// that selects one of its ports (policyrows/idle.go), and as pinned addresses while one of its guests chooses its address or forwards
-// (switchrows/guard_pinned.go). It also has the stored leases of zones that don't publish theirs (guests/lease.go).
+// that selects one of its ports (policyrows/rows.go), and as pinned addresses while one of its guests chooses its address or forwards
+// (switchrows/guard.go). It also has the stored leases of zones that don't publish theirs (guests/lease.go).
 //
 // Most pods of other zones stay packed, and only their addresses and VMs are indexed (input/podstore.go). Their ports are
 // derived only while such a rule needs them (remote.go).

@@ -211,3 +211,65 @@ func (st *State) DescribeGateways(network string) (zones *evidence.Zones, unmapp
 
 // PluginType returns the type of the networks that the controller serves.
 func (st *State) PluginType() string { return st.in.Objects.Plugin }
+
+// DescribeProblem returns the problem of an object that is no pod, with the network that it concerns now.
+func (st *State) DescribeProblem(o object.Ref, reason, message string) evidence.ObjectProblem {
+	p := evidence.ObjectProblem{Kind: o.Kind, Namespace: o.Namespace, Name: o.Name, Reason: reason, Message: message, Network: st.nadOf(o)}
+	if n := st.in.Objects.NADs.Peek(p.Network); n != nil && n.Conf != nil {
+		p.Segment = n.Settings().Segment(n.Conf.Name).String()
+	}
+	return p
+}
+
+func (st *State) nadOf(o object.Ref) string {
+	switch o.Kind {
+	case object.KindNAD:
+		return o.NamespacedName()
+	case object.KindPolicy, object.KindQoS:
+		return st.policies.NADOf(o)
+	case object.KindGrant:
+		return st.ranges.NADOfGrant(o.Name)
+	case object.KindClusterNetwork:
+		return st.ranges.FirstNADOf(podnet.ClusterNetworkName(o.Name))
+	}
+	return ""
+}
+
+// PoliciesMeantFor returns the policies that may be meant for a port, and whether each names its network and applies there.
+func (st *State) PoliciesMeantFor(k rowgroup.Key, podLabels map[string]string) map[object.Ref]bool {
+	return st.policies.MeantFor(k, podLabels)
+}
+
+// GrantProblemsFor returns the problems of the grants that may be meant for a port.
+func (st *State) GrantProblemsFor(k rowgroup.Key, podLabels map[string]string) []problem.Problem {
+	return st.ranges.ProblemsFor(st.ranges.NetworkOfNAD(k.NAD()), k.Namespace(), podLabels)
+}
+
+// nodeCounts counts the attachments on each node of any zone. Its zero value is ready for use.
+type nodeCounts struct {
+	all map[string]int
+	// changed has the counts that have not been taken yet.
+	changed map[string]int
+}
+
+func (c *nodeCounts) add(node string, n int) {
+	if c.all == nil {
+		c.all = map[string]int{}
+	}
+	if c.changed == nil {
+		c.changed = map[string]int{}
+	}
+	c.all[node] += n
+	c.changed[node] = c.all[node]
+	if c.all[node] == 0 {
+		delete(c.all, node)
+	}
+}
+
+// TakeAttachmentCounts returns how many attachments each node has, without those of pods that are ending. It has only the nodes
+// that have changed since the last call, or whose pods have.
+func (st *State) TakeAttachmentCounts() map[string]int {
+	changed := st.attachments.changed
+	st.attachments.changed = nil
+	return changed
+}

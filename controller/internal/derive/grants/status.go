@@ -9,9 +9,11 @@ import (
 	"slices"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1alpha1"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/collections"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derivation"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/input"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
@@ -202,4 +204,225 @@ func (gs *Statuses) InvalidateAll() {
 	for network := range gs.ranges.grantsByNetwork {
 		gs.invalidate(network)
 	}
+}
+
+// Usage follows which addresses are granted to a workload, or kept for a stopped VM. It collects those of a network
+// when it is first asked, and then follows them one by one.
+type Usage struct {
+	ranges  *Ranges
+	adopted *AdoptionRecords
+	changed func(AddrOnNetwork)
+
+	// granted holds how many entries are granted an address, by NAD.
+	granted map[string]map[netip.Addr]int
+	// used holds the sorted addresses of the networks that are followed.
+	used map[string][]netip.Addr
+}
+
+func newUsage(ranges *Ranges, records *AdoptionRecords, changed func(AddrOnNetwork)) *Usage {
+	return &Usage{
+		ranges:  ranges,
+		adopted: records,
+		changed: changed,
+		granted: map[string]map[netip.Addr]int{},
+		used:    map[string][]netip.Addr{},
+	}
+}
+
+// isKnown returns false while the records are awaited, unless these can't be read.
+func (u *Usage) isKnown() bool { return !u.adopted.Awaited() || u.adopted.ReadErr != nil }
+
+// on returns the sorted addresses that are used on a network. The caller must not keep or change them.
+func (u *Usage) on(network string) []netip.Addr {
+	used, isFollowed := u.used[network]
+	if isFollowed {
+		return used
+	}
+	for a := range u.adopted.byNetwork.Peek(network) {
+		if u.isKept(AddrOnNetwork{network, a}) {
+			used = append(used, a)
+		}
+	}
+	for nad := range u.ranges.nadsByNetwork[network] {
+		used = slices.AppendSeq(used, maps.Keys(u.granted[nad]))
+	}
+	u.used[network] = sortedDistinct(used)
+	return u.used[network]
+}
+
+// invalidate has the addresses of a network collected again.
+func (u *Usage) invalidate(network string) {
+	delete(u.used, network)
+}
+
+// nadMoved looks at the addresses of a NAD again, on its old and new network.
+func (u *Usage) nadMoved(nad, old, now string) {
+	for a := range u.granted[nad] {
+		u.Update(AddrOnNetwork{old, a})
+		u.Update(AddrOnNetwork{now, a})
+	}
+}
+
+// rangesChanged looks at the recorded addresses in some ranges again.
+func (u *Usage) rangesChanged(network string, ranges staticrange.Ranges) {
+	if len(ranges) == 0 {
+		return
+	}
+	for a := range u.adopted.byNetwork.Peek(network) {
+		if ranges.Contains(a) {
+			u.Update(AddrOnNetwork{network, a})
+		}
+	}
+}
+
+// countEntry adds the granted addresses of an entry if n is 1, and removes them if n is -1.
+func (u *Usage) countEntry(e input.Entry, n int) {
+	if e.Static == nil && e.Adoption.IsZero() {
+		return
+	}
+	nad := e.Key.NAD()
+	for _, a := range e.GrantedAddrs() {
+		before := u.granted[nad][a]
+		collections.Put(u.granted, nad, a, before+n)
+		if before+n == 0 {
+			collections.Delete(u.granted, nad, a)
+		}
+		if before == 0 || before+n == 0 {
+			u.Update(AddrOnNetwork{u.ranges.NetworkOfNAD(nad), a})
+		}
+	}
+}
+
+// Update looks at one address again.
+func (u *Usage) Update(at AddrOnNetwork) {
+	used, isFollowed := u.used[at.Network]
+	if !isFollowed {
+		return
+	}
+	i, wasUsed := slices.BinarySearchFunc(used, at.Addr, netip.Addr.Compare)
+	switch isUsed := u.isKept(at) || u.isGranted(at); {
+	case isUsed == wasUsed:
+		return
+	case isUsed:
+		u.used[at.Network] = slices.Insert(used, i, at.Addr)
+	default:
+		u.used[at.Network] = slices.Delete(used, i, i+1)
+	}
+	u.changed(at)
+}
+
+// isKept reports whether an address has a record, in an open range or a void item of its network.
+func (u *Usage) isKept(at AddrOnNetwork) bool {
+	if u.adopted.byAddr.Peek(at) == nil {
+		return false
+	}
+	mayContain := func(it staticrange.Item) bool { return it.MayContain(at.Addr) }
+	return u.ranges.IsOpen(at.Network, at.Addr) || slices.ContainsFunc(u.ranges.lists.void.Peek(at.Network), mayContain)
+}
+
+func (u *Usage) isGranted(at AddrOnNetwork) bool {
+	for nad := range u.ranges.nadsByNetwork[at.Network] {
+		if u.granted[nad][at.Addr] > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// workload is a pod, or a VM with all its pods.
+type workload struct {
+	namespace, name string
+	isVM            bool
+}
+
+// selectedWorkloads follows the workloads of all zones that a grant selects for audit mode. They are collected when the
+// grant changes, and then followed one by one.
+type selectedWorkloads struct {
+	// item is the version of the grant for which they were collected.
+	item *staticrange.Item
+	// attachments holds how many attachments each workload has on the network.
+	attachments map[workload]int
+}
+
+// add counts an attachment on the grant's network if n is 1, and removes it if n is -1.
+func (s *selectedWorkloads) add(p *input.Pod, e input.Entry, n int) {
+	if !s.item.AuditedPods.Matches(labels.Set(p.Labels)) || !slices.Contains(s.item.Namespaces, p.Namespace) {
+		return
+	}
+	w := workload{namespace: p.Namespace, name: e.Key.Pod()}
+	if p.VM != "" {
+		w = workload{namespace: p.Namespace, name: p.VM, isVM: true}
+	}
+	s.attachments[w] += n
+	if s.attachments[w] == 0 {
+		delete(s.attachments, w)
+	}
+}
+
+// followWorkloads makes selected match the grants that are in effect on a network.
+func (gs *Statuses) followWorkloads(network string) {
+	known := map[*staticrange.Item]*selectedWorkloads{}
+	for _, s := range gs.selected[network] {
+		known[s.item] = s
+	}
+	delete(gs.selected, network)
+	for _, v := range gs.ranges.verdicts[network] {
+		if v.item.Err != nil || v.item.AuditedPods == nil {
+			continue
+		}
+		if known[v.item] == nil {
+			known[v.item] = gs.collectWorkloads(v.item)
+		}
+		collections.Put(gs.selected, network, v, known[v.item])
+	}
+}
+
+func (gs *Statuses) collectWorkloads(item *staticrange.Item) *selectedWorkloads {
+	s := &selectedWorkloads{item: item, attachments: map[workload]int{}}
+	for nad := range gs.ranges.nadsByNetwork[item.Network] {
+		for k := range gs.ports.OnNAD(nad) {
+			if !slices.Contains(item.Namespaces, k.Namespace()) {
+				continue // without unpacking the pod
+			}
+			if p, e, ok := gs.ranges.objects.EntryOf(k); ok {
+				s.add(p, e, +1)
+			}
+			gs.ranges.objects.Pods.ReleaseRecent()
+		}
+	}
+	return s
+}
+
+// CountEntry adds a valid entry of an active pod to the counts of the grants if n is 1, and removes it if n is -1.
+func (gs *Statuses) CountEntry(p *input.Pod, e input.Entry, n int) {
+	gs.Usage.countEntry(e, n)
+	if len(gs.selected) == 0 {
+		return
+	}
+	network := gs.ranges.NetworkOfNAD(e.Key.NAD())
+	for v, s := range gs.selected[network] {
+		before := len(s.attachments)
+		s.add(p, e, n)
+		if len(s.attachments) != before {
+			v.hasStatus = false
+			gs.stale[network] = true
+		}
+	}
+}
+
+// NADMoved has the addresses and workloads of a NAD counted on its new network instead of its old one.
+func (gs *Statuses) NADMoved(nad, old, now string) {
+	gs.Usage.nadMoved(nad, old, now)
+	if gs.ports.HasPortsOnNAD(nad) {
+		gs.forgetWorkloads(old)
+		gs.forgetWorkloads(now)
+	}
+}
+
+func (gs *Statuses) forgetWorkloads(network string) {
+	for v := range gs.selected[network] {
+		v.hasStatus = false
+		gs.stale[network] = true
+	}
+	delete(gs.selected, network)
 }

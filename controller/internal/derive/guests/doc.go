@@ -6,7 +6,7 @@
 // [StoredLeases] keeps the lease of a VM, and [PreviousAddresses] the last address of any pod.
 //
 // Of a VM's pods, only the one in which the guest runs has a port with the addresses (migration.go). The port of a
-// migration's target is on standby (migration_standby.go), or else disabled. Between zones, a disabled one waits until the
+// migration's target is on standby, or else disabled. Between zones, a disabled one waits until the
 // source port's controller has written migration.yielded_to, the UID of the target pod, into the annotation.
 //
 // A guest may adopt an address from an open static range by using it (adoption.go). The record of that is stored outside

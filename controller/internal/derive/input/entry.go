@@ -10,12 +10,13 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/audit"
-
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/audit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitesurvey"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/standing"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/uplink"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -31,7 +32,7 @@ type Entry struct {
 	Standby, Heard bool
 	MAC            string
 	// Addrs are the attachment's IP addresses, IPv4 first and without duplicates. Each has the prefix length of its
-	// subnet. Adopted addresses are not among them: see addresses.go.
+	// subnet. Adopted addresses are not among them: see ClientAddresses.
 	Addrs    []netip.Prefix
 	Gateways []netip.Addr
 	// DHCPStatus is as in the annotation, but its ClientID is in lower case, and empty for the default.
@@ -42,7 +43,7 @@ type Entry struct {
 	vm       *vmFields
 	Static   *podnet.Static
 	Adoption *podnet.Adoption
-	// Stations are the further DHCP clients that the node has listed, admitted or not: see stations.go.
+	// Stations are the further DHCP clients that the node has listed, admitted or not: see Clients.
 	Stations  []Entry
 	Admission *podnet.Admission
 	// Term is podnet.Station.Term in the entry of a station, and otherwise 0.
@@ -206,3 +207,154 @@ func (e Entry) LeaseOutlastsPod(chooses bool) bool {
 	}
 	return !e.Expires.IsZero() || e.State == podnet.StateBound && !chooses
 }
+
+// ClientAddresses returns the addresses of the entry's own MAC address.
+func (e Entry) ClientAddresses() portaddr.List {
+	return portaddr.Client{
+		MAC:           e.MAC,
+		State:         e.State,
+		GuestSetsIPv4: e.GuestSetsIPv4(),
+		Addrs:         e.Addrs,
+		Static:        e.Static,
+		Adoption:      e.Adoption,
+		Claims:        e.Claims(),
+	}.List()
+}
+
+// GuestSetsIPv4 applies portaddr.GuestSetsIPv4 to the entry.
+func (e Entry) GuestSetsIPv4() bool { return portaddr.GuestSetsIPv4(e.IsVM, e.DHCPStatus) }
+
+// HasUnconfirmedGuestAddress reports whether it is not yet confirmed which IPv4 address a guest uses, so that its port is open.
+func (e Entry) HasUnconfirmedGuestAddress() bool {
+	return e.GuestSetsIPv4() && e.State != podnet.StateBound
+}
+
+// HasUnusedGuestLease reports whether a guest has yet to take its leased address, or has left it.
+func (e Entry) HasUnusedGuestLease() bool {
+	own := podnet.Entry{Addrs: e.Addrs, DHCP: e.DHCPStatus}
+	hasOnlyAdopted := e.State == podnet.StateBound && !own.Leased().IsValid()
+	return e.IsUnplugged || e.GuestSetsIPv4() && !hasOnlyAdopted && (e.State == "" || !standing.IsInUse(own))
+}
+
+// PortAddresses returns the entry's addresses, followed by those of its stations.
+func (e Entry) PortAddresses() portaddr.List {
+	list := e.ClientAddresses()
+	for _, station := range e.Stations {
+		list = append(list, station.ClientAddresses()...)
+	}
+	return list
+}
+
+// HasAddr reports whether an address is one of the attachment's own: leased, static or adopted.
+func (e Entry) HasAddr(a netip.Addr) bool {
+	return e.ClientAddresses().Has(a, portaddr.Address.IsOwn)
+}
+
+// UsesAddr reports whether an address is one of the attachment's own, or a virtual IP that the controller allows it.
+func (e Entry) UsesAddr(a netip.Addr) bool {
+	return e.ClientAddresses().Has(a, portaddr.Address.IsUsed)
+}
+
+// GrantedAddrs returns the static addresses, virtual IPs and adopted addresses that the controller has granted.
+func (e Entry) GrantedAddrs() []netip.Addr {
+	return e.ClientAddresses().Where(portaddr.Address.HasGrant).Addrs()
+}
+
+// AwaitsStaticGrant reports whether an ADD has requested an address as a static address or virtual IP, and has no answer yet.
+func AwaitsStaticGrant(a portaddr.Address) bool {
+	return a.Phase == portaddr.Requested && a.Source != portaddr.Adopted
+}
+
+// IsClaimed reports whether an address takes part in the arbitration between ports.
+func IsClaimed(a portaddr.Address) bool { return a.IsUsed() || a.HasGrant() }
+
+// SharesVirtualIP reports whether two attachments may share an address: both request it as a virtual IP, and their pods
+// are in the same namespace.
+func (e Entry) SharesVirtualIP(other Entry, a netip.Addr) bool {
+	return e.Static.RequestsVirtualIP(a) && other.Static.RequestsVirtualIP(a) && e.Key.Namespace() == other.Key.Namespace()
+}
+
+// AddressesSharedWith returns the addresses that the pod lists for its other MAC addresses on an entry's NAD.
+func (p *Pod) AddressesSharedWith(e Entry) portaddr.List {
+	list := e.PortAddresses()
+	for _, other := range p.Entries {
+		if portaddr.AreSiblings(e.Key.NADKey(), other.Key.NADKey()) {
+			list = append(list, other.PortAddresses()...)
+		}
+	}
+	return list.SharedWith(e.ClientAddresses())
+}
+
+// HasGrants reports whether the controller has granted the attachment an address or a privilege.
+func (e Entry) HasGrants() bool {
+	return len(e.GrantedAddrs()) > 0 || !e.Static.Privileges().IsEmpty()
+}
+
+// A port has one DHCP client for its own MAC address, and one for each further station behind its NIC. Each client is
+// described by an Entry with the port's key, so the same rules decide about the addresses of all of them.
+
+// stationEntries returns an entry for each station that a NIC lists. Without the privilege there are none.
+func stationEntries(e podnet.Entry) (stations []Entry) {
+	if e.Static.Privileges().Stations == 0 {
+		return nil
+	}
+	for _, s := range e.Stations {
+		station := Entry{MAC: s.MAC, Term: s.Term, DHCPStatus: podnet.DHCPStatus{State: s.State, Server: s.Server, Expires: s.Expires, Renewal: s.Renewal}}
+		station.setClientID(s.ClientID)
+		if s.Addr.IsValid() {
+			station.Addrs = []netip.Prefix{s.Addr}
+		}
+		if s.Gateway.IsValid() {
+			station.Gateways = []netip.Addr{s.Gateway}
+		}
+		stations = append(stations, station)
+	}
+	return stations
+}
+
+// setPort sets the port of an entry and of its stations, and whether it is a VM's.
+func (e *Entry) setPort(k rowgroup.Key, isVM bool) {
+	e.Key, e.IsVM = k, isVM
+	for i := range e.Stations {
+		e.Stations[i].setPort(k, isVM)
+	}
+}
+
+// markUnplugged sets IsUnplugged for the entry and its stations.
+func (e *Entry) markUnplugged() {
+	e.IsUnplugged = true
+	for i := range e.Stations {
+		e.Stations[i].IsUnplugged = true
+	}
+}
+
+// Clients returns the entry itself, followed by its stations.
+func (e Entry) Clients() []Entry {
+	return append([]Entry{e}, e.Stations...)
+}
+
+// ClientThat returns the first of the entry's clients for which test returns true, or else the entry itself.
+func (e Entry) ClientThat(test func(Entry) bool) Entry {
+	if i := slices.IndexFunc(e.Stations, test); i >= 0 && !test(e) {
+		return e.Stations[i]
+	}
+	return e
+}
+
+// ClientWithAddr returns the client that uses an address, or else the entry itself.
+func (e Entry) ClientWithAddr(a netip.Addr) Entry {
+	return e.ClientThat(func(c Entry) bool { return c.UsesAddr(a) })
+}
+
+// ClientWithMAC returns the client that has a MAC address, or else the entry itself.
+func (e Entry) ClientWithMAC(mac string) Entry {
+	return e.ClientThat(func(c Entry) bool { return c.MAC == mac })
+}
+
+// ListsStation reports whether one of the entry's stations has a MAC address.
+func (e Entry) ListsStation(mac string) bool {
+	return slices.ContainsFunc(e.Stations, func(s Entry) bool { return s.MAC == mac })
+}
+
+// MaxStations returns how many stations the attachment may have.
+func (e Entry) MaxStations() int { return e.Static.Privileges().Stations }

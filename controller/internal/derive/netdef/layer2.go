@@ -123,3 +123,126 @@ func (l layer2Layout) SiteRows(pods nbdb.Switch) derived.Outcome {
 	protectControlPlane(&rows, &rows.Routers[0])
 	return derived.Outcome{Rows: rows, Problems: problems, Outage: l.nets.gateways.outageReason(l.conf)}
 }
+
+// zonedLayer2Layout is layer2Layout with a zone on each node. The rows of its transit switch come from Transits.
+type zonedLayer2Layout struct{ layer2Layout }
+
+func (l zonedLayer2Layout) whyUnsupported() string {
+	if why := l.layer2Layout.whyUnsupported(); why != "" {
+		return why
+	}
+	switch own := l.nets.objects.OwnNode(); {
+	case own == "":
+		return fmt.Sprintf("needs a zone for each node, but zone %q doesn't have exactly one: use topology localnet, or leave --zone out if all nodes share this database", l.nets.objects.Zone)
+	case l.nets.gateways.noSouthbound:
+		return "needs the controller's flag --sb if there are zones"
+	case l.nets.gateways.lacksID(own):
+		return "needs an ID for each node if there are zones, but " + missingID(own)
+	}
+	return ""
+}
+
+func (l zonedLayer2Layout) SiteRows(pods nbdb.Switch) derived.Outcome {
+	out := l.layer2Layout.SiteRows(pods)
+	own := l.nets.objects.OwnNode()
+	if l.nets.gateways.activeGateway(l.conf).node != own {
+		out.Rows = nbdb.Rows{Switches: []nbdb.Switch{pods}}
+	}
+	for _, port := range out.Rows.Ports {
+		if port.Name == l.names.SwitchToRouter() {
+			port.Options["mcast_flood"] = "true" // otherwise OVN 26.03 gives the relay no broadcast from other zones
+		}
+	}
+	out.Rows.Ports = append(out.Rows.Ports, nbdb.Port{
+		Name:      l.names.SwitchToTransit(),
+		Switch:    pods.Name,
+		Type:      "switch",
+		Peer:      l.names.TransitPort(own),
+		Addresses: []string{nbrows.UnknownAddress},
+		// OVN doesn't enforce port security on this type of port, but it stops learning there. A learned MAC address would
+		// get no frames after it has moved into this zone.
+		PortSecurity: []string{nbrows.PlaceholderMAC},
+		ExternalIDs:  map[string]string{nbrows.OwnNetworkKey: l.conf.Name, nbdb.OwnTopologyKey: nbdb.OwnTopology},
+	})
+	return out
+}
+
+// The option mac_binding_age_threshold of a router can have a threshold for each prefix. ovn-northd deletes a neighbor by the
+// threshold of its prefix (northd/aging.c). But ovn-controller gets only the lowest of all, and since 24.09.3 it probes a neighbor
+// that is in use, and has been silent for that long (controller/mac-cache.c). So a low threshold for a prefix without hosts makes
+// the router ask early, while it goes on using the MAC address that it knows.
+//
+// These probes don't always find a new MAC address. controller/overlay.go has the remedy for the other cases.
+const (
+	// neighborAgeSeconds is how many seconds the router remembers a silent neighbor. If ovn-controller is down for that long on the
+	// active gateway node, the router forgets its next hop, and traffic to the site stops. A next hop that only forwards counts as silent,
+	// and each expiry can lose packets. A single threshold of 300 lasts about as long, since OVN also refreshes for that time.
+	neighborAgeSeconds = 600
+	// probeAfterSeconds is the silence after which the router probes. OVN may take 3/8 longer, which makes 44 seconds.
+	probeAfterSeconds = 32
+	// quickProbeAfterSeconds takes its place while the site may be sending to a router that is about to be removed. The probe
+	// tells the site the MAC address of the one that stays.
+	quickProbeAfterSeconds = 4
+
+	prefixWithoutHosts = "255.255.255.255/32"
+)
+
+// neighborThresholds returns the value of mac_binding_age_threshold for the router of a layer2 network.
+func neighborThresholds(probesQuickly bool) string {
+	probeAfter := probeAfterSeconds
+	if probesQuickly {
+		probeAfter = quickProbeAfterSeconds
+	}
+	return fmt.Sprintf("%s:%d;%d", prefixWithoutHosts, probeAfter, neighborAgeSeconds)
+}
+
+// standbyProbeGuard returns the ACL that lets only the active gateway node probe the site. Some releases of OVN, such as 25.03.0,
+// probe from every node with a pod, and the site's switches would then send the router's traffic there. Announcements always pass,
+// because they may precede the new flows in a failover.
+func (l layer2Layout) standbyProbeGuard() nbdb.ACL {
+	const priority = 1000 // the switch has no other ACL
+	return nbdb.ACL{
+		Name:      "router: drop ARP requests on standby nodes",
+		On:        l.names.Uplink(),
+		Direction: "from-lport",
+		Priority:  priority,
+		Match: fmt.Sprintf("inport == %q && arp.op == 1 && arp.tpa != %s && !is_chassis_resident(%q)",
+			l.names.UplinkToRouter(), l.router.Uplink.Addr(), "cr-"+l.names.RouterToUplink()),
+		Action:      "drop",
+		ExternalIDs: map[string]string{nbdb.OwnIDKey: l.names.Router() + ":standby"},
+	}
+}
+
+// One thread of ovn-controller relays DHCP for all layer2 networks on its node. The same thread generates the routers'
+// ICMP errors and ARP requests, so a flood of packets that need one would delay DHCP. The nodes can't limit these
+// packets for each port as they limit DHCP (cniserver/internal/core/filter/ratelimit.go): they don't know which addresses the
+// router has resolved, and the packets can also come from the site. So the router has a meter for each of the two kinds.
+// Every node has its own instance of a meter.
+//
+// The router has no meter for DHCP itself, nor for the ARP packets that it learns from. All ports would share such a
+// meter, so a single port could exhaust it.
+
+// Limits of each meter, in packets.
+const (
+	routerPacketsPerSecond = 100
+	routerPacketBurst      = 200
+)
+
+// protectControlPlane adds the rows that limit what a router sends to ovn-controller.
+func protectControlPlane(rows *nbdb.Rows, router *nbdb.Router) {
+	copp := nbdb.Copp{Name: router.Name, Meters: map[string]string{}}
+	for _, kind := range []string{"arp-resolve", "icmp4-error"} {
+		meter := router.Name + "_" + kind
+		copp.Meters[kind] = meter
+		rows.Meters = append(rows.Meters, nbdb.Meter{Name: meter, Unit: "pktps"})
+		rows.MeterBands = append(rows.MeterBands, nbdb.MeterBand{
+			Meter:       meter,
+			Action:      "drop",
+			Rate:        routerPacketsPerSecond,
+			BurstSize:   routerPacketBurst,
+			ExternalIDs: map[string]string{nbdb.OwnIDKey: meter},
+		})
+	}
+	rows.Copps = append(rows.Copps, copp)
+	router.Copp = nbdb.CoppUUID(copp.Name)
+}

@@ -314,3 +314,85 @@ func (nets *Networks) containedEvaluation() (d nadDecisions, ok bool) {
 	}, err)
 	return d, err == nil
 }
+
+// networkRename holds the two names of a network whose plugin list is named differently from its first plugin. legacy is
+// the first plugin's name.
+type networkRename struct{ legacy, name string }
+
+// effectiveNADs returns all NADs, each with the configuration that applies to its pods. This differs from the written
+// configuration in two cases, in which running pods would otherwise be moved unintentionally. A network that exists
+// under the name of its first plugin keeps that name as long as it has ports. And a NAD with a misspelled, misplaced or
+// unsupported key doesn't change the settings of its network.
+func (nets *Networks) effectiveNADs() []*input.NAD {
+	postponed := nets.renamesBlockedByPorts()
+	var all []*input.NAD
+	for _, n := range nets.objects.NADs.All() {
+		if bug := nets.blamed[n.Name]; bug != nil && n.Ours {
+			n = input.StandInNAD(n.Source, n, bug)
+		}
+		if n.Legacy != nil && postponed[pendingNetworkRename(n)] {
+			n = n.WithConf(n.Legacy)
+		}
+		if n.HasInvalidJSONKey() {
+			n = n.WithConf(nets.settingsDespiteBadKey(n).ApplyTo(*n.Conf))
+		}
+		all = append(all, n)
+	}
+	return all
+}
+
+// settingsDespiteBadKey returns the settings to use for a NAD with a misspelled, misplaced or unsupported key: the last
+// known settings of its network. A new network gets the settings with the key corrected, so that a misspelled vlanID
+// never puts a pod on the untagged network after the database was lost, or in a new zone.
+func (nets *Networks) settingsDespiteBadKey(n *input.NAD) netsettings.Settings {
+	known := nets.rows.LastKnownSettings(n.Conf.Name)
+	if known != (netsettings.Settings{}) || nets.rows.Get(rowgroup.Network(n.Conf.Name)).Present || n.Intended == nil {
+		return known
+	}
+	return netsettings.Of(n.Intended)
+}
+
+func (nets *Networks) renamesBlockedByPorts() map[networkRename]bool {
+	postponed := map[networkRename]bool{}
+	for _, n := range nets.objects.NADs.All() {
+		if n.Legacy == nil {
+			continue
+		}
+		if nets.nadHasPortsOn(n, n.Legacy.Name) || slices.Contains(slices.Collect(nets.ports.GrantingNetworks.Get(n.Name)), n.Legacy.Name) {
+			postponed[pendingNetworkRename(n)] = true
+		}
+	}
+	return postponed
+}
+
+func pendingNetworkRename(n *input.NAD) networkRename {
+	return networkRename{legacy: n.Legacy.Name, name: n.Conf.Name}
+}
+
+// The ports of a NAD follow it when it names another network. What the controller has granted is stored in the pod's
+// annotation and isn't checked again, so it would then count on a network for which no administrator has meant it.
+
+// checkMove returns an error if a valid NAD has ports with grants on another network than the one that it names. The zone
+// of such a port rejects the NAD first, and therefore writes a port record, from which the other zones learn of it.
+func (nets *Networks) checkMove(n *input.NAD) error {
+	recorded := slices.Sorted(nets.ports.GrantingNetworks.Get(n.Name))
+	for _, old := range slices.Concat(slices.Sorted(nets.rows.NetworksByNAD.Get(n.Name)), recorded) {
+		if old != n.Conf.Name && (slices.Contains(recorded, old) || nets.hasGrantsOn(n, old)) {
+			return fmt.Errorf("its pods have addresses or privileges that were granted on network %q, so it can't name network %q until these pods are gone", old, n.Conf.Name)
+		}
+	}
+	return nil
+}
+
+func (nets *Networks) hasGrantsOn(n *input.NAD, network string) bool {
+	for k := range nets.rows.ByNetwork.Get(network) {
+		if k.NAD() != n.Name {
+			continue
+		}
+		_, e, ok := nets.objects.EntryOf(k)
+		if ok && e.HasGrants() {
+			return true
+		}
+	}
+	return false
+}

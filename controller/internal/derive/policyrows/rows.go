@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derived"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/policy"
@@ -49,4 +50,82 @@ func (ps *Policies) DesiredQoS(k rowgroup.Key) derived.Outcome {
 		}
 	}
 	return derived.Outcome{}
+}
+
+// The rules of a policy or QoS act on the ports that it selects. In a zone without such a port it is idle: the zone
+// needs neither its rules nor the addresses of their peers, and its database isn't written to when those change. The
+// rules and addresses are added in the transaction in which the port group gets its first port, or the QoS its first
+// source address. That transaction makes ovn-northd recompute anyway.
+
+// selectsNoLocalPort reports whether a policy or QoS selects no port of this zone. It returns false if there are no zones.
+func (ps *Policies) selectsNoLocalPort(c compiledPolicy) bool {
+	if ps.objects.Zone == "" {
+		return false
+	}
+	for _, group := range c.compiled.Rows.PortGroups {
+		if ps.members.HasMembers(group.Name) {
+			return false
+		}
+	}
+	for _, set := range c.compiled.Sources {
+		name := set.Row.Name
+		if slices.ContainsFunc([]string{name, unknownAddressesListName(name), auditedPortsListName(name)}, ps.members.HasMembers) {
+			return false
+		}
+	}
+	return true
+}
+
+func (ps *Policies) isIdleOnAllNetworks(o object.Ref) bool {
+	for network := range ps.networksByObject[o] {
+		if !ps.compiled.Peek(rowgroup.Policy(o, network)).idle {
+			return false
+		}
+	}
+	return true
+}
+
+// addressSets returns the address sets that the zone needs for a policy or QoS. A QoS that selects no port in this zone
+// keeps its empty source sets, whose first member shows that it has begun to select a port.
+func (c compiledPolicy) addressSets() []policy.Set {
+	if c.idle {
+		return c.compiled.Sources
+	}
+	return c.compiled.Sets
+}
+
+// isQoSSourceSet reports whether an address set holds the pods whose traffic a QoS marks and limits. Each zone does
+// that only for its own pods.
+func (c compiledPolicy) isQoSSourceSet(s policy.Set) bool {
+	return slices.ContainsFunc(c.compiled.Sources, func(source policy.Set) bool { return source.Row.Name == s.Row.Name })
+}
+
+// The port of a migration's target needs further ACLs, with which the guest's connections go on (see package policy). It
+// joins their port groups when it is created, so the switchover changes nothing here. The groups exist only while they
+// have ports.
+
+// withMigratedRules returns the rows of a policy together with those for the migration targets that it selects.
+func (ps *Policies) withMigratedRules(rows nbdb.Rows, c compiledPolicy) nbdb.Rows {
+	p := c.policy()
+	if p == nil || !ps.members.HasMembers(p.MigratedGroup(c.network).Name) {
+		return rows
+	}
+	return withPortGroups(rows, p.MigratedRows(c.network, c.compiled, ps.numbersOf))
+}
+
+// withMigratedDenies returns the rows of a default deny together with those for the migration targets that it isolates.
+func (ps *Policies) withMigratedDenies(rows nbdb.Rows, n policy.Network, namespace string, d policy.Direction) nbdb.Rows {
+	for _, oneWay := range []bool{false, true} {
+		if ps.members.HasMembers(n.MigratedDenyGroup(namespace, d, oneWay).Name) {
+			rows = withPortGroups(rows, n.MigratedDeny(namespace, d, oneWay))
+		}
+	}
+	return rows
+}
+
+// withPortGroups returns rows with further port groups and their ACLs.
+func withPortGroups(rows, further nbdb.Rows) nbdb.Rows {
+	rows.PortGroups = slices.Concat(rows.PortGroups, further.PortGroups)
+	rows.ACLs = slices.Concat(rows.ACLs, further.ACLs)
+	return rows
 }

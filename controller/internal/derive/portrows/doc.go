@@ -4,7 +4,7 @@
 // Package portrows decides whether an attachment gets a port, and derives the port's rows ([Ports]). [Records] says what
 // is written about a port into its pod's annotation, and [PolicyMatcher] which policies and QoS select it.
 //
-// A NIC may have further stations, each with a MAC address and a lease of its own (input/stations.go, arbiter/stations.go).
+// A NIC may have further stations, each with a MAC address and a lease of its own (input/entry.go, arbiter/stations.go).
 // Each is an element of the port's columns, and is open or pinned like a guest.
 //
 // # Port security
@@ -38,7 +38,7 @@
 // are granted.
 //
 // The MAC addresses that a pod has on one NAD, those of several NICs and of stations, may use each other's addresses
-// (sharing.go).
+// (security.go).
 //
 // In audit mode all of this is still derived, but is not enforced (audit.go).
 package portrows

@@ -164,3 +164,27 @@ func ignoredSelectionProblems(k rowgroup.Key, p *input.Pod, n *input.NAD) []prob
 	message := fmt.Sprintf("network selection of %s: %s", n.Name, strings.Join(ignored, "; "))
 	return []problem.Problem{problem.New(object.Pod(k.PodName()), podevent.NetworkSelectionIgnored, message)}
 }
+
+// turnedOffFamilyProblems returns a problem if a port has lost addresses because its network no longer has their family.
+// The problem is advisory if the port keeps an address of the other family.
+func (pp *Ports) turnedOffFamilyProblems(port admittedPort) []problem.Problem {
+	e := port.entry
+	var setting string
+	var lost []netip.Addr
+	switch {
+	case !e.IPv6Only && !pp.networks.NetworkHasIPv4(port.network):
+		setting = "ipam.ipv4"
+		lost = e.ClientAddresses().Own().IPv4().Addrs()
+	case e.IPv6 && !pp.networks.NetworkHasIPv6(port.network):
+		setting = "ipam.ipv6"
+		lost = e.ClientAddresses().Own().IPv6().Addrs()
+	}
+	if len(lost) == 0 {
+		return nil
+	}
+	message := fmt.Sprintf("%s of network %q was turned off after the pod had started, so OVN drops its traffic from %s: undo that, or restart the workload",
+		setting, port.network, nbrows.JoinAddrs(lost))
+	out := problem.New(object.Pod(port.key.PodName()), podevent.IPFamilyTurnedOff, message)
+	out.Advisory = slices.ContainsFunc(port.addrs, netip.Addr.IsGlobalUnicast)
+	return []problem.Problem{out}
+}

@@ -7,6 +7,10 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 )
 
 func slotMACs(n int) (macs []string) {
@@ -44,5 +48,16 @@ func TestFewSlotsMove(t *testing.T) {
 	}
 	if changed > 5*len(macs) {
 		t.Errorf("%d ports change %d slots", len(macs), changed)
+	}
+}
+
+// TestReplySlotHasGrantedSources checks that an open port keeps the connections of its virtual IPs and routed prefixes.
+func TestReplySlotHasGrantedSources(t *testing.T) {
+	const mac = "0a:00:00:00:00:01"
+	port := nbdb.Port{Addresses: []string{mac + " 192.0.2.1"}, PortSecurity: []string{mac + " 0.0.0.0/0 192.0.2.9 198.51.100.0/24"}}
+	summary := nbrows.Summarize(rowgroup.Key{Kind: rowgroup.KindPort}, nbdb.Rows{Ports: []nbdb.Port{port}})
+	got := fmt.Sprint(parseSources(replySlotMembership("net", summary).Element))
+	if want := "[192.0.2.1/32 192.0.2.9/32 198.51.100.0/24]"; got != want {
+		t.Errorf("the tracked sources are %s, want %s", got, want)
 	}
 }

@@ -42,3 +42,25 @@ func (n Network) AdvertisingPort(switchName, port string) nbdb.ACL {
 	out.Options = map[string]string{"apply-after-lb": "true"}
 	return out
 }
+
+// RouterARPGuard returns the ACL that keeps a router from claiming by ARP the IPv4 prefixes that it forwards. Port
+// security allows ARP for every address that a port may send from.
+func (n Network) RouterARPGuard(switchName, port string, forwarded []netip.Prefix) nbdb.ACL {
+	match := fmt.Sprintf("inport == %q && arp.spa == {%s}", port, strings.Join(podnet.Texts(forwarded), ", "))
+	return n.guard(switchName, port, "routedARPGuard", priorityTaken, match, actionDrop)
+}
+
+// ForwardingGuest returns the ACL that lets a guest forward IPv4 prefixes while its port is open. GuestGuard still drops
+// what it sends from PinnedAddresses, and policies apply in a later stage.
+func (n Network) ForwardingGuest(switchName, port, mac string, forwarded []netip.Prefix) nbdb.ACL {
+	match := fmt.Sprintf("inport == %q && eth.src == %s && ip4.src == {%s}", port, mac, strings.Join(podnet.Texts(forwarded), ", "))
+	return n.guard(switchName, port, "routedAllow", priorityOwn, match, actionAllow)
+}
+
+// StationsOfAnsweredPort returns the ACL that lets the DHCP messages of a port's further stations past AnsweredPortGuard.
+// mac is the port's own MAC address. The ACL names no station, so it doesn't change when one comes or goes.
+func (n Network) StationsOfAnsweredPort(switchName, localnetPort, port, mac string) nbdb.ACL {
+	ids := n.externalIDs(ownerCluster, id{idName, port}, id{idDirection, string(Ingress)}, id{idType, "stationsAllow"})
+	match := and(fmt.Sprintf("outport == %q && inport == %q && eth.src != %s", localnetPort, port, mac), matchDHCPClient)
+	return acl(switchName, Ingress, priorityPhysical+1, match, actionAllow, ids)
+}
