@@ -7,9 +7,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	libovsdb "github.com/ovn-org/libovsdb/ovsdb"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/dependency"
@@ -114,4 +117,92 @@ func (g global) checkNorthd(awaited float64) error {
 		return fmt.Errorf("changes don't reach the southbound database: NB_Global has nb_cfg %.0f, but sb_cfg %.0f", g.nbCfg, g.sbCfg)
 	}
 	return nil
+}
+
+// globalTable has one row. It is not monitored, so a host's client needs no model of it.
+const globalTable = "NB_Global"
+
+// global is what we read of that row.
+type global struct {
+	uuid string
+	// northdVersion is "" unless an ovn-northd has ever run on the database.
+	northdVersion string
+	// ovn-northd copies nbCfg to sbCfg when the southbound database has the results of all earlier changes.
+	nbCfg, sbCfg float64
+}
+
+func (g global) hasNorthd() bool { return g.northdVersion != "" }
+
+// NorthdVersion returns the version that ovn-northd has written into the database, such as "24.03.9-20.33.0-76.8". It
+// returns "" if no ovn-northd has run yet.
+func (s *Session) NorthdVersion(ctx context.Context) (string, error) {
+	g, err := s.readGlobal(ctx)
+	return g.northdVersion, err
+}
+
+func (s *Session) readGlobal(ctx context.Context) (global, error) {
+	rows, err := s.session.Select(ctx, globalTable, []string{"_uuid", "options", "nb_cfg", "sb_cfg"})
+	if err != nil {
+		return global{}, fmt.Errorf("read OVN's northbound database: %w", err)
+	}
+	if len(rows) == 0 {
+		return global{}, nil
+	}
+	id, _ := rows[0]["_uuid"].(libovsdb.UUID)
+	options, _ := rows[0]["options"].(libovsdb.OvsMap)
+	g := global{uuid: id.GoUUID}
+	g.northdVersion, _ = options.GoMap["northd_internal_version"].(string)
+	g.nbCfg, _ = rows[0]["nb_cfg"].(float64)
+	g.sbCfg, _ = rows[0]["sb_cfg"].(float64)
+	return g, nil
+}
+
+// The pause between two questions whether ovn-northd has caught up doubles from the first value to the second.
+const (
+	minNorthdPause = 10 * time.Millisecond
+	maxNorthdPause = 5 * time.Second
+)
+
+// awaitNorthd returns when ovn-northd has handled all changes so far, as "ovn-nbctl --wait=sb sync" does. Other programs may
+// increment nb_cfg at any time.
+func (s *Session) awaitNorthd(ctx context.Context) (global, error) {
+	g, err := s.readGlobal(ctx)
+	if err != nil || !g.hasNorthd() {
+		return g, err
+	}
+	if err := s.incrementNBCfg(ctx, g); err != nil {
+		return g, err
+	}
+	// Any value above the one that was read came after the changes, whoever has written it.
+	before := g.nbCfg
+	for tries := 0; g.sbCfg <= before || g.sbCfg > g.nbCfg; tries++ {
+		if err := backoff.Sleep(ctx, backoff.Delay(minNorthdPause, maxNorthdPause, tries)); err != nil {
+			return g, err
+		}
+		if g, err = s.readGlobal(ctx); err != nil {
+			return g, err
+		}
+		if g.nbCfg <= before {
+			return g, fmt.Errorf("nb_cfg was reset to %.0f", g.nbCfg)
+		}
+	}
+	return g, nil
+}
+
+func (s *Session) incrementNBCfg(ctx context.Context, g global) error {
+	increment := g.mutate("increment nb_cfg", *libovsdb.NewMutation("nb_cfg", libovsdb.MutateOperationAdd, 1))
+	return s.transact(ctx, append(slices.Clone(s.held), increment))
+}
+
+// recomputeDatapaths returns an operation that keeps ovn-northd from handling switches and routers incrementally in the run
+// that sees it. It removes an option that ovn-northd itself maintains, and restores in that run. A change of a switch, as
+// in Session.Recompute, would not do: ovn-northd notices that only after it has handled new switches.
+func (g global) recomputeDatapaths() operation {
+	return g.mutate("make ovn-northd recompute", *libovsdb.NewMutation("options", libovsdb.MutateOperationDelete, set("max_tunid")))
+}
+
+func (g global) mutate(what string, mutation libovsdb.Mutation) operation {
+	return operation{what: what, Operation: libovsdb.Operation{
+		Op: libovsdb.OperationMutate, Table: globalTable, Where: byUUID(g.uuid), Mutations: []libovsdb.Mutation{mutation},
+	}}
 }

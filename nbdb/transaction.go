@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/ovn-org/libovsdb/mapper"
 	libovsdb "github.com/ovn-org/libovsdb/ovsdb"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/models/nb"
@@ -177,3 +178,121 @@ func (w *write) operations() []operation {
 	}
 	return ops
 }
+
+// operation is one operation of a transaction and what it is for.
+type operation struct {
+	libovsdb.Operation
+	what string
+	// lost is the error if this operation is a wait that fails. If it is nil, the error is an ErrRefused.
+	lost error
+}
+
+// operations returns the transaction that makes the changes. missing has the names of ports that groups
+// should have but that don't exist, with the keys of these groups. portUUID finds a port in the database.
+func operations(changes []Change, portUUID func(name string) (string, bool)) (ops []operation, missing map[string][]string) {
+	t := transaction{rows: map[string]*write{}}
+	ports := map[string]string{}
+	for _, c := range changes {
+		for _, e := range c.edits {
+			if e.want != nil && e.want.table.name == portTable {
+				ports[e.want.name] = *e.want.uuid
+			}
+		}
+	}
+	find := func(name string) (string, bool) {
+		if uuid, ok := ports[name]; ok {
+			return uuid, true
+		}
+		return portUUID(name)
+	}
+	missing = map[string][]string{}
+	for _, c := range changes {
+		for _, e := range c.edits {
+			if e.want == nil && e.have.table.name == switchTable {
+				t.checks = append(t.checks, waitEmpty(e.have, c.edits)...)
+			}
+			for _, name := range t.write(e, find) {
+				missing[name] = append(missing[name], c.Key)
+			}
+		}
+		for _, e := range c.edits {
+			t.place(e)
+		}
+	}
+	return t.operations(), missing
+}
+
+// waitEmpty refuses the transaction if the switch has ports that this change doesn't delete. The
+// server would remove them with the switch, whoever owns them. It first takes the deleted ports off the switch, since
+// some of them can be on another switch of the group.
+func waitEmpty(s *record, edits []edit) []operation {
+	var leaving []string
+	for _, e := range edits {
+		if e.want == nil && e.have.table.name == portTable {
+			leaving = append(leaving, *e.have.uuid)
+		}
+	}
+	detach := libovsdb.Operation{
+		Op: libovsdb.OperationMutate, Table: s.table.name, Where: byUUID(*s.uuid),
+		Mutations: []libovsdb.Mutation{*libovsdb.NewMutation("ports", libovsdb.MutateOperationDelete, uuidSet(leaving...))},
+	}
+	return []operation{
+		{what: "detach the ports of switch " + s.name, Operation: detach},
+		wait("make sure that switch "+s.name+" has no other ports", s.table.name, byUUID(*s.uuid), "ports", uuidSet()),
+	}
+}
+
+// wait refuses the transaction unless where finds exactly one row, and that has the value in this column.
+func wait(what, table string, where []libovsdb.Condition, column string, value any) operation {
+	return operation{what: what, Operation: libovsdb.Operation{
+		Op: libovsdb.OperationWait, Table: table, Timeout: new(int), Where: where, Columns: []string{column},
+		Until: string(libovsdb.WaitConditionEqual), Rows: []libovsdb.Row{{column: value}},
+	}}
+}
+
+func byUUID(uuid string) []libovsdb.Condition {
+	return []libovsdb.Condition{libovsdb.NewCondition("_uuid", libovsdb.ConditionEqual, uuidAtom(uuid))}
+}
+
+// These functions have libovsdb put values into the notation of RFC 7047, 5.1.
+
+// must is for libovsdb's errors about a Go type or a column's name. These don't depend on the values,
+// and northbound has checked both.
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}
+
+// modelColumns has the fields of a model by the names of their columns.
+type modelColumns struct{ info *mapper.Info }
+
+func columnsOf(m rowModel) modelColumns {
+	return modelColumns{must(northbound().Model.NewModelInfo(m))}
+}
+
+func (c modelColumns) value(column string) any { return must(c.info.FieldByColumn(column)) }
+
+func (c modelColumns) encode(column string) any {
+	return must(libovsdb.NativeToOvs(c.info.Metadata.TableSchema.Column(column), c.value(column)))
+}
+
+// encodeRow returns the columns of a model that don't have their default value.
+func encodeRow(m rowModel) libovsdb.Row {
+	return must(northbound().Model.Mapper.NewRow(columnsOf(m).info))
+}
+
+func uuidAtom(uuid string) libovsdb.UUID { return libovsdb.UUID{GoUUID: uuid} }
+
+func set[T any](elements ...T) libovsdb.OvsSet { return must(libovsdb.NewOvsSet(elements)) }
+
+func uuidSet(uuids ...string) libovsdb.OvsSet {
+	atoms := make([]any, len(uuids))
+	for i, uuid := range uuids {
+		atoms[i] = uuidAtom(uuid)
+	}
+	return libovsdb.OvsSet{GoSet: atoms}
+}
+
+func ovsMap(pairs map[string]string) libovsdb.OvsMap { return must(libovsdb.NewOvsMap(pairs)) }

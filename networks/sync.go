@@ -5,9 +5,12 @@ package networks
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -233,4 +236,119 @@ func (c *Controller) selects(network *v1.ClusterUserDefinedNetwork, namespace st
 	}
 	n, there := get[metav1.PartialObjectMetadata](c.namespaces, namespace)
 	return there && network.DeletionTimestamp == nil && n.DeletionTimestamp == nil && selector.Matches(labels.Set(n.Labels)), nil
+}
+
+// ownership is how a NAD relates to the network of the same name.
+type ownership int
+
+const (
+	// foreign is a NAD of a tenant or of OVN-Kubernetes. It is never changed.
+	foreign ownership = iota
+	// owned is a NAD that the network controls.
+	owned
+	// staleOwner is a NAD of an earlier network: one that was deleted, or that was in a backup.
+	staleOwner
+	// orphaned is a NAD that was rendered from a network but has no owner, as Velero restores it.
+	// It may as well be somebody's copy, so it is not deleted.
+	orphaned
+)
+
+// fixedConfig is the part of a NAD's configuration that never changes while its network exists.
+type fixedConfig struct {
+	Name, Type, Topology string
+	PhysicalNetworkName  string
+	VLANID, MTU          int
+	IPAM                 struct{ Type string }
+}
+
+// fixedConfigOf returns the zero value if the configuration can't be read.
+func fixedConfigOf(nad *podnet.NetworkAttachmentDefinition) fixedConfig {
+	var config fixedConfig
+	if err := json.Unmarshal([]byte(nad.Spec.Config), &config); err != nil {
+		return fixedConfig{}
+	}
+	return config
+}
+
+// ownershipOf classifies a NAD. network is the UID of the network with its name; "" if there is none.
+func ownershipOf(nad *podnet.NetworkAttachmentDefinition, network types.UID, pluginType string) ownership {
+	owner := metav1.GetControllerOf(nad)
+	if owner != nil && owner.UID == network {
+		return owned
+	}
+	config := fixedConfigOf(nad)
+	rendered := config.Name == podnet.ClusterNetworkName(nad.Name)
+	if rendered && (config.Type != pluginType || config.IPAM.Type != podnet.IPAMTypeDHCP) {
+		return foreign // OVN-Kubernetes uses the same label, finalizer and kind of owner
+	}
+	if owner != nil && owner.Kind == kind && owner.Name == nad.Name {
+		return staleOwner
+	}
+	if _, labelled := nad.Labels[Label]; labelled && rendered && len(nad.OwnerReferences) == 0 {
+		return orphaned
+	}
+	return foreign
+}
+
+// removable reports whether a NAD is to go if no network wants it in its namespace.
+func (o ownership) removable(nad *podnet.NetworkAttachmentDefinition) bool {
+	return o == owned || o == staleOwner || o == orphaned && nad.DeletionTimestamp != nil
+}
+
+// adoptable reports whether a NAD can become want while its pods stay on the same network.
+func (o ownership) adoptable(nad, want *podnet.NetworkAttachmentDefinition) bool {
+	return (o == staleOwner || o == orphaned) && nad.DeletionTimestamp == nil && fixedConfigOf(nad) == fixedConfigOf(want)
+}
+
+// adopted returns nad with the owner and the content of want.
+func adopted(nad, want *podnet.NetworkAttachmentDefinition) *podnet.NetworkAttachmentDefinition {
+	restored, _ := restore(nad, want)
+	result := *restored
+	result.OwnerReferences = want.OwnerReferences
+	if !slices.Contains(result.Finalizers, Finalizer) {
+		result.Finalizers = append(slices.Clone(result.Finalizers), Finalizer)
+	}
+	return &result
+}
+
+const (
+	// Label is on every NAD that is made from a network. Its value is empty.
+	Label = cudn.Label
+	// Finalizer keeps a network while it has NADs, and a NAD while pods use it.
+	Finalizer = cudn.Finalizer
+	// AnnotationAnswer on a network becomes ipam.answer of its NADs. OVN-Kubernetes doesn't know it.
+	AnnotationAnswer = cudn.AnnotationAnswer
+	// AnnotationBorrowVF on a network becomes ipam.borrowVF of its NADs.
+	AnnotationBorrowVF = cudn.AnnotationBorrowVF
+	// AnnotationGuestClientID on a network becomes ipam.guestClientID of its NADs.
+	AnnotationGuestClientID = cudn.AnnotationGuestClientID
+	// AnnotationIPv4 on a network becomes ipam.ipv4 of its NADs.
+	AnnotationIPv4 = cudn.AnnotationIPv4
+	// AnnotationIPv6 on a network becomes ipam.ipv6 of its NADs. The network's spec has no field for it.
+	AnnotationIPv6 = cudn.AnnotationIPv6
+	// AnnotationLearn on a network becomes learn of its NADs. The network's spec has no field for it.
+	AnnotationLearn = cudn.AnnotationLearn
+	// AnnotationRelease and AnnotationStartWithoutLease become ipam.release and ipam.startWithoutLease.
+	AnnotationRelease           = cudn.AnnotationRelease
+	AnnotationStartWithoutLease = cudn.AnnotationStartWithoutLease
+
+	kind = cudn.Kind
+)
+
+// restore returns nad with the labels, annotations and configuration of want. It keeps the annotations that
+// programs have written, the owner and the finalizers. changed is false if nothing differs.
+func restore(nad, want *podnet.NetworkAttachmentDefinition) (restored *podnet.NetworkAttachmentDefinition, changed bool) {
+	annotations := map[string]string{}
+	maps.Copy(annotations, want.Annotations)
+	for key, value := range nad.Annotations {
+		if strings.HasPrefix(key, cudn.ReservedPrefix) {
+			annotations[key] = value
+		}
+	}
+	if maps.Equal(nad.Labels, want.Labels) && maps.Equal(nad.Annotations, annotations) && nad.Spec == want.Spec {
+		return nad, false
+	}
+	now := *nad
+	now.Labels, now.Annotations, now.Spec = want.Labels, annotations, want.Spec
+	return &now, true
 }

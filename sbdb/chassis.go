@@ -6,6 +6,9 @@ package sbdb
 import (
 	"slices"
 
+	libovsdb "github.com/ovn-org/libovsdb/ovsdb"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ovsdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/models/sb"
 )
 
@@ -49,4 +52,22 @@ func (v *View) PhysicalNetworks() (byChassis map[string][]string, known bool) {
 		byChassis[c.Name] = networksIn(c.OtherConfig[bridgeMappingsKey])
 	}
 	return byChassis, true
+}
+
+// vxlanTable monitors the VXLAN endpoints of all chassis.
+func vxlanTable() ovsdb.Table {
+	return ovsdb.Table{
+		Name: sb.EncapTable, Row: &sb.Encap{}, Columns: []string{"type"},
+		Where: []libovsdb.Condition{libovsdb.NewCondition("type", libovsdb.ConditionEqual, "vxlan")},
+	}
+}
+
+// HasVXLAN reports whether any chassis offers VXLAN, which leaves OVN fewer tunnel keys. known is false while there
+// is no session with the database.
+func (v *View) HasVXLAN() (has, known bool) {
+	s := v.session.Load()
+	if s == nil {
+		return false, false
+	}
+	return len(s.Rows(sb.EncapTable)) > 0, true
 }

@@ -5,8 +5,10 @@ package ovsdb
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 	"sync"
 	"time"
@@ -237,4 +239,170 @@ func (c rowChange) referredTo() []RowID {
 		ids[i] = RowID{table, uuid}
 	}
 	return ids
+}
+
+// The following functions read the tables with Table.Selected, which a host's cache may lack.
+
+// rowsByTable has models by table and UUID.
+type rowsByTable map[string]map[string]any
+
+func (s *HostSession) isSelected(table string) bool {
+	t := s.tables[table]
+	return t != nil && t.Selected
+}
+
+// probeTable finds out whether the server has an optional table, which must be a selected one. A host's client doesn't
+// tell the schema, nor why it refuses an operation. So the table counts as missing if the server answers something else.
+func (s *HostSession) probeTable(ctx context.Context, t *table) error {
+	if _, err := s.query(ctx, []libovsdb.Operation{t.selectWhere()}); err == nil {
+		return nil
+	}
+	if err := s.host.Reach(ctx); err != nil {
+		return err
+	}
+	if _, err := s.query(ctx, []libovsdb.Operation{t.selectWhere()}); err != nil { // else the client has just reconnected
+		s.setLacking(t.Name)
+	}
+	return nil
+}
+
+// selectTables returns all rows of the selected tables.
+func (s *HostSession) selectTables(ctx context.Context) (rowsByTable, error) {
+	var ops []libovsdb.Operation
+	for _, t := range s.tables {
+		if t.Selected && !t.lacking {
+			ops = append(ops, t.selectWhere())
+		}
+	}
+	return s.query(ctx, ops)
+}
+
+// selectRows returns those of the rows that are of selected tables, and exist.
+func (s *HostSession) selectRows(ctx context.Context, ids []RowID) (rowsByTable, error) {
+	var ops []libovsdb.Operation
+	for _, id := range ids {
+		if s.isSelected(id.Table) {
+			byUUID := libovsdb.NewCondition("_uuid", libovsdb.ConditionEqual, libovsdb.UUID{GoUUID: id.UUID})
+			ops = append(ops, s.tables[id.Table].selectWhere(byUUID))
+		}
+	}
+	return s.query(ctx, ops)
+}
+
+func (t *table) selectWhere(where ...libovsdb.Condition) libovsdb.Operation {
+	return libovsdb.Operation{Op: libovsdb.OperationSelect, Table: t.Name, Where: append(where, t.Where...), Columns: append([]string{"_uuid"}, t.Columns...)}
+}
+
+// query returns what select operations find. Without operations it doesn't ask the server.
+func (s *HostSession) query(ctx context.Context, ops []libovsdb.Operation) (rowsByTable, error) {
+	found := rowsByTable{}
+	if len(ops) == 0 {
+		return found, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, transactTimeout)
+	defer cancel()
+	text, err := s.host.results(ctx, ops)
+	if err != nil {
+		return nil, fmt.Errorf("select rows: %v", err) // not a Refusal of the caller's transaction
+	}
+	var results []libovsdb.OperationResult
+	if err := json.Unmarshal(text, &results); err != nil {
+		return nil, fmt.Errorf("select rows: %w", err)
+	}
+	if len(results) != len(ops) {
+		return nil, fmt.Errorf("select rows: %d results for %d operations", len(results), len(ops))
+	}
+	for i, op := range ops {
+		if err := found.add(s.tables[op.Table], results[i].Rows); err != nil {
+			return nil, fmt.Errorf("select rows of table %s: %w", op.Table, err)
+		}
+	}
+	return found, nil
+}
+
+func (r rowsByTable) add(t *table, rows []libovsdb.Row) error {
+	if r[t.Name] == nil {
+		r[t.Name] = map[string]any{}
+	}
+	for _, row := range rows {
+		uuid, ok := row["_uuid"].(libovsdb.UUID)
+		if !ok {
+			return fmt.Errorf("_uuid is %v", row["_uuid"])
+		}
+		m, err := model.CreateModel(t.db.Model, t.Name, &row, uuid.GoUUID)
+		if err != nil {
+			return err
+		}
+		r[t.Name][uuid.GoUUID] = m
+	}
+	return nil
+}
+
+// A host has models of its own, of another schema version and perhaps of another libovsdb. What they
+// share with ours are the tags that name the columns.
+
+var fieldIndexes sync.Map // by a model's type: the index of each column's field
+
+// columnFields returns a function that finds a model's field for a column. Its result is invalid if there is none.
+func columnFields(row any) func(column string) reflect.Value {
+	value := reflect.ValueOf(row).Elem()
+	known, ok := fieldIndexes.Load(value.Type())
+	if !ok {
+		indexes := map[string]int{}
+		for field := range value.Type().Fields() {
+			indexes[field.Tag.Get("ovsdb")] = field.Index[0]
+		}
+		known, _ = fieldIndexes.LoadOrStore(value.Type(), indexes)
+	}
+	return func(column string) reflect.Value {
+		if index, ok := known.(map[string]int)[column]; ok {
+			return value.Field(index)
+		}
+		return reflect.Value{}
+	}
+}
+
+// hostUUID returns a row's UUID. libovsdb accepts no model without one.
+func hostUUID(row any) string { return columnFields(row)("_uuid").String() }
+
+// fromHost returns our model for one of the host's, and its large set. They share maps and slices with it.
+func (t *table) fromHost(hostRow any) (row any, largeSet []string, err error) {
+	row, err = t.db.Model.NewModel(t.Name)
+	if err != nil {
+		return nil, nil, err
+	}
+	theirs, ours := columnFields(hostRow), columnFields(row)
+	ours("_uuid").Set(theirs("_uuid"))
+	for _, column := range t.Columns {
+		from, to := theirs(column), ours(column)
+		switch {
+		case !from.IsValid() && slices.Contains(t.Optional, column):
+		case !from.IsValid() || from.Type() != to.Type():
+			return nil, nil, fmt.Errorf("the host's model of table %s, %T, has no field of type %v for column %s", t.Name, hostRow, to.Type(), column)
+		case column == t.LargeSet:
+			largeSet = from.Interface().([]string)
+		default:
+			to.Set(from)
+		}
+	}
+	return row, largeSet, nil
+}
+
+// symmetricDifference returns the elements that only one of two sets has. It hashes only those that have
+// changed their position, which are few: libovsdb fills a gap with the last element, and appends new ones.
+func symmetricDifference(a, b []string) []string {
+	odd := map[string]bool{}
+	for i := range max(len(a), len(b)) {
+		if i < len(a) && i < len(b) && a[i] == b[i] {
+			continue
+		}
+		if i < len(a) {
+			odd[a[i]] = !odd[a[i]]
+		}
+		if i < len(b) {
+			odd[b[i]] = !odd[b[i]]
+		}
+	}
+	maps.DeleteFunc(odd, func(_ string, isOdd bool) bool { return !isOdd })
+	return slices.Collect(maps.Keys(odd))
 }
