@@ -4,10 +4,12 @@
 package installation
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"time"
@@ -20,6 +22,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/deploy/crds"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/backoff"
 )
 
 // digestAnnotation is on the CRDs that a controller has written, and has the digest of their versions. It no longer
@@ -148,4 +151,70 @@ func versionsDigest(crd *unstructured.Unstructured) string {
 	versions, _, _ := unstructured.NestedFieldNoCopy(crd.Object, "spec", "versions")
 	data, _ := json.Marshal(versions) // it was read from JSON; keys are sorted
 	return fmt.Sprintf("%x", sha256.Sum256(data))
+}
+
+// EnsureGrantCRD is like EnsureCRDs for the CRD of NetworkGrant, but returns an error if the API server rejects it.
+func (c *Cluster) EnsureGrantCRD(ctx context.Context) error {
+	crd := &unstructured.Unstructured{}
+	if err := yaml.Unmarshal([]byte(crds.NetworkGrant), crd); err != nil {
+		return fmt.Errorf("read a CRD: %w", err)
+	}
+	var rejection error
+	err := c.retry(ctx, "install CRD "+crd.GetName(), func() error {
+		err := c.ensureCRD(ctx, crd)
+		if apierrors.IsForbidden(err) || apierrors.IsInvalid(err) {
+			rejection = fmt.Errorf("install CRD %s: %w", crd.GetName(), err)
+			return nil
+		}
+		return err
+	})
+	return cmp.Or(err, rejection)
+}
+
+// grantCRDRetry is the time between two tries without the right to install the CRD.
+const grantCRDRetry = 30 * time.Second
+
+// TryGrantCRD is EnsureGrantCRD for a controller, which also runs without the CRD, as with the rights of an older version.
+// While it lacks the right, it keeps trying in the background until ctx ends.
+func (c *Cluster) TryGrantCRD(ctx context.Context) {
+	err := c.EnsureGrantCRD(ctx)
+	if err == nil || ctx.Err() != nil {
+		return
+	}
+	c.log.Warn("can't install the CRD of NetworkGrant; to use grants, add the rights in deploy/base/rbac.yaml", "err", err)
+	go func() {
+		for apierrors.IsForbidden(err) && backoff.Sleep(ctx, grantCRDRetry) == nil {
+			err = c.EnsureGrantCRD(ctx)
+		}
+	}()
+}
+
+// addressFunction matches a call of CEL's functions for IP addresses. Kubernetes 1.30 lacks them, and 1.31 overestimates
+// the cost of some. The controller checks the addresses that it uses itself.
+var addressFunction = regexp.MustCompile(`\b(isCIDR|isIP|cidr|ip)\(`)
+
+// removeAddressRules removes the rules that call an addressFunction from a CRD, or from a part of one.
+func removeAddressRules(value any) {
+	const key = "x-kubernetes-validations"
+	switch value := value.(type) {
+	case map[string]any:
+		rules, _ := value[key].([]any)
+		delete(value, key)
+		for _, field := range value {
+			removeAddressRules(field)
+		}
+		if kept := slices.DeleteFunc(rules, isAddressRule); len(kept) > 0 {
+			value[key] = kept
+		}
+	case []any:
+		for _, element := range value {
+			removeAddressRules(element)
+		}
+	}
+}
+
+func isAddressRule(validation any) bool {
+	fields, _ := validation.(map[string]any)
+	rule, _ := fields["rule"].(string)
+	return addressFunction.MatchString(rule)
 }

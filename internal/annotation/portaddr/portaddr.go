@@ -12,6 +12,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -284,4 +285,68 @@ func (l List) Prefixes() (prefixes []netip.Prefix) {
 		prefixes = append(prefixes, a.Prefix)
 	}
 	return prefixes
+}
+
+// OfPort returns the addresses of an entry's own MAC address, followed by those of its stations.
+func OfPort(e podnet.Entry, isVM bool) List {
+	list := OfNIC(e, isVM)
+	for _, s := range e.Stations {
+		if s.Addr.IsValid() {
+			station := Client{MAC: s.MAC, State: s.State, GuestSetsIPv4: true, Addrs: []netip.Prefix{s.Addr}}
+			list = append(list, station.List()...)
+		}
+	}
+	return list
+}
+
+// Allowed returns the used addresses of a port, without those that the controller's answers in its entry rule out.
+// problems are the controller's problems in that entry.
+func Allowed(e podnet.Entry, isVM bool, problems []entryproblem.Problem) List {
+	own := e.MAC.String()
+	return OfPort(e, isVM).Where(func(a Address) bool {
+		if a.MAC != own {
+			return e.Admission.Admits(a.MAC) && !e.Admission.HasConflict(a.MAC)
+		}
+		rejects := func(p entryproblem.Problem) bool {
+			return !p.Advisory && (p.Fact.Address == a.Addr() || p.Fact.MAC == own)
+		}
+		return a.IsUsed() && !slices.ContainsFunc(problems, rejects)
+	})
+}
+
+// OfMAC returns the addresses of one MAC address.
+func (l List) OfMAC(mac string) List { return l.Where(func(a Address) bool { return a.MAC == mac }) }
+
+// Linux takes its addresses for those of the host, and not of one interface (RFC 1122, 3.3.4.2). It sends from all of them
+// through the interface with the best route. So the MAC addresses that a workload has on one NAD share their IP addresses.
+// Each address still has one owner, whose lease or grant decides how long the others may use it.
+
+// maxSharingNICs is how many of a pod's NICs on one NAD share their addresses. OVN's flows grow with the square of that.
+const maxSharingNICs = 8
+
+// AreSiblings reports whether two entries of one pod, given by their keys, are among its first NICs on the same NAD.
+// The same policies apply to such NICs.
+func AreSiblings(nadKey, other string) bool {
+	return nadKey != other && podnet.NADName(nadKey) == podnet.NADName(other) && isSharingNIC(nadKey) && isSharingNIC(other)
+}
+
+func isSharingNIC(nadKey string) bool {
+	for n := range maxSharingNICs {
+		if nadKey == podnet.NADKey(podnet.NADName(nadKey), n) {
+			return true
+		}
+	}
+	return false
+}
+
+// SharedWith returns those of a workload's addresses that one of its MAC addresses or ports may use in addition to own.
+// A link-local address is not shared, since it belongs to its interface.
+func (l List) SharedWith(own List) (shared List) {
+	for _, a := range l {
+		isListed := own.Has(a.Addr(), Address.IsUsed) || shared.Has(a.Addr(), Address.IsUsed)
+		if a.IsUsed() && !a.Addr().IsLinkLocalUnicast() && !isListed {
+			shared = append(shared, a)
+		}
+	}
+	return shared
 }

@@ -6,10 +6,13 @@ package dependency
 import (
 	"context"
 	"errors"
+	"fmt"
+	"log/slog"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plaintext"
 )
 
@@ -221,4 +224,70 @@ func (l *List) states(counts func(fault) bool) (all States) {
 		}
 	}
 	return all
+}
+
+// LongestRetry is how long the error of an Attempt holds. Work that is still needed is tried again within that time.
+const LongestRetry = 75 * time.Second
+
+// Attempt is work that an idle daemon doesn't do, such as a write. Nothing would show the repair once the work is no longer
+// needed. So only repeated errors make the dependency fail, and they lapse. The work needs a deadline of its own.
+type Attempt struct {
+	results *Use
+	began   time.Time
+}
+
+// Begin begins an attempt, which lasts until Close. what is a constant that names the work, such as "write a pod".
+func (l *List) Begin(name Name, what string) Attempt {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	i := slices.IndexFunc(l.uses, func(u *Use) bool { return u.key == what })
+	if i < 0 {
+		i = len(l.uses)
+		l.uses = append(l.uses, &Use{list: l, name: name, key: what})
+	}
+	results := l.uses[i]
+	results.update()
+	results.underWay++
+	return Attempt{results: results, began: time.Now()}
+}
+
+// Close ends the attempt. Without a Report, it has shown nothing about the dependency.
+func (a Attempt) Close() {
+	a.results.list.mu.Lock()
+	defer a.results.list.mu.Unlock()
+	a.results.underWay--
+}
+
+// Report records the result, which replaces that of earlier attempts at the same work.
+func (a Attempt) Report(err error) {
+	if err != nil {
+		err = fmt.Errorf("%s: %w", a.results.key, err)
+	}
+	list := a.results.list
+	list.mu.Lock()
+	defer list.mu.Unlock()
+	since := a.began
+	if served := list.past[a.results.name].LastSuccess; served.After(since) {
+		since = served // While the dependency served others, it was only slow.
+	}
+	a.results.report(since, err)
+}
+
+// logInterval is how often Log looks at the list, in which time alone can make a dependency fail.
+const logInterval = 5 * time.Second
+
+// Log logs when a dependency begins and ceases to make the daemon unready, until ctx ends.
+func (l *List) Log(ctx context.Context, log *slog.Logger) {
+	wasFailing := map[Name]bool{}
+	for backoff.Sleep(ctx, logInterval) == nil {
+		for _, s := range l.States() {
+			switch {
+			case s.Failing && !wasFailing[s.Name]:
+				log.Warn("a dependency fails, so the daemon is not ready", "dependency", s.Name, "since", s.Since, "err", s.LastError)
+			case !s.Failing && wasFailing[s.Name]:
+				log.Info("a dependency no longer fails", "dependency", s.Name)
+			}
+			wasFailing[s.Name] = s.Failing
+		}
+	}
 }

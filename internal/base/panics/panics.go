@@ -11,6 +11,7 @@
 package panics
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -18,6 +19,7 @@ import (
 	"runtime/debug"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
 )
@@ -162,5 +164,105 @@ func (c *Catcher) inject(when, work, subject string) {
 	}
 	if moment := when + " " + work + " " + subject; c.Inject(moment) {
 		panic(Injected(moment))
+	}
+}
+
+type catcherKey struct{}
+
+// NewContext returns a context that carries a Catcher. That is how a daemon passes it to public packages, whose
+// configurations can't have a field of an internal type.
+func NewContext(ctx context.Context, c *Catcher) context.Context {
+	return context.WithValue(ctx, catcherKey{}, c)
+}
+
+// FromContext returns the Catcher of a context, or nil if it has none.
+func FromContext(ctx context.Context) *Catcher {
+	c, _ := ctx.Value(catcherKey{}).(*Catcher)
+	return c
+}
+
+// Share does work to which many objects contribute. If that panics, Share finds the objects to blame by halving, and does
+// the work without them. So do may be called several times, and its last call counts. It must leave out the contributors
+// in blamed, which has the panic of each.
+//
+// contributors returns the names of the objects. Of two that cause a panic only together, the later one is blamed.
+// Share returns an error if the work panics even without any of them.
+func (c *Catcher) Share(work, subject string, contributors func() []string, do func(blamed map[string]error)) error {
+	blamed := map[string]error{}
+	try := func() error {
+		return c.Do(work, subject, func() {
+			do(blamed)
+			c.injectContributors(work, contributors, blamed)
+		})
+	}
+	bug := try()
+	if bug == nil {
+		return nil
+	}
+	all := contributors()
+	blame(blamed, all, bug)
+	if err := try(); err != nil {
+		return err
+	}
+	acquit(blamed, all, try)
+	return try()
+}
+
+// acquit removes those of the suspects from blamed with which try succeeds.
+func acquit(blamed map[string]error, suspects []string, try func() error) {
+	for _, name := range suspects {
+		delete(blamed, name)
+	}
+	bug := try()
+	if bug == nil {
+		return
+	}
+	blame(blamed, suspects, bug)
+	if half := len(suspects) / 2; half > 0 {
+		acquit(blamed, suspects[:half], try)
+		acquit(blamed, suspects[half:], try)
+	}
+}
+
+func blame(blamed map[string]error, names []string, bug error) {
+	for _, name := range names {
+		blamed[name] = bug
+	}
+}
+
+// injectContributors offers a test the moment "during", the work and the name of each contributor that takes part.
+func (c *Catcher) injectContributors(work string, contributors func() []string, blamed map[string]error) {
+	if c == nil || c.Inject == nil {
+		return
+	}
+	for _, name := range contributors() {
+		if blamed[name] == nil {
+			c.inject("during", work, name)
+		}
+	}
+}
+
+// Group is like a sync.WaitGroup, but passes a panic of its goroutines on to the caller of Wait. Work under a Catcher
+// starts its goroutines with it, since a Catcher sees only the panics of its own goroutine.
+type Group struct {
+	running sync.WaitGroup
+	first   atomic.Pointer[caught]
+}
+
+// Go calls do in a new goroutine.
+func (g *Group) Go(do func()) {
+	g.running.Go(func() { g.Do(do) })
+}
+
+// Do calls do in the caller's goroutine, and keeps its panic for Wait. It is for a goroutine that a library has started.
+func (g *Group) Do(do func()) {
+	g.first.CompareAndSwap(nil, catch(do))
+}
+
+// Wait waits for the goroutines of Go, and then repeats the first panic with its original stack.
+func (g *Group) Wait() {
+	g.running.Wait()
+	if p := g.first.Load(); p != nil {
+		panic(p)
 	}
 }

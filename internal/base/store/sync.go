@@ -11,7 +11,10 @@ import (
 	"io/fs"
 	"maps"
 	"os"
+	"slices"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/dependency"
@@ -186,4 +189,81 @@ func syncPath(path string) error {
 		return err
 	}
 	return errors.Join(f.Sync(), f.Close())
+}
+
+// restoreInterval is how often SyncLater looks for files that another program has removed.
+const restoreInterval = 5 * time.Second
+
+// awaitWork returns when there is something to write, or ctx has ended.
+func (s *Store[T]) awaitWork(ctx context.Context, restore <-chan time.Time, disk *dependency.Use) {
+	for {
+		select {
+		case <-s.changed:
+			return
+		case <-ctx.Done():
+			return
+		case <-restore:
+			s.findLostFiles()
+			s.report(disk, nil)
+		}
+	}
+}
+
+// findLostFiles creates the directory if it is gone, and marks the records without a file as unwritten.
+func (s *Store[T]) findLostFiles() {
+	files, err := os.ReadDir(s.dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		s.log.Warn("the record directory has been removed; writing its records again", "dir", s.dir)
+		_ = os.MkdirAll(s.dir, 0o700) // if this fails, so do the writes, which report it
+	} else if err != nil {
+		return
+	}
+	isListed := map[string]bool{}
+	for _, f := range files {
+		isListed[f.Name()] = true
+	}
+	for _, key := range s.keys() {
+		if isListed[fileName(key)] {
+			continue
+		}
+		if _, err := os.Stat(s.path(key)); err != nil { // otherwise the record is newer than the listing
+			s.giveUp(key, err)
+		}
+	}
+}
+
+func (s *Store[T]) keys() []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Collect(maps.Keys(s.records))
+}
+
+// longestRound is the time between two results of SyncLater after which the disk is taken to hang.
+const longestRound = 75 * time.Second
+
+// report passes the result of a round of SyncLater to the list of dependencies.
+func (s *Store[T]) report(disk *dependency.Use, err error) {
+	if err == nil {
+		err = checkWritable(s.dir)
+	}
+	disk.Report(err)
+	disk.Expect(longestRound, fmt.Errorf("%s: the disk doesn't answer", s.dir))
+}
+
+// checkWritable returns why a directory would take no new record. It writes only if the kernel gives cause for doubt:
+// root may still have room on a full disk.
+func checkWritable(dir string) error {
+	var room unix.Statfs_t
+	isFull := unix.Statfs(dir, &room) == nil && (room.Blocks > 0 && room.Bavail == 0 || room.Files > 0 && room.Ffree == 0)
+	if !isFull && unix.Access(dir+"/.", unix.W_OK) == nil {
+		return nil
+	}
+	f, err := os.CreateTemp(dir, prefixTemp+"*")
+	if errors.Is(err, fs.ErrNotExist) {
+		return os.MkdirAll(dir, 0o700)
+	}
+	if err != nil {
+		return err
+	}
+	return errors.Join(write(f, make([]byte, maxFile)), os.Remove(f.Name()))
 }

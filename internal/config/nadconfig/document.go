@@ -7,7 +7,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/parse/jsonerr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/parse/jsonkeys"
@@ -87,4 +89,74 @@ func stringValue(value json.RawMessage) string {
 	var s string
 	_ = json.Unmarshal(value, &s)
 	return s
+}
+
+// OtherPlugins describes the plugins of a plugin list, except for ours.
+type OtherPlugins struct {
+	// Plugins is empty if ours is the only plugin.
+	Plugins []Plugin
+	// Unreadable is true if the types or capabilities in the list can't be decoded.
+	Unreadable bool
+}
+
+// Plugin is one element of a plugin list.
+type Plugin struct {
+	Type string `json:"type"`
+	// Capabilities names the keys of runtimeConfig that the plugin wants to receive.
+	Capabilities map[string]bool `json:"capabilities"`
+}
+
+// readOtherPlugins reads the list as Multus does, and so doesn't find one under a misspelled key.
+func readOtherPlugins(config []byte, pluginType string) OtherPlugins {
+	var list struct {
+		Plugins []Plugin `json:"plugins"`
+	}
+	if json.Unmarshal(config, &list) != nil {
+		return OtherPlugins{Unreadable: true}
+	}
+	return OtherPlugins{Plugins: slices.DeleteFunc(list.Plugins, func(p Plugin) bool { return p.Type == pluginType })}
+}
+
+// Edit returns a NAD's spec.config with other settings of our plugin. Their keys are paths such as "ipam.ipv6", and the value
+// nil removes a setting. All else keeps its content and order.
+func Edit(config, pluginType string, settings map[string]any) (string, error) {
+	if StandardType(pluginType) { // The NADs of one network may have either.
+		pluginType = guessPluginType(config, readDeclaredNetwork(config))
+	}
+	d, err := parseDocument([]byte(config), pluginType)
+	if err != nil {
+		return "", err
+	}
+	for _, path := range slices.Sorted(maps.Keys(settings)) {
+		value, err := json.Marshal(settings[path])
+		if err != nil {
+			return "", err
+		}
+		d.plugins[d.ours] = withSetting(d.plugins[d.ours], path, value)
+	}
+	if d.list == nil {
+		return string(d.plugins[0].Encode()), nil
+	}
+	var plugins []string
+	for _, plugin := range d.plugins {
+		plugins = append(plugins, string(plugin.Encode()))
+	}
+	return string(withSetting(d.list, "plugins", []byte("["+strings.Join(plugins, ",")+"]")).Encode()), nil
+}
+
+func withSetting(o jsonobject.Object, path string, value json.RawMessage) jsonobject.Object {
+	key, rest, isNested := strings.Cut(path, ".")
+	if isNested {
+		value = withSetting(jsonobject.Parse(o.Get(key)), rest, value).Encode()
+	}
+	hasKey := func(m jsonobject.Member) bool { return strings.EqualFold(m.Key, key) }
+	place := slices.IndexFunc(o, hasKey)
+	o = slices.DeleteFunc(o, hasKey)
+	switch {
+	case string(value) == "null":
+		return o
+	case place < 0:
+		return o.With(key, value)
+	}
+	return slices.Insert(o, place, jsonobject.Member{Key: key, Value: value})
 }

@@ -148,7 +148,7 @@ func TestScopesHaveAllFields(t *testing.T) {
 		for _, field := range reflect.VisibleFields(fields) {
 			key, _, _ := strings.Cut(field.Tag.Get("json"), ",")
 			if !slices.Contains(slices.Concat(s.keys, s.accepted, []string{"", "-"}), key) {
-				t.Errorf("scopes.go lacks the key %q of %v", key, fields)
+				t.Errorf("keys.go lacks the key %q of %v", key, fields)
 			}
 		}
 	}

@@ -1,17 +1,23 @@
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
+// Package granttext names and writes the NetworkGrants that commands and messages propose.
 package granttext
 
 import (
+	"cmp"
+	"crypto/sha256"
 	"encoding/json"
+	"fmt"
 	"net/netip"
+	"regexp"
 	"slices"
 	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1alpha1"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/addrspan"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -143,3 +149,48 @@ func SubnetsOf(own []netip.Prefix) (subnets []netip.Prefix) {
 	}
 	return subnets
 }
+
+var word = regexp.MustCompile(`[a-z0-9]+`)
+
+// Name returns a valid name that begins with the words of prefix. It ends with a hash of the grant's spec, so that
+// applying a proposal replaces no other grant.
+func Name(prefix, spec string) string {
+	words := word.FindAllString(fmt.Sprintf("%.100s", strings.ToLower(prefix)), -1)
+	return strings.Join(append(words, fmt.Sprintf("%.3x", sha256.Sum256([]byte(spec)))), "-")
+}
+
+var powerOfRole = map[podnet.ApplianceRole]string{
+	podnet.RoleDHCPServer: "give other hosts their addresses, gateway and DNS servers",
+	podnet.RoleDHCPRelay:  "request and release leases in the name of other hosts",
+	podnet.RoleIPv6Router: "divert the IPv6 traffic of other hosts",
+	podnet.RoleGateway:    "receive the traffic that other hosts send to the gateway",
+}
+
+// Risk says in a clause which power over other hosts the proposal's privileges give. It returns "" if there are none.
+func (p Proposal) Risk() string {
+	roles := slices.Clone(p.Roles)
+	if len(p.Gateways) > 0 && !p.HasRole(podnet.RoleGateway) {
+		roles = append(roles, podnet.RoleGateway)
+	}
+	var powers []string
+	for _, role := range roles {
+		powers = append(powers, cmp.Or(powerOfRole[role], "serve other hosts as "+string(role)))
+	}
+	if len(p.RoutedPrefixes) > 0 {
+		widestFirst := slices.SortedStableFunc(slices.Values(p.RoutedPrefixes), func(a, b netip.Prefix) int { return a.Bits() - b.Bits() })
+		powers = append(powers, "pose as any host in "+plaintext.FirstFew(podnet.Texts(widestFirst), 4))
+	}
+	if len(p.VirtualMACs) > 0 {
+		powers = append(powers, "take the traffic of another router with the same virtual MAC address")
+	}
+	if p.Stations > 0 {
+		powers = append(powers, "take further leases from the shared pool")
+	}
+	if len(powers) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("any workload in namespace %s can then %s", p.Namespace, strings.Join(powers, ", and "))
+}
+
+// GatewayNeeds is the remedy for a workload that is denied the address of a gateway.
+const GatewayNeeds = "to be the gateway, a workload needs the role Gateway and the annotation ovn-dhcp-ipam/appliance (docs/guides/appliances.md)"

@@ -5,14 +5,21 @@ package directory
 
 import (
 	"bytes"
+	"encoding/json"
+	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"slices"
 	"strings"
 
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/validate/content"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/kubernetes/scheme"
 
+	v1 "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/cudn"
 )
 
@@ -162,4 +169,153 @@ func (f *file) keep(previous map[Key]entry) {
 		kept = append(kept[:maxProblems], "and more")
 	}
 	f.problems = append(f.problems, "until you fix the file, the last good version stays in effect for "+strings.Join(kept, ", "))
+}
+
+// entry is an object of a file.
+type entry struct {
+	key     Key
+	object  *unstructured.Unstructured
+	pod     *corev1.Pod                   // set for pods
+	node    *corev1.Node                  // set for nodes
+	network *v1.ClusterUserDefinedNetwork // set for these
+
+	document *document // nil if the object is kept from an earlier version of the file
+	flawed   bool      // it has unknown or duplicate fields, so it may not say what was meant
+}
+
+// newEntry checks an object. An object with flaws is usable, one with an error is not.
+func newEntry(object *unstructured.Unstructured) (_ entry, flaws []string, _ error) {
+	if err := checkIdentity(object); err != nil {
+		return entry{}, nil, err
+	}
+	kind, ok := kinds[object.GetKind()]
+	if !ok {
+		return entry{}, nil, unknownKind(object.GetKind())
+	}
+	repaired, flaws := withStringMetadata(object)
+	unknown, mistyped := kind.checkFields(repaired.Object)
+	flaws = slices.Concat(flaws, mistyped, unknown)
+	if version := object.GroupVersionKind(); version.Group != kind.group || version.Version == "" {
+		flaws = append(flaws, fmt.Sprintf("field apiVersion: %q is not a version of this kind", object.GetAPIVersion()))
+	}
+	if !kind.namespaced {
+		object.SetNamespace("")
+	} else if object.GetNamespace() == "" {
+		if len(unknown) > 0 { // one of them may be the namespace
+			return entry{}, flaws, errors.New("it has unknown fields and no metadata.namespace")
+		}
+		if len(mistyped) > 0 { // unknown fields can't be found then
+			return entry{}, flaws, errFields
+		}
+		object.SetNamespace(corev1.NamespaceDefault)
+	}
+	if kind.configuration { // a pod's annotation is written back, so it has to be right in the file
+		repaired.SetNamespace(object.GetNamespace())
+		object = repaired
+	}
+	e := entry{key: keyOf(object), object: object, flawed: len(flaws) > 0}
+	if e.key.Name == "" {
+		return entry{}, flaws, errors.New("field metadata.name must be set")
+	}
+	if why := slices.Concat(content.IsPathSegmentName(e.key.Name), content.IsPathSegmentName(e.key.Namespace)); len(why) > 0 {
+		return entry{}, flaws, fmt.Errorf("fields metadata.name and metadata.namespace %s", strings.Join(why, ", "))
+	}
+	err := e.convert()
+	return e, flaws, err
+}
+
+func keyOf(object *unstructured.Unstructured) Key {
+	return Key{object.GetKind(), object.GetNamespace(), object.GetName()}
+}
+
+var errFields = errors.New("its fields are invalid")
+
+// convert sets the typed form of the object. checkFields has named any field that makes this fail.
+func (e *entry) convert() error {
+	fits := func(typed any) bool {
+		return runtime.DefaultUnstructuredConverter.FromUnstructured(e.object.Object, typed) == nil
+	}
+	switch e.key.Kind {
+	case "Pod":
+		e.pod = &corev1.Pod{}
+		if !fits(e.pod) {
+			return errFields
+		}
+		if e.pod.UID == "" { // it couldn't be told from a later pod of the same name
+			return errors.New("field metadata.uid must be set")
+		}
+	case "Node":
+		e.node = &corev1.Node{}
+		if !fits(e.node) {
+			return errFields
+		}
+	case cudn.Kind:
+		e.network = &v1.ClusterUserDefinedNetwork{}
+		if e.flawed || !fits(e.network) { // a mistyped vlan would put pods on the untagged network
+			return errFields
+		}
+		if _, ok, _ := unstructured.NestedMap(e.object.Object, "spec", "namespaceSelector"); !ok {
+			return errors.New("field spec.namespaceSelector must be set; {} selects all namespaces")
+		}
+		return cudn.Validate(e.network)
+	}
+	return nil
+}
+
+// The getters of an Unstructured return nothing if a value has the wrong type, and for labels and annotations that
+// hides all other keys too. The functions here keep such a value from looking like the absence of something.
+
+// checkIdentity returns an error if one of the fields that name an object is not a string.
+func checkIdentity(object *unstructured.Unstructured) error {
+	if value := object.Object["metadata"]; value != nil && typeName(value) != "object" {
+		return wrongType("metadata", value)
+	}
+	for _, field := range []string{"kind", "metadata.name", "metadata.namespace"} {
+		value, _, _ := unstructured.NestedFieldNoCopy(object.Object, strings.Split(field, ".")...)
+		if value != nil && typeName(value) != "string" {
+			return fmt.Errorf("%w; put it in quotes", wrongType(field, value))
+		}
+	}
+	return nil
+}
+
+// withStringMetadata returns a copy of an object in which all labels and annotations are strings, and a flaw for
+// each that was not. Without flaws it returns the object itself.
+func withStringMetadata(object *unstructured.Unstructured) (_ *unstructured.Unstructured, flaws []string) {
+	repaired := object
+	for _, field := range []string{"labels", "annotations"} {
+		value, _, _ := unstructured.NestedFieldNoCopy(object.Object, "metadata", field)
+		values, _ := value.(map[string]any) // checkFields reports any other type
+		for _, key := range slices.Sorted(maps.Keys(values)) {
+			if values[key] == nil || typeName(values[key]) == "string" {
+				continue
+			}
+			if len(flaws) == 0 {
+				repaired = object.DeepCopy()
+			}
+			flaws = append(flaws, fmt.Sprintf("%v for key %q; put it in quotes", wrongType("metadata."+field, values[key]), key))
+			text, _ := json.Marshal(values[key])                                                   // it was read as JSON
+			_ = unstructured.SetNestedField(repaired.Object, string(text), "metadata", field, key) // the path exists
+		}
+	}
+	return repaired, flaws
+}
+
+func wrongType(field string, value any) error {
+	return fmt.Errorf("field %q has a value of the wrong type (%s)", field, typeName(value))
+}
+
+// typeName returns JSON's name for the type of a value that is not null.
+func typeName(value any) string {
+	switch value.(type) {
+	case string:
+		return "string"
+	case bool:
+		return "bool"
+	case map[string]any:
+		return "object"
+	case []any:
+		return "array"
+	}
+	return "number"
 }

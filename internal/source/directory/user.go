@@ -11,10 +11,13 @@ import (
 	"slices"
 	"time"
 
+	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/cudn"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
@@ -107,4 +110,70 @@ func (u User) EachWarning(_ context.Context, namespace, name string, see func(*c
 		}
 	}
 	return nil
+}
+
+// EachNAD calls see for the NetworkAttachmentDefinitions of a namespace, or of all namespaces for "".
+func (u User) EachNAD(_ context.Context, namespace string, see func(*unstructured.Unstructured)) error {
+	u.eachObject(kindNAD, namespace, see)
+	return nil
+}
+
+// EachClusterNetwork calls see for the ClusterUserDefinedNetworks.
+func (u User) EachClusterNetwork(_ context.Context, see func(*unstructured.Unstructured)) error {
+	u.eachObject(cudn.Kind, "", see)
+	return nil
+}
+
+func (u User) eachObject(kind, namespace string, see func(*unstructured.Unstructured)) {
+	for _, key := range u.keys() {
+		if key.Kind != kind || namespace != "" && key.Namespace != namespace {
+			continue
+		}
+		if object := u.Object(kind, key.Namespace, key.Name); object != nil {
+			see(object)
+		}
+	}
+}
+
+// NADOwner returns the object that controls a NetworkAttachmentDefinition; nil if there is none, or no such NAD.
+func (u User) NADOwner(_ context.Context, namespace, name string) *metav1.OwnerReference {
+	nad := u.Object("NetworkAttachmentDefinition", namespace, name)
+	if nad == nil {
+		return nil
+	}
+	return metav1.GetControllerOf(nad)
+}
+
+// EachAdoption calls see for the Lease of each adopted address.
+func (u User) EachAdoption(ctx context.Context, see func(*coordinationv1.Lease)) error {
+	watch, stop := context.WithCancel(ctx)
+	defer stop()
+	listed := false
+	err := u.WatchAdoptions(watch, func(_ string, lease *coordinationv1.Lease) {
+		if !listed && lease != nil {
+			see(lease)
+		}
+	}, func() {
+		listed = true
+		stop()
+	})
+	if listed {
+		return nil
+	}
+	return err
+}
+
+// EachPolicy calls see for the MultiNetworkPolicies of a namespace.
+func (u User) EachPolicy(_ context.Context, namespace string, see func(*unstructured.Unstructured)) error {
+	u.eachObject(kindPolicy, namespace, see)
+	return nil
+}
+
+// NamespaceLabels returns the labels of a namespace. A directory need not have an object for it.
+func (u User) NamespaceLabels(_ context.Context, name string) (map[string]string, error) {
+	namespace := u.Object("Namespace", "", name)
+	if namespace == nil {
+		return nil, nil
+	}
+	return namespace.GetLabels(), nil
 }

@@ -4,6 +4,9 @@
 package kube
 
 import (
+	"hash/maphash"
+	"maps"
+	"sync"
 	"unique"
 
 	corev1 "k8s.io/api/core/v1"
@@ -12,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/packed"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/namedport"
 )
 
@@ -94,3 +98,64 @@ func (p *keptPod) GetObjectKind() schema.ObjectKind { return schema.EmptyObjectK
 
 // DeepCopyObject implements runtime.Object.
 func (p *keptPod) DeepCopyObject() runtime.Object { return keep(p.pod().DeepCopy(), anyAnnotation) }
+
+// sharedLabels lets pods with equal labels, such as those of a Deployment, have the same map. The smallest map takes more
+// memory than the rest of a keptPod. Only a fixed number of recent maps is remembered, so none has to be released.
+type sharedLabels struct {
+	seed   maphash.Seed
+	mu     sync.Mutex
+	byHash [256]map[string]string
+}
+
+func newSharedLabels() *sharedLabels { return &sharedLabels{seed: maphash.MakeSeed()} }
+
+// share returns labels, or an earlier map that is equal. Nobody may change either from now on.
+func (s *sharedLabels) share(labels map[string]string) map[string]string {
+	if len(labels) == 0 {
+		return labels
+	}
+	var hash uint64
+	for key, value := range labels {
+		hash += maphash.Comparable(s.seed, [2]string{key, value})
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	recent := &s.byHash[hash%uint64(len(s.byHash))]
+	if !maps.Equal(*recent, labels) {
+		*recent = labels
+	}
+	return *recent
+}
+
+// packedPod takes the place of a keptPod in a zone's controller, which needs few of the cluster's pods unpacked.
+type packedPod struct{ *packed.Pod }
+
+// pack packs a pod. If it is equal to the previous object of its name, pack returns that. So a second list of all pods
+// doesn't double their memory.
+func pack(pod *keptPod, previous any) packedPod {
+	return packedPod{packed.NewPod(pod.pod())}.orEqual(previous)
+}
+
+// orEqual returns previous if that is an equal pod, and otherwise p.
+func (p packedPod) orEqual(previous any) packedPod {
+	if previous, ok := previous.(packedPod); ok && previous.Equal(p.Pod) {
+		return previous
+	}
+	return p
+}
+
+// GetObjectMeta implements metav1.ObjectMetaAccessor. It returns a copy.
+func (p packedPod) GetObjectMeta() metav1.Object { return &p.Unpack().ObjectMeta }
+
+// GetObjectKind implements runtime.Object.
+func (p packedPod) GetObjectKind() schema.ObjectKind { return schema.EmptyObjectKind }
+
+// DeepCopyObject implements runtime.Object. A packed pod is immutable, so it needs no copy.
+func (p packedPod) DeepCopyObject() runtime.Object { return p }
+
+// PackedPod returns a pod as it is stored, so that the controller can keep it without a copy. It returns nil if there is
+// no such pod, or if the pod isn't stored in this form.
+func (s *Source) PackedPod(namespace, name string) *packed.Pod {
+	pod, _ := s.get("Pod", namespace, name).(packedPod)
+	return pod.Pod
+}

@@ -11,6 +11,14 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
+// GetNAD implements cniserver.Config.GetNAD.
+func (d *Dir) GetNAD(ctx context.Context, namespace, name string) (*unstructured.Unstructured, error) {
+	if err := d.scan(); err != nil {
+		return nil, err
+	}
+	return User{d}.NAD(ctx, namespace, name)
+}
+
 // GetKubeVirtObject is the optional method of cniserver.Pods.
 func (d *Dir) GetKubeVirtObject(_ context.Context, kind, namespace, name string) (*unstructured.Unstructured, error) {
 	if err := d.scan(); err != nil {
