@@ -9,7 +9,7 @@
 // queue (ports.go). All that has to wait, such as a probe, runs as a job of its own, whose result changes the port again.
 // Package probe asks all questions about who has an address.
 //
-// One kind of job, the task, writes for all three (task.go, write.go). A port has one task at a time, the latest state wins,
+// One kind of job, the task, writes for all three (task.go). A port has one task at a time, the latest state wins,
 // and what fails is retried. The record says what is unfinished, and [Tracker.Resume] goes on from there.
 //
 // A task writes the attachment's record in the state directory first, then syncs it (package portsync) and creates Events.
@@ -17,21 +17,32 @@
 // port security restricts the guest's port to the other address. The daemon resolves the next hop from a MAC address of
 // its own, so that the guest's frames still reach the guest.
 //
+// Three files take a plain ACK from the wire to the annotation:
+//
+//  1. ports.go: handleObservation gets the frame from the watcher, and finds its port.
+//  2. port.go: applySighting passes it to [guestlease.Next], and plans a task for the effects.
+//  3. task.go: runTask writes the record, syncs the attachment and creates the Events.
+//
+// tracker.go begins and ends the watch. The other files hold the features below, which leave such an ACK as it is.
+//
+// # Changes of the address
+//
 // Where a guest may choose its address, its ARP from a new address lifts the port's restriction to one address, so that
 // OVN receives the guest's next ARP. The controller decides, and the node reads that decision from the annotation. A
-// guest that gets a second lease keeps its first address for as long as it answers ARP for it (secondlease.go).
+// guest that gets a second lease keeps its first address for as long as it answers ARP for it (claim.go).
 //
 // # Renewal
 //
 // The node keeps a lease for a guest or station that uses its address. Package guestlease decides when to check a lease, and what
-// the answers mean. renewal.go runs those checks as jobs, and renewal_request.go has the two ways to a server.
+// the answers mean. renewal.go runs those checks as jobs, and has the two ways to a server.
 // renewal_servers.go connects the ports with package dhcpservers, and renewal_reports.go describes their clients for reports.
-// provisional.go finds the leases that no guest has used, which a DEL releases.
+// provisional.go finds the leases that no guest has used, which a DEL releases. decline.go declines a lease whose address the
+// controller rejects.
 //
 // # Adoption
 //
 // On a network with ranges that are open to adoption, sightings of addresses that aren't leased go to the port's
-// [adoption.Port] instead (adoption_port.go). adoption.go starts its checks, and plans the writes of its claims. The
+// [adoption.Port] instead. adoption.go passes them on, runs its checks, and plans the writes of its claims. The
 // watcher's state only learns that the guest has an adopted IPv4 address, which binds the port without a lease.
 // sources.go finds addresses that the guest uses without ARP, and adoption_lease.go gives up a lease that the
 // node keeps for a guest which doesn't need it.
@@ -41,6 +52,11 @@
 // If a NIC may have further stations, what its port hears from other MAC addresses goes to a [stations.NIC]
 // (stations.go). Each station is a further port of the watcher on the same interface.
 //
+// # Several NICs on one NAD
+//
+// sharing.go decides which NIC owns an address that the guest uses on several, and detour.go finds the NIC on which the guest
+// accepts an address's packets.
+//
 // # Failover
 //
 // An adopted address or a station moves here from another VM once that VM no longer answers for it (takeover.go).
@@ -49,7 +65,7 @@
 //
 // The port of a migration's target is watched from the ADD on, for the frames by which a guest announces itself
 // ([watcher.Announces]). Usually the port is on standby: OVN already forwards for it, and the node only has to announce the
-// guest (switchover.go). The [Tracker] also writes migration.arrived into the annotation, for which any other port
+// guest (migration.go). The [Tracker] also writes migration.arrived into the annotation, for which any other port
 // has to wait. It takes the NIC's addresses from the annotation, and follows the guest
 // from there. A NIC that is new in the target has no lease to take over. It is followed from the ADD on, but its guest
 // is absent ([watcher.State.Absent]) until the arrival, as in a pod that has not started yet. A NIC that
@@ -68,5 +84,5 @@
 //
 // OVN's own DHCP responder answers a guest that sends from no address, or from the port's current one. A guest that
 // renews another address gets its NAK from the node, through the node's end of its veth pair. A guest's DECLINE is
-// passed on to the Keeper.
+// passed on to the Keeper (nativedhcp.go).
 package guest
