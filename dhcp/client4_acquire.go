@@ -20,6 +20,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/neigh"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
 )
 
@@ -256,4 +257,159 @@ func (x *exchange) sendAndAwait(ctx context.Context, q query4, frame []byte, wai
 	}
 	x.keeper.metrics.countRejection(answer)
 	return lease, answer
+}
+
+// otherServersWait is how long a client waits for its required address after an offer of another one. A second server
+// may be slower: dnsmasq pings an address for three seconds before it offers it.
+const otherServersWait = 4 * time.Second
+
+// OtherAddressError reports that servers answered, but none with Config.RequiredAddr.
+type OtherAddressError struct {
+	Required netip.Addr
+	// Offered is the address that Server has offered or granted instead.
+	Offered, Server netip.Addr
+	// Conflict describes the last address that the client has declined, if any.
+	Conflict string
+}
+
+// Error names both addresses and the server.
+func (e *OtherAddressError) Error() string {
+	// Remedy: [Reserve the requested address](../guides/fixed-address.md) on the DHCP server, or correct the pod's `ips`.
+	text := fmt.Sprintf("requested %s, but DHCP server %s offers %s", e.Required, e.Server, e.Offered)
+	if e.Conflict != "" {
+		text += " (" + e.Conflict + ")"
+	}
+	return text
+}
+
+// acceptsAddr reports whether RequiredAddr allows an address.
+func (c Config) acceptsAddr(addr netip.Prefix) bool {
+	return !c.RequiredAddr.IsValid() || c.RequiredAddr == addr.Addr()
+}
+
+// awaitRequiredOffer returns an offer of the required address. If none comes in time, it returns first, the offer of
+// another address.
+func (x *exchange) awaitRequiredOffer(ctx context.Context, first Lease) Lease {
+	ctx, cancel := context.WithTimeout(ctx, otherServersWait)
+	defer cancel()
+	offer, err := x.broadcast(ctx, query4{addr: x.cfg.RequiredAddr, requireAddr: true}, 0)
+	if err != nil {
+		return first
+	}
+	return offer
+}
+
+func (x *exchange) otherAddressError(offer Lease) error {
+	return &OtherAddressError{Required: x.cfg.RequiredAddr, Offered: offer.Addr.Addr(), Server: offer.Server, Conflict: x.stats.Conflict}
+}
+
+// Identity is what identifies a client to a server, apart from its hardware address. The fields are as in Config.
+type Identity struct {
+	ClientID []byte
+	HostName string
+}
+
+const (
+	// triesBeforeFallback is how many DISCOVERs the client sends, within about three seconds, before it tries its
+	// second client identifier and host name (Config.Fallback).
+	triesBeforeFallback = 6
+	// fallbackTries is how many times each message is sent under the second identity (Config.Fallback), within less
+	// than a second. That is enough, because a server doesn't ping an address that the client already has.
+	fallbackTries = 4
+)
+
+// withFallbackIdentity returns c with the identity of c.Fallback.
+func (c Config) withFallbackIdentity() Config {
+	c.ClientID = c.Fallback.ClientID
+	c.HostName = c.Fallback.HostName
+	c.Fallback = nil
+	return c
+}
+
+// discoverWithFallback goes from INIT to BOUND under one of two identities: see Config.Fallback.
+func (x *exchange) discoverWithFallback(ctx context.Context) (Lease, error) {
+	fallback := x.keeper.newExchange(x.conn, x.cfg.withFallbackIdentity())
+	defer func() {
+		x.stats.Discovers += fallback.stats.Discovers
+		x.stats.Requests += fallback.stats.Requests
+	}()
+	offered, offer, err := x.solicitWithFallback(ctx, fallback)
+	if err != nil {
+		return Lease{}, err
+	}
+	wanted := x.cfg.RequestedAddr
+	if offered == fallback || !wanted.IsValid() || wanted == offer.Addr.Addr() {
+		return offered.requestOffer(ctx, offer)
+	}
+	// Request the wanted address for the fallback in INIT-REBOOT. After a DISCOVER, ISC dhcpd would reserve the offered
+	// address for the fallback.
+	held := netip.PrefixFrom(wanted, offer.Addr.Bits())
+	lease, err := fallback.broadcast(ctx, query4{isRequest: true, addr: wanted, held: held}, fallbackTries)
+	if err != nil && !x.cfg.acceptsAddr(offer.Addr) {
+		return Lease{}, x.otherAddressError(offer) // this holds even if ctx has ended, because the server did answer
+	}
+	if _, rejected := errors.AsType[*rejectionError](err); rejected || errors.Is(err, rawlink.ErrNoAnswer) {
+		return x.requestOffer(ctx, offer)
+	}
+	return lease, err
+}
+
+// solicitWithFallback returns an offer, and the exchange that got it. That is the exchange under the fallback identity
+// only if servers ignore the client's own identity.
+func (x *exchange) solicitWithFallback(ctx context.Context, fallback *exchange) (*exchange, Lease, error) {
+	offer, err := x.solicitOffer(ctx, triesBeforeFallback)
+	if !errors.Is(err, rawlink.ErrNoAnswer) {
+		return x, offer, err
+	}
+	second, err := fallback.solicitOffer(ctx, fallbackTries)
+	if errors.Is(err, rawlink.ErrNoAnswer) {
+		offer, err = x.solicitOffer(ctx, 0)
+		return x, offer, err
+	}
+	if err != nil {
+		return nil, Lease{}, err
+	}
+	// The server may just have been slow, or have come back.
+	offer, err = x.solicitOffer(ctx, fallbackTries)
+	if errors.Is(err, rawlink.ErrNoAnswer) {
+		return fallback, second, nil
+	}
+	return x, offer, err
+}
+
+// declineWait is the least time between a DECLINE and the next DISCOVER (RFC 2131, 3.1, step 5).
+const declineWait = 10 * time.Second
+
+// conflictError reports that another host uses an address.
+type conflictError struct {
+	addr netip.Addr
+	host net.HardwareAddr
+}
+
+func (c *conflictError) Error() string { return fmt.Sprintf("%s is in use by %s", c.addr, c.host) }
+
+// declineIfInUse checks whether another host uses the leased address. If so, it declines the lease and returns a
+// *conflictError.
+func (x *exchange) declineIfInUse(ctx context.Context, lease Lease) error {
+	host, err := neigh.DetectConflict(ctx, x.conn, neigh.Probe{Addr: lease.Addr.Addr(), Sender: x.cfg.HardwareAddr}, neigh.NewLease4)
+	if host == nil {
+		return err
+	}
+	return errors.Join(&conflictError{lease.Addr.Addr(), host}, x.decline(ctx, lease))
+}
+
+// decline sends a DECLINE, which tells the server that the address is in use.
+func (x *exchange) decline(ctx context.Context, lease Lease) error {
+	x.keeper.metrics.countDecline()
+	return rawlink.SendOnce(ctx, x.conn, x.declineFrame(lease, x.cfg.HardwareAddr))
+}
+
+// declineFrame builds a DECLINE from the hardware address sender. It is a broadcast from
+// 0.0.0.0, because the client must not use the address (RFC 2131, table 5).
+func (x *exchange) declineFrame(lease Lease, sender net.HardwareAddr) []byte {
+	m := clientMessage(dhcpv4.MessageTypeDecline, x.xid, x.cfg.HardwareAddr, x.cfg.ClientID)
+	m.Options[dhcpv4.OptionRequestedIPAddress.Code()] = lease.Addr.Addr().AsSlice()
+	m.Options[dhcpv4.OptionServerIdentifier.Code()] = lease.Server.AsSlice()
+	from := netip.AddrPortFrom(netip.IPv4Unspecified(), dhcpv4.ClientPort)
+	return ether.UDPFrame(sender, ether.Broadcast(), from, serverBroadcastAddr(), m.ToBytes())
 }

@@ -34,7 +34,7 @@
 // shift the wall clock.
 //
 // A record is valid even if it can't be written, so a failing disk never makes the Keeper ask a server too early
-// (keeper_disk.go). Only an Acquire has to write the offer to disk before it sends the REQUEST. So the lease is
+// (keeper_record.go). Only an Acquire has to write the offer to disk before it sends the REQUEST. So the lease is
 // released even if the process ends before the ACK. If a record is damaged, [Keeper.Resume] rebuilds it from what
 // the caller knows about the lease.
 //

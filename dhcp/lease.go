@@ -4,6 +4,7 @@
 package dhcp
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
@@ -160,4 +161,65 @@ func (m *macText) UnmarshalText(b []byte) error {
 	hw, err := net.ParseMAC(string(b))
 	*m = macText(hw)
 	return err
+}
+
+// NextHop returns the neighbor to which to send a datagram for the lease's server. If the lease has no route to the
+// server, that is the server itself. It may be on the link after all, since it has answered a broadcast.
+func (l Lease) NextHop() netip.Addr {
+	return cmp.Or(nextHopByRoutes(l), l.Server)
+}
+
+// nextHopByRoutes returns the next hop of the lease's most specific route to the server, or the zero Addr if there is no
+// route.
+func nextHopByRoutes(lease Lease) netip.Addr {
+	if r := lease.ServerRoute(); r.Dst.IsValid() {
+		return cmp.Or(r.Gateway, lease.Server)
+	}
+	if lease.Addr.Contains(lease.Server) {
+		return lease.Server
+	}
+	return lease.Gateway
+}
+
+// ServerRoute returns the most specific static route to the server. It is the zero Route if there
+// is none, or if the server is in the subnet and that is at least as specific.
+func (l Lease) ServerRoute() Route {
+	var best Route
+	for _, r := range l.Routes {
+		if r.Dst.Contains(l.Server) && r.Dst.Bits() > best.Dst.Bits() {
+			best = r
+		}
+	}
+	if l.Addr.Contains(l.Server) && l.Addr.Bits() >= best.Dst.Bits() {
+		return Route{}
+	}
+	return best
+}
+
+// Successors says who may go on using a lease after the client that got it no longer needs it.
+type Successors struct {
+	// Guest says that the lease was obtained for a guest, which continues under the same identity: see Keeper.Discover.
+	Guest bool
+	// Awaited says that the client is expected to come back, so the server is to keep the lease for it.
+	Awaited bool
+	// Client says that another client with the same identity has the lease now.
+	Client bool
+	// Instead is another lease that the same client has got, or the zero Lease if there is none.
+	Instead Lease
+}
+
+// Releasable reports whether to send a RELEASE for a lease, rather than only forgetting it. All code that sends a
+// RELEASE calls Releasable first.
+func Releasable(now time.Time, lease Lease, by Successors) bool {
+	switch {
+	case lease.expired(now): // The server has freed the address already.
+	case !lease.Server.IsValid(): // The server is not known: see Keeper.Resume.
+	case by.Guest, by.Awaited, by.Client:
+	case by.Instead.Addr.Addr() == lease.Addr.Addr():
+	case by.Instead.Server == lease.Server && len(lease.ClientID) > 0 && bytes.Equal(by.Instead.ClientID, lease.ClientID):
+		// A server has one lease for a client identifier, so the other lease has replaced this one.
+	default:
+		return true
+	}
+	return false
 }

@@ -10,7 +10,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ifconfig"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
 )
 
 // applyLease configures the interface with a lease that has changed, and announces a new address. It is the Keeper's OnChange.
@@ -78,5 +80,18 @@ func (s *Server) pruneRouteSnapshots() {
 		if !s.keeper.Holds(key) {
 			s.saveRouteSnapshot(key, nil)
 		}
+	}
+}
+
+// announce tells the neighbors that an attachment has a new address, since their caches may still have its earlier holder.
+// A failure is only logged, because the lease works without it.
+func (s *Server) announce(ctx context.Context, key string, at podInterface, lease dhcp.Lease) {
+	link, err := at.openLink(s.cfg.HostPrefix)
+	if err == nil {
+		defer s.closeLink(key, link)
+		err = rawlink.SendOnce(ctx, (*rawlink.Link)(link), ether.AnnouncementFrame(lease.HardwareAddr, lease.Addr.Addr()))
+	}
+	if err != nil {
+		s.cfg.Log.Warn("can't announce an address to its neighbors", "key", key, "address", lease.Addr, "err", err)
 	}
 }

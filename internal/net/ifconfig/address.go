@@ -6,6 +6,7 @@ package ifconfig
 import (
 	"errors"
 	"fmt"
+	"net"
 	"net/netip"
 	"slices"
 
@@ -95,4 +96,21 @@ func (i *Interface) removeAddr(p netip.Prefix) error {
 		return fmt.Errorf("remove address %s: %w", p, err)
 	}
 	return nil
+}
+
+func addrFrom(ip net.IP) netip.Addr {
+	addr, _ := netip.AddrFromSlice(ip.To4())
+	return addr
+}
+
+func prefixFrom(n *net.IPNet) netip.Prefix {
+	if n == nil {
+		return netip.Prefix{}
+	}
+	bits, _ := n.Mask.Size()
+	return netip.PrefixFrom(addrFrom(n.IP), bits)
+}
+
+func ipNet(p netip.Prefix) *net.IPNet {
+	return &net.IPNet{IP: p.Addr().AsSlice(), Mask: net.CIDRMask(p.Bits(), 32)}
 }

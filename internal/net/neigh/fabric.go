@@ -4,10 +4,12 @@
 package neigh
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"net"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/backoff"
@@ -91,4 +93,137 @@ func (q Query) Poll(ctx context.Context, host net.HardwareAddr, policy Policy) (
 		return false, nil
 	}
 	return err == nil, err
+}
+
+// tally is a connection that counts the broadcasts of a Query, and the replies from each MAC address.
+//
+// A reply doesn't say which request it answers, and a busy switch may answer a broadcast while the host is being asked by unicast.
+// So a host has answered by itself only if it has more replies than there were broadcasts.
+type tally struct {
+	rawlink.Conn
+	// query sends through the tally.
+	query      Query
+	broadcasts int
+	replies    map[string]int
+}
+
+func newTally(q Query) *tally {
+	t := &tally{Conn: q.Conn, query: q, replies: map[string]int{}}
+	t.query.Conn = t
+	return t
+}
+
+func (t *tally) Send(frame []byte) error {
+	if bytes.Equal(frame, t.query.RequestFrame()) {
+		t.broadcasts++
+	}
+	return t.Conn.Send(frame)
+}
+
+func (t *tally) Receive(ctx context.Context) ([]byte, error) {
+	frame, err := t.Conn.Receive(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if mac, ok := t.query.parseReply(frame); ok {
+		t.replies[string(mac)]++
+	}
+	return frame, nil
+}
+
+const (
+	// After all repliers have proved to be gone, a broadcast is repeated furtherTries times. furtherWait is short, because a slow
+	// host has had the time of the polls to answer the first one.
+	furtherTries, furtherWait = 2, 50 * time.Millisecond
+	// maxPolled limits the time of a search. A further replier counts without a poll.
+	maxPolled = 4
+)
+
+// replierSearch is the state of pollRepliers.
+type replierSearch struct {
+	*tally
+	// pending have replied, and are yet to be polled. dismissed are gone, or are no conflict.
+	pending, dismissed []net.HardwareAddr
+}
+
+// FindLiveHost is Locate for a host that also answers by unicast. pollSender is the sender address of the unicasts.
+func (q Query) FindLiveHost(ctx context.Context, lookUp Lookup, pollSender netip.Addr) (net.HardwareAddr, error) {
+	counted := newTally(q)
+	first, err := counted.query.Locate(ctx, lookUp, Holder)
+	if first == nil {
+		return nil, err
+	}
+	return pollRepliers(ctx, counted, first, pollSender, nil)
+}
+
+// pollRepliers returns a host that answers for the target by unicast, or nil. first has just replied to a broadcast, but that may
+// have been a switch with an old entry, ahead of the real holder. owner is an optional MAC address that doesn't count.
+func pollRepliers(ctx context.Context, counted *tally, first net.HardwareAddr, pollSender netip.Addr, owner net.HardwareAddr) (net.HardwareAddr, error) {
+	q := counted.query
+	s := replierSearch{tally: counted, pending: []net.HardwareAddr{first}, dismissed: []net.HardwareAddr{q.SenderMAC, owner}}
+	for polled, repeated := 0, 0; len(s.pending) > 0 || repeated < furtherTries; {
+		if len(s.pending) == 0 {
+			repeated++
+			if err := sendAndAwait(ctx, q, furtherWait, s.collect); !errors.Is(err, rawlink.ErrNoAnswer) {
+				return nil, err
+			}
+			continue
+		}
+		if polled == maxPolled {
+			return s.pending[0], nil
+		}
+		polled++
+		if host, err := s.pollNext(ctx, pollSender); !errors.Is(err, rawlink.ErrNoAnswer) {
+			return host, err
+		}
+	}
+	return nil, nil
+}
+
+// collect notes the sender of a reply to the broadcast. It never ends a wait.
+func (s *replierSearch) collect(frame []byte) bool {
+	if mac, ok := s.query.parseReply(frame); ok && !containsMAC(s.pending, mac) && !containsMAC(s.dismissed, mac) && len(s.pending) <= maxPolled {
+		s.pending = append(s.pending, mac)
+	}
+	return false
+}
+
+// pollNext asks the first pending host by unicast, and returns who answers. If nobody does, it dismisses that host, and the error
+// is rawlink.ErrNoAnswer.
+func (s *replierSearch) pollNext(ctx context.Context, sender netip.Addr) (host net.HardwareAddr, err error) {
+	poll := s.query
+	poll.SenderIP = sender
+	poll.To = s.pending[0]
+	isAnswer := func(frame []byte) bool {
+		s.collect(frame)
+		mac, ok := poll.parseReply(frame)
+		host = mac
+		return ok && !containsMAC(s.dismissed, mac)
+	}
+	err = rawlink.Await(ctx, poll.Conn, duplicateWait, s.collect)
+	for answers, silences := 0, 0; silences < Holder.Tries && (err == nil || errors.Is(err, rawlink.ErrNoAnswer)); {
+		err = sendAndAwait(ctx, poll, Holder.WaitFor(poll.Target), isAnswer)
+		if err != nil {
+			silences++
+			continue
+		}
+		answers++
+		silences = 0
+		mayAnswerBroadcast := sender == s.query.SenderIP && max(answers, s.replies[string(host)]) <= s.broadcasts
+		if !mayAnswerBroadcast {
+			return host, nil
+		}
+	}
+	s.pending = s.pending[1:]
+	s.dismissed = append(s.dismissed, poll.To)
+	return nil, err
+}
+
+// sendAndAwait sends a request as a first transmission, which the node's limit on sent frames never skips.
+func sendAndAwait(ctx context.Context, q Query, wait time.Duration, accept func([]byte) bool) error {
+	return new(rawlink.Retransmitter).Transmit(ctx, q.Conn, q.sendRequest, wait, accept)
+}
+
+func containsMAC(macs []net.HardwareAddr, mac net.HardwareAddr) bool {
+	return slices.ContainsFunc(macs, func(other net.HardwareAddr) bool { return bytes.Equal(other, mac) })
 }

@@ -5,13 +5,16 @@ package neigh
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
@@ -197,4 +200,82 @@ func (q *Query) skipRateLimitWhileDropped(ctx context.Context) (stop func()) {
 		return func() {}
 	}
 	return q.requests.Egress.Stop
+}
+
+const (
+	// AwaitNextHopReply retransmits quickly at first, because OVN usually lets a port send within milliseconds.
+	firstReachWait, longestReachWait = 5 * time.Millisecond, 100 * time.Millisecond
+	// After reachTimeout without a reply, AwaitNextHopReply checks whether the next hop answers at all.
+	reachTimeout = time.Second
+)
+
+// AwaitNextHopReply waits until the network lets a host send from senderIP. It sends requests from that address until nextHop
+// replies, and returns the next hop's MAC address. If ctx ends first, the error is ctx's. The error is ErrSilent if the
+// next hop doesn't reply to Resolve either, since its silence then says nothing about senderIP.
+func AwaitNextHopReply(ctx context.Context, c rawlink.Conn, sender net.HardwareAddr, senderIP, nextHop netip.Addr) (net.HardwareAddr, error) {
+	if err := c.SelectFamily(senderIP); err != nil {
+		return nil, err
+	}
+	q := Query{Conn: c, SenderMAC: sender, SenderIP: senderIP, Target: nextHop}
+	stop := q.skipRateLimitWhileDropped(ctx)
+	defer stop()
+	// If a maximum frame rate is configured, the first request may be delayed. That time must not count toward reachTimeout.
+	if err := q.ask(ctx, firstReachWait); !errors.Is(err, rawlink.ErrNoAnswer) {
+		return q.TargetMAC, err
+	}
+	limited, cancel := context.WithTimeout(ctx, reachTimeout)
+	defer cancel()
+	mac, err := q.askUntilAnswered(limited)
+	if err == nil || limited.Err() == nil || ctx.Err() != nil {
+		return mac, err
+	}
+	_, err = Resolve(ctx, c, sender, nextHop)
+	if err == nil {
+		return q.askUntilAnswered(ctx)
+	}
+	if !errors.Is(err, ErrSilent) {
+		return nil, err
+	}
+	// OVN may have allowed senderIP since the last request, and then it drops ARP probes instead. This is a new Query,
+	// because the frame budget may skip all retransmissions of the old one.
+	return resolveFrom(ctx, c, sender, senderIP, nextHop)
+}
+
+// askUntilAnswered retransmits the request at growing intervals until the target replies. They double only with every
+// second request, because on average half of the last interval passes after OVN has begun to let the port send.
+func (q *Query) askUntilAnswered(ctx context.Context) (net.HardwareAddr, error) {
+	for try := 1; ; try++ {
+		if err := q.ask(ctx, backoff.Delay(firstReachWait, longestReachWait, try/2)); !errors.Is(err, rawlink.ErrNoAnswer) {
+			return q.TargetMAC, err
+		}
+	}
+}
+
+// FindSilent asks for one or more addresses of one family at once, and returns those that get no reply. If senderIP is the zero
+// Addr, the requests claim no address. Of the policy it uses only the tries and waits. It is for hosts on the node, so the
+// requests don't count against the node's limit on sent frames.
+func FindSilent(ctx context.Context, c rawlink.Conn, sender net.HardwareAddr, senderIP netip.Addr, addrs []netip.Addr, policy Policy) ([]netip.Addr, error) {
+	if err := c.SelectFamily(addrs[0]); err != nil {
+		return nil, err
+	}
+	senderIP = cmp.Or(senderIP, ProbeSourceAddr(sender, addrs[0]))
+	queryFor := func(addr netip.Addr) *Query {
+		return &Query{Conn: c, SenderMAC: sender, SenderIP: senderIP, Target: addr}
+	}
+	silent := slices.Clone(addrs)
+	allHaveReplied := func(frame []byte) bool {
+		silent = slices.DeleteFunc(silent, func(addr netip.Addr) bool { return queryFor(addr).HandleFrame(frame) })
+		return len(silent) == 0
+	}
+	for try := 0; try < policy.Tries && len(silent) > 0; try++ {
+		for _, addr := range silent {
+			if err := queryFor(addr).sendRequest(); err != nil {
+				return nil, err
+			}
+		}
+		if err := rawlink.Await(ctx, c, policy.WaitFor(addrs[0]), allHaveReplied); err != nil && !errors.Is(err, rawlink.ErrNoAnswer) {
+			return nil, err
+		}
+	}
+	return silent, nil
 }

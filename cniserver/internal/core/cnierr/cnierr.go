@@ -4,8 +4,11 @@
 package cnierr
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/containernetworking/cni/pkg/types"
@@ -41,4 +44,46 @@ func Convert(err error) *types.Error {
 	default:
 		return types.NewError(types.ErrInternal, message, "")
 	}
+}
+
+type reasonError struct {
+	error
+	reason string
+}
+
+func (e *reasonError) Unwrap() error { return e.error }
+
+// WithReason marks the error of an ADD with the reason of its finding.
+func WithReason(reason string, err error) error { return &reasonError{err, reason} }
+
+// ReasonOf returns the outermost reason with which an error is marked, or "".
+func ReasonOf(err error) string {
+	if marked, ok := errors.AsType[*reasonError](err); ok {
+		return marked.reason
+	}
+	return ""
+}
+
+type takenError struct{ error }
+
+func (e *takenError) Unwrap() error { return e.error }
+
+// Taken marks the error of an ADD that asks for an address or identifier that somebody else has. Other pods can still start.
+func Taken(err error) error { return &takenError{err} }
+
+// IsTaken reports whether Taken has marked an error.
+func IsTaken(err error) bool {
+	_, ok := errors.AsType[*takenError](err)
+	return ok
+}
+
+// None is the text for something that is missing.
+const None = "none"
+
+// Expect returns an error unless expected is one of the values in found.
+func Expect(what, expected string, found ...string) error {
+	if slices.Contains(found, expected) {
+		return nil
+	}
+	return fmt.Errorf("%s: expected %s, found %s", what, expected, cmp.Or(strings.Join(found, ", "), None))
 }

@@ -1,16 +1,7 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
 //go:build lab
-
-// Copyright The ovn-dhcp-ipam Authors
-// SPDX-License-Identifier: Apache-2.0
-
-// Copyright The ovn-dhcp-ipam Authors
-// SPDX-License-Identifier: Apache-2.0
-
-// Copyright The ovn-dhcp-ipam Authors
-// SPDX-License-Identifier: Apache-2.0
-
-// Copyright The ovn-dhcp-ipam Authors
-// SPDX-License-Identifier: Apache-2.0
 
 package filter
 

@@ -44,3 +44,13 @@ func setIPv6(ifname, name, value string) error {
 	}
 	return fmt.Errorf("turn off IPv6 on interface %s: %w", ifname, err)
 }
+
+// Sysctls returns the path at which /proc/sys/net can be written. In a container that directory is read-only, so the
+// manifests mount the node's.
+func Sysctls() string {
+	const mounted = "/host/proc/sys/net"
+	if _, err := os.Stat(mounted); err == nil {
+		return mounted
+	}
+	return "/proc/sys/net"
+}

@@ -4,12 +4,19 @@
 package podapi
 
 import (
+	"context"
+	"encoding/json"
 	"net"
+	"strings"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/testonly/cnitest"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitesurvey"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -70,5 +77,82 @@ func TestGuestOf(t *testing.T) {
 				t.Errorf("MAC %s, migrates: %v; want %s, %v", got, g.Migrating, test.mac, test.migrates)
 			}
 		})
+	}
+}
+
+func TestConfirms(t *testing.T) {
+	const objects = `[
+		{"status": {"migrationState": {"completed": false, "sourceState": {"pod": "source"}, "targetState": {"migrationUID": "u1"}}}},
+		{"metadata": {"uid": "u1"}, "spec": {"vmiName": "receiver"}, "status": {"phase": "Scheduling"}}]`
+	for _, test := range []struct {
+		name, replace, with string
+		want                bool
+	}{
+		{"under way", "", "", true},
+		{"a copy of the migration", `"uid": "u1"`, `"uid": "u2"`, false},
+		{"no migration on either side", "u1", "", false},
+		{"another pod", `"source"`, `"other"`, false},
+		{"another machine", "receiver", "other", false},
+		{"completed", "false", "true", false},
+		{"failed", "Scheduling", "Failed", false},
+	} {
+		var parsed [2]kubeVirtObject
+		if err := json.Unmarshal([]byte(strings.ReplaceAll(objects, test.replace, test.with)), &parsed); err != nil {
+			t.Fatal(err)
+		}
+		if got := confirmsMigration(parsed[0], parsed[1], "source", "receiver"); got != test.want {
+			t.Errorf("%s: confirms = %v, want %v", test.name, got, test.want)
+		}
+	}
+}
+
+// instanceInPhase is an API that has one VirtualMachineInstance.
+type instanceInPhase struct {
+	API
+	phase string
+}
+
+func (i instanceInPhase) GetKubeVirtObject(context.Context, string, string, string) (*unstructured.Unstructured, error) {
+	return &unstructured.Unstructured{Object: map[string]any{"status": map[string]any{"phase": i.phase}}}, nil
+}
+
+func TestAwaitsGuest(t *testing.T) {
+	a := state.Attachment{Endpoint: state.Endpoint{VM: "vm1"}}
+	for phase, want := range map[string]bool{"Scheduled": true, "Running": false} {
+		r := NewReader(instanceInPhase{phase: phase}, "", "")
+		if got, err := r.AwaitsGuest(t.Context(), a); got != want || err != nil {
+			t.Errorf("AwaitsGuest in phase %s = %v, %v, want %v", phase, got, err, want)
+		}
+	}
+}
+
+// annotatedVM is an API with one pod and its VirtualMachineInstance, which have these values of sitesurvey.SkipAnnotation.
+type annotatedVM struct {
+	API
+	onPod, onInstance string
+}
+
+func (v annotatedVM) GetPod(context.Context, string, string) (*corev1.Pod, error) {
+	return &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{sitesurvey.SkipAnnotation: v.onPod}}}, nil
+}
+
+func (v annotatedVM) GetKubeVirtObject(context.Context, string, string, string) (*unstructured.Unstructured, error) {
+	instance := &unstructured.Unstructured{}
+	instance.SetAnnotations(map[string]string{sitesurvey.SkipAnnotation: v.onInstance})
+	return instance, nil
+}
+
+func TestSkipsMigrationCheck(t *testing.T) {
+	for vm, want := range map[annotatedVM]struct{ skips, isInvalid bool }{
+		{}:                                 {},
+		{onPod: "false"}:                   {},
+		{onPod: "true"}:                    {skips: true},
+		{onPod: "yes", onInstance: "true"}: {skips: true},
+		{onInstance: "yes"}:                {isInvalid: true},
+	} {
+		skips, err := NewReader(vm, "", "").SkipsMigrationCheck(t.Context(), state.Attachment{Endpoint: state.Endpoint{VM: "db"}})
+		if skips != want.skips || (err != nil) != want.isInvalid {
+			t.Errorf("%+v: got %v, %v, want %+v", vm, skips, err, want)
+		}
 	}
 }

@@ -8,17 +8,21 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
+	"sync"
 	"time"
-
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/audit"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
 
 	"github.com/prometheus/client_golang/prometheus"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	ktypes "k8s.io/apimachinery/pkg/types"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/audit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/networkstatus"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/keylock"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -211,4 +215,104 @@ func (w *Writer) RemoveEntry(ctx context.Context, a state.Attachment) (podIsGone
 		return networks.String(), nil
 	})
 	return apierrors.IsNotFound(err), ignoreNotFound(err)
+}
+
+// change returns the new value of a pod's annotation.
+type change = func(old string) (string, error)
+
+// batcher combines the changes that wait for one pod into one write. The VLANs of a trunk change at the same time, and all but
+// one of their separate writes would conflict, again and again.
+type batcher struct {
+	writing keylock.Locks // by the pod's UID
+
+	mu      sync.Mutex
+	waiting []*batchedChange
+}
+
+type batchedChange struct {
+	pod   ktypes.UID
+	apply change
+	// err is the result of the last call of apply, and isWritten says that this call counts.
+	err       error
+	isWritten bool
+}
+
+// write makes a change by calling send, unless another caller's write includes it first.
+func (b *batcher) write(ctx context.Context, pod ktypes.UID, apply change, send func(change) error) error {
+	own := &batchedChange{pod: pod, apply: apply}
+	b.mu.Lock()
+	b.waiting = append(b.waiting, own)
+	b.mu.Unlock()
+	defer b.withdraw(own)
+	unlock, err := b.writing.Lock(ctx, string(pod), nil)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	if own.isWritten {
+		return own.err
+	}
+	var included []*batchedChange
+	err = send(func(value string) (string, error) {
+		value, included = b.applyWaiting(pod, value)
+		return value, nil
+	})
+	if err != nil {
+		return err
+	}
+	for _, c := range included {
+		c.isWritten = true
+	}
+	return own.err
+}
+
+// applyWaiting applies all changes for a pod, except those that fail. The caller holds the pod's lock.
+func (b *batcher) applyWaiting(pod ktypes.UID, value string) (_ string, included []*batchedChange) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, c := range b.waiting {
+		if c.pod != pod || c.isWritten {
+			continue
+		}
+		var changed string
+		if changed, c.err = c.apply(value); c.err == nil {
+			value = changed
+		}
+		included = append(included, c)
+	}
+	return value, included
+}
+
+func (b *batcher) withdraw(own *batchedChange) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.waiting = slices.DeleteFunc(b.waiting, func(c *batchedChange) bool { return c == own })
+}
+
+// IsNetworkStatusStale reports whether Multus' network-status lists other addresses for an attachment than its entry.
+func (r *Reader) IsNetworkStatusStale(pod *corev1.Pod, a state.Attachment) bool {
+	value := pod.Annotations[networkstatus.Annotation]
+	return r.currentNetworkStatus(pod, a, value) != value
+}
+
+// UpdateNetworkStatus copies an attachment's addresses from its entry to Multus' network-status. It writes nothing if
+// they are there already.
+func (w *Writer) UpdateNetworkStatus(ctx context.Context, a state.Attachment) error {
+	pod, err := w.PodOf(ctx, a)
+	if pod == nil || !w.IsNetworkStatusStale(pod, a) {
+		return err
+	}
+	return ignoreNotFound(w.api.AnnotateReadPod(ctx, pod, networkstatus.Annotation, func(old string) (string, error) {
+		return w.currentNetworkStatus(pod, a, old), nil
+	}))
+}
+
+// currentNetworkStatus returns a value of network-status with the addresses of the attachment's entry in pod. A missing
+// or damaged entry changes nothing, since the daemon is about to restore it.
+func (r *Reader) currentNetworkStatus(pod *corev1.Pod, a state.Attachment, value string) string {
+	e, ok, err := r.Annotation().Entry(pod, a.NADKey)
+	if !ok || err != nil || e.MAC.String() != a.MAC {
+		return value
+	}
+	return networkstatus.Update(value, networkstatus.Interface{Name: a.IfName, MAC: e.MAC, Addrs: e.AllAddrs()})
 }

@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"fmt"
 	"net"
+	"net/netip"
 	"os"
 	"slices"
 	"strconv"
@@ -137,4 +138,92 @@ const tuningDir = "/run/cni/tuning"
 func isTuned(a state.Attachment) bool {
 	files, _ := os.ReadDir(tuningDir) // it is missing until the plugin first needs it
 	return slices.ContainsFunc(files, func(f os.DirEntry) bool { return f.Name() == a.ContainerID+"_"+a.IfName+".json" })
+}
+
+// CheckCarrier returns an error if the pod's end of a veth pair is down, whatever its name is now.
+func CheckCarrier(a state.Attachment) error {
+	if a.HasVF() {
+		return nil
+	}
+	link, err := netdev.FindLink(netlink.LinkByName, a.HostIfName)
+	if err != nil || link == nil || link.Attrs().RawFlags&unix.IFF_LOWER_UP != 0 {
+		return err
+	}
+	return fmt.Errorf("the pod's end of interface %s is down", a.IfName)
+}
+
+// CheckAddressInPod is the part of CheckInPod without which no traffic passes: the interface is up, and has its MAC
+// address and its IP address.
+func CheckAddressInPod(a state.Attachment, lease dhcp.Lease) error {
+	netns, err := OpenNetns(a.Netns)
+	if err != nil {
+		return err
+	}
+	defer netns.Close()
+	link, err := netdev.FindLink(netns.LinkByName, a.IfName)
+	if err != nil {
+		return err
+	}
+	if err := cnierr.Expect("interface "+a.IfName, "up", linkState(link)); err != nil {
+		return err
+	}
+	if err := cnierr.Expect("MAC address of interface "+a.IfName, a.MAC, link.Attrs().HardwareAddr.String()); err != nil {
+		return err
+	}
+	if !a.HasIPv4() {
+		return netns.checkIPv6(a, link)
+	}
+	addrs, err := Addresses(a)
+	if err != nil {
+		return err
+	}
+	return cnierr.Expect("address of interface "+a.IfName, lease.Addr.String(), podnet.Texts(addrs)...)
+}
+
+// LacksRouteVia reports whether a pod is known to have no route through an IPv4 gateway. It reads all tables, because later
+// plugins and the pod itself can add routes. A guest's routes are unknown.
+func LacksRouteVia(a state.Attachment, gateway netip.Addr) bool {
+	if a.IsVM() || !gateway.Is4() {
+		return false
+	}
+	netns, err := OpenNetns(a.Netns)
+	if err != nil {
+		return false
+	}
+	defer netns.Close()
+	routes, err := netns.RouteListFiltered(netlink.FAMILY_V4, &netlink.Route{Table: unix.RT_TABLE_UNSPEC}, netlink.RT_FILTER_TABLE)
+	return err == nil && !slices.ContainsFunc(routes, func(r netlink.Route) bool { return r.Gw.Equal(gateway.AsSlice()) || len(r.MultiPath) > 0 })
+}
+
+// LacksSubnetRoute reports whether a pod is known to have an IPv4 address on its interface, but no route for the address's subnet.
+// It reads all tables, because source-based routing and VRFs move that route. A guest's routes are unknown.
+func LacksSubnetRoute(a state.Attachment, addr netip.Prefix) bool {
+	if a.IsVM() || !addr.Addr().Is4() || addr.IsSingleIP() {
+		return false
+	}
+	if addrs, err := Addresses(a); err != nil || !slices.Contains(addrs, addr) {
+		return false
+	}
+	netns, err := OpenNetns(a.Netns)
+	if err != nil {
+		return false
+	}
+	defer netns.Close()
+	link, err := netns.LinkByName(a.IfName)
+	if err != nil {
+		return false
+	}
+	routes, err := netns.RouteListFiltered(netlink.FAMILY_V4, &netlink.Route{Table: unix.RT_TABLE_UNSPEC}, netlink.RT_FILTER_TABLE)
+	return err == nil && !slices.ContainsFunc(routes, func(r netlink.Route) bool { return servesSubnet(r, link.Attrs().Index, addr.Masked()) })
+}
+
+// servesSubnet accepts the subnet's route on any interface, since two may be on one subnet. A wider route must be on the subnet's
+// own interface, and no default route, which that of the cluster network may override.
+func servesSubnet(r netlink.Route, linkIndex int, subnet netip.Prefix) bool {
+	if r.Type != unix.RTN_UNICAST || r.Dst == nil {
+		return false
+	}
+	dst, _ := netdev.PrefixFrom(*r.Dst)
+	isWider := dst.Bits() > 0 && dst.Bits() < subnet.Bits() && dst.Overlaps(subnet)
+	return dst == subnet || isWider && r.LinkIndex == linkIndex
 }

@@ -11,6 +11,7 @@ import (
 	"slices"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/dhcpnak"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/neigh"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
 )
@@ -137,4 +138,9 @@ func (p *Prober) askInOrder(ctx context.Context, q GuestQuestion) (Answers, erro
 
 func without(addrs, others []netip.Addr) []netip.Addr {
 	return slices.DeleteFunc(slices.Clone(addrs), func(addr netip.Addr) bool { return slices.Contains(others, addr) })
+}
+
+// SendNAK sends a NAK to a guest.
+func (p *Prober) SendNAK(path Path, nak dhcpnak.NAK) error {
+	return p.withGuest(path, func(c rawlink.Conn, _ net.HardwareAddr) error { return nak.Send(c.Send) })
 }

@@ -4,6 +4,7 @@
 package state
 
 import (
+	"encoding/json"
 	"net"
 	"net/netip"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	ktypes "k8s.io/apimachinery/pkg/types"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/uplink"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ifconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -208,4 +210,33 @@ func (a Attachment) Replaces(old Attachment) bool {
 // lease then belongs to a, too.
 func (a Attachment) inheritsLeaseOf(old Attachment) bool {
 	return a.Replaces(old) && a.Network == old.Network && a.MAC == old.MAC && a.ClientID == old.ClientID
+}
+
+// PortAddresses returns all addresses of an attachment. e has those of its lease and its IPv6 addresses, and the record adds
+// the adopted ones and those of stations.
+func (a Attachment) PortAddresses(e podnet.Entry) portaddr.List {
+	e.Adoption = a.Adoption
+	e.Stations = nil
+	for _, s := range a.Stations {
+		e.Stations = append(e.Stations, s.Entry())
+	}
+	return portaddr.OfPort(e, a.IsVM())
+}
+
+// ExternalLease is a lease that the CNI dhcp plugin's daemon keeps, as in OKEP-6224.
+// That daemon renews and releases the lease. This daemon doesn't learn of changes.
+type ExternalLease struct {
+	// Plugin is the plugin's path. Config and Args are those of its ADD; its DEL gets the same.
+	Plugin string          `json:"plugin"`
+	Config json.RawMessage `json:"config"`
+	Args   string          `json:"args,omitempty"`
+	Lease  dhcp.Lease      `json:"lease,omitzero"`
+}
+
+// PodMTU returns the smaller of the network's MTU and the lease's, which is 0 if the lease has none.
+func PodMTU(network, lease int) int {
+	if lease == 0 {
+		return network
+	}
+	return min(network, lease)
 }

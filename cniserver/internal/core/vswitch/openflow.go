@@ -4,6 +4,9 @@
 package vswitch
 
 import (
+	"bufio"
+	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -12,7 +15,13 @@ import (
 	"net"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // These constants are from the OpenFlow Switch Specification 1.3, section 7.
@@ -155,4 +164,160 @@ func matchOf(flow []byte) (values map[uint32][]byte, rest []byte) {
 // matchesOnly reports whether a match has exactly these fields.
 func matchesOnly(values map[uint32][]byte, fields ...uint32) bool {
 	return len(values) == len(fields) && !slices.ContainsFunc(fields, func(field uint32) bool { return values[field] == nil })
+}
+
+// These numbers identify NXT_CT_FLUSH_ZONE, an extension of Open vSwitch to OpenFlow.
+const niciraVendor, niciraFlushZone = 0x2320, 29
+
+// FlushConnections empties the conntrack zone of an attachment's logical port.
+func (v *Switch) FlushConnections(ctx context.Context, a state.Attachment) error {
+	zone, err := v.conntrackZone(ctx, a)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	conn, err := v.dialOpenFlow(ctx, integrationBridge)
+	if err != nil {
+		return fmt.Errorf("connect to bridge %s: %w", integrationBridge, err)
+	}
+	request := binary.BigEndian.AppendUint32(nil, niciraVendor)
+	request = binary.BigEndian.AppendUint32(request, niciraFlushZone)
+	request = binary.BigEndian.AppendUint64(request, zone) // six bytes of padding come first
+	_, err = conn.Write(slices.Concat(openFlowMessage(experimenter, request), openFlowMessage(barrierRequest, nil)))
+	if err == nil {
+		_, err = readReply(conn, barrierReply)
+	}
+	if err != nil {
+		return fmt.Errorf("flush conntrack zone %d: %w", zone, err)
+	}
+	return nil
+}
+
+// conntrackZone returns the zone that ovn-controller has given to an attachment's logical port. That is never zone 0, which
+// has the node's own connections.
+func (v *Switch) conntrackZone(ctx context.Context, a state.Attachment) (uint64, error) {
+	s, err := v.session(ctx)
+	if err != nil {
+		return 0, err
+	}
+	bridge, err := findBridge(s, integrationBridge)
+	if err != nil {
+		return 0, err
+	}
+	key := "ct-zone-" + podnet.PortName(a.NADKey, a.Namespace, a.Pod)
+	zone, err := strconv.ParseUint(bridge.ExternalIDs[key], 10, 16)
+	if err != nil || zone == 0 {
+		return 0, fmt.Errorf("external_ids:%s=%q of bridge %s is not a port's conntrack zone", key, bridge.ExternalIDs[key], integrationBridge)
+	}
+	return zone, nil
+}
+
+// Port security drops a packet for a port's MAC address and another IP address before it reaches the port's interface.
+// Only the counter of the OpenFlow flow that drops it shows that. The flow is recognized by its priority and its match,
+// since the number of its table depends on the version of OVN.
+
+// priorityOtherAddress is the priority of ovn-controller's flows that drop IP packets for an address that port security
+// doesn't list.
+const priorityOtherAddress = 90
+
+// DroppedForOtherAddresses returns, for each MAC address, how many packets port security has dropped because they were
+// for an IP address that the port doesn't have. A count starts again when ovn-controller replaces the flow.
+func (v *Switch) DroppedForOtherAddresses(ctx context.Context, macs []net.HardwareAddr) ([]uint64, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	conn, err := v.dialOpenFlow(ctx, integrationBridge)
+	if err != nil {
+		return nil, fmt.Errorf("count dropped packets: %w", err)
+	}
+	replies := bufio.NewReader(conn)
+	counts := make([]uint64, len(macs))
+	for i, mac := range macs {
+		_, err := conn.Write(requestFlowsTo(mac))
+		if err == nil {
+			counts[i], err = readDropCount(replies)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("count dropped packets for %s: %w", mac, err)
+		}
+	}
+	return counts, nil
+}
+
+// requestFlowsTo returns the request for the statistics of all flows that match a destination MAC address.
+func requestFlowsTo(mac net.HardwareAddr) []byte {
+	return requestFlows(allTables, append(binary.BigEndian.AppendUint32(nil, fieldEthDst), mac...))
+}
+
+// readDropCount reads the replies to requestFlowsTo, and adds up the packets of the flows that isDropOfOtherAddress
+// recognizes.
+func readDropCount(from io.Reader) (count uint64, err error) {
+	err = readFlows(from, func(flow []byte) {
+		if isDropOfOtherAddress(flow) {
+			count += binary.BigEndian.Uint64(flow[flowPackets:])
+		}
+	})
+	return count, err
+}
+
+// isDropOfOtherAddress reports whether a flow has priorityOtherAddress, and matches all IPv4 or all IPv6 for one MAC
+// address of one logical port.
+func isDropOfOtherAddress(flow []byte) bool {
+	be := binary.BigEndian
+	match, _ := matchOf(flow)
+	if be.Uint16(flow[flowPriority:]) != priorityOtherAddress || !matchesOnly(match, fieldOutport, fieldMetadata, fieldEthDst, fieldEthType) {
+		return false
+	}
+	ethType := be.Uint16(match[fieldEthType])
+	return ethType == unix.ETH_P_IP || ethType == unix.ETH_P_IPV6
+}
+
+// TransportPort is a port of TCP, UDP or SCTP.
+type TransportPort struct {
+	Protocol string
+	Number   int
+}
+
+// String returns the port as kubectl prints it.
+func (p TransportPort) String() string { return fmt.Sprintf("%d/%s", p.Number, p.Protocol) }
+
+// DivertedPorts returns the ports whose packets a bridge takes from the physical network, whatever their address and VLAN,
+// sorted. OVN-Kubernetes has such a flow for each node port of a Service (updateServiceFlowCache in its source).
+func (v *Switch) DivertedPorts(ctx context.Context, bridge string) (ports []TransportPort, err error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	conn, err := v.dialOpenFlow(ctx, bridge)
+	if err != nil {
+		return nil, fmt.Errorf("connect to bridge %s: %w", bridge, err)
+	}
+	if _, err := conn.Write(requestFlows(0, nil)); err != nil {
+		return nil, fmt.Errorf("request the flows of bridge %s: %w", bridge, err)
+	}
+	err = readFlows(bufio.NewReader(conn), func(flow []byte) {
+		if port, ok := portDivertedBy(flow); ok {
+			ports = append(ports, port)
+		}
+	})
+	if err != nil {
+		return nil, fmt.Errorf("read the flows of bridge %s: %w", bridge, err)
+	}
+	slices.SortFunc(ports, func(a, b TransportPort) int { return cmp.Or(a.Number-b.Number, cmp.Compare(a.Protocol, b.Protocol)) })
+	return slices.Compact(ports), nil
+}
+
+// portDivertedBy returns the destination port of a flow that matches nothing else but its input port, and that doesn't
+// switch the packets normally.
+func portDivertedBy(flow []byte) (TransportPort, bool) {
+	be := binary.BigEndian
+	match, instructions := matchOf(flow)
+	outputToNormal := be.AppendUint32([]byte{0, 0, 0, 16}, portNormal) // the action's type, length and port
+	if bytes.Contains(instructions, outputToNormal) {
+		return TransportPort{}, false
+	}
+	for field, protocol := range map[uint32]string{fieldTCPDst: "TCP", fieldUDPDst: "UDP", fieldSCTPDst: "SCTP"} {
+		if matchesOnly(match, fieldInPort, fieldEthType, fieldIPProto, field) && be.Uint32(match[fieldInPort]) <= maxPort {
+			return TransportPort{protocol, int(be.Uint16(match[field]))}, true
+		}
+	}
+	return TransportPort{}, false
 }

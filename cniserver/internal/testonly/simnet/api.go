@@ -13,10 +13,12 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	ktypes "k8s.io/apimachinery/pkg/types"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/testonly/cnitest"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/backoff"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
 var errWriteLost = errors.New("the connection to the API server was lost")
@@ -259,4 +261,24 @@ func (a *API) Events() []string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return slices.Clone(a.events)
+}
+
+// AnnotatedEvent records an Event of the node daemon with its facts.
+func (a *API) AnnotatedEvent(ctx context.Context, namespace, name string, uid ktypes.UID, eventType, reason, message string, annotations map[string]string) error {
+	if eventType == corev1.EventTypeWarning {
+		a.mu.Lock()
+		a.warnings = append(a.warnings, &corev1.Event{
+			ObjectMeta: metav1.ObjectMeta{Annotations: annotations}, InvolvedObject: corev1.ObjectReference{UID: uid},
+			Source: corev1.EventSource{Component: podevent.NodeComponent}, Type: eventType, Reason: reason, Message: message, LastTimestamp: metav1.Now(),
+		})
+		a.mu.Unlock()
+	}
+	return a.Event(ctx, namespace, name, uid, eventType, reason, message)
+}
+
+// Warnings returns the Events of type Warning so far, as the status command reads them.
+func (a *API) Warnings() []*corev1.Event {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return slices.Clone(a.warnings)
 }

@@ -4,11 +4,13 @@
 package simnet
 
 import (
+	"context"
 	"net"
 	"net/netip"
 	"sync/atomic"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/vswitch"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/keylock"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 )
@@ -153,3 +155,43 @@ func (p *Port) TakeOver(hosts ...*Host) {
 
 // CountOwnPorts returns how many ports the daemon has added to the bridge. On a real node, each costs two OVSDB transactions.
 func (n *Node) CountOwnPorts() int { return int(n.ownPortsAdded.Load()) }
+
+const standbyName = "eth1"
+
+// AddStandbyUplink makes the node's uplink the active member of an active-backup bond. The switch knows nothing of the bond, so
+// it floods what one member sends to the other. The node's bridge ignores the standby. It must be called before the daemon starts.
+func (n *Node) AddStandbyUplink() {
+	own, atSwitch := n.segment.newCable()
+	own.fate = n.uplink.fate
+	n.standby = own
+	n.segment.locked(func() { n.segment.site.add(atSwitch) })
+}
+
+func (o opener) UplinkInterfaces(context.Context, string) ([]vswitch.UplinkInterface, error) {
+	uplinks := []vswitch.UplinkInterface{{Name: uplinkName, MAC: o.uplinkMAC, IsBonded: o.standby != nil}}
+	if o.standby != nil {
+		uplinks = append(uplinks, vswitch.UplinkInterface{Name: standbyName, IsBonded: true, IsInactive: true})
+	}
+	return uplinks, nil
+}
+
+func (n *Node) uplinkNamed(ifname string) *netInterface {
+	if ifname == standbyName {
+		return n.standby
+	}
+	return n.uplink
+}
+
+// Reflect makes the node's switch port send the node's broadcasts back to it, until repair is called.
+func (n *Node) Reflect() (repair func()) {
+	isOn := true
+	port := n.uplink.peer
+	n.segment.locked(func() {
+		port.receivers = append(port.receivers, func(frame []byte) {
+			if isOn && frame[0]&1 != 0 {
+				port.send(frame, nil)
+			}
+		})
+	})
+	return func() { n.segment.locked(func() { isOn = false }) }
+}
