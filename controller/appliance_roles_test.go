@@ -115,8 +115,8 @@ func TestAdvertisementsPassEgressPolicies(t *testing.T) {
 	}, edited(fixture.NAD, `"type":"dhcp"`, `"type":"dhcp","ipv6":"slaac"`), grantOfRoles("IPv6Router"), entryPod("ns", 1, staticFields(allPrivileges[1:])))
 }
 
-// TestWitnessAnswersARPItself checks that OVN doesn't answer for the hosts by which a node tells whether it is cut off.
-func TestWitnessAnswersARPItself(t *testing.T) {
+// TestDHCPServerAnswersARPItself checks that OVN doesn't answer for the hosts by which a node tells whether it is cut off.
+func TestDHCPServerAnswersARPItself(t *testing.T) {
 	for role, want := range map[string]string{"DHCPServer": "true", "DHCPRelay": ""} {
 		withGrants(t, "", func(b *grantBench) {
 			if got := b.port(role, port1).Options["disable_arp_nd_rsp"]; got != want {

@@ -139,7 +139,7 @@ func (l *loop) prepare(ctx context.Context) error {
 	l.state.BeginRound(time.Now())
 	parts := inParts(l.pending.takeObjects())
 	for i := range parts {
-		l.lookAtAll(parts[i])
+		l.rereadAll(parts[i])
 		parts[i] = nil
 	}
 	l.updateRanges()
@@ -177,7 +177,7 @@ func (l *loop) run(ctx context.Context, db Database) error {
 	case <-l.prepared:
 	}
 	l.features = resolveDatabase(db)
-	l.state.SetWhyLayer2Unsupported(overlayObstacle(l.zone.name, l.features))
+	l.state.SetWhyLayer2Unsupported(whyLayer2Unsupported(l.zone.name, l.features))
 	if err := l.readNorthdVersion(ctx); err != nil {
 		return err
 	}
@@ -249,7 +249,7 @@ func (l *loop) reconcile(ctx context.Context, db Database) error {
 	}
 	l.wrote = false
 	keys := events.keys
-	l.lookAtAll(events.objects)
+	l.rereadAll(events.objects)
 	l.updateRanges()
 	if l.zone.update(l.log) {
 		events.all = true

@@ -15,37 +15,37 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/packed"
 )
 
-// lookAtAll reads objects from the source again. Nodes come first: what a pod gets depends on its node.
-func (l *loop) lookAtAll(objects map[object.Ref]bool) {
+// rereadAll reads objects from the source again. Nodes come first: what a pod gets depends on its node.
+func (l *loop) rereadAll(objects map[object.Ref]bool) {
 	for o := range objects {
 		if o.Kind == object.KindNode {
-			l.state.Contain("look", o, func() { l.lookAtNode(o.Name) })
+			l.state.Contain("look", o, func() { l.rereadNode(o.Name) })
 		}
 	}
 	for o := range objects {
-		l.look(o)
+		l.reread(o)
 	}
 }
 
-// lookAtNode reads a node again and, if it has changed, the pods on it.
-func (l *loop) lookAtNode(name string) {
+// rereadNode reads a node again and, if it has changed, the pods on it.
+func (l *loop) rereadNode(name string) {
 	node := l.source.Node(name)
 	l.zone.setNode(name, node)
 	l.storeNodeAddresses(name, node)
 	for _, pod := range l.state.SetNode(name, node) {
-		l.look(pod)
+		l.reread(pod)
 	}
 }
 
-// look reads an object from the source again.
-func (l *loop) look(o object.Ref) {
+// reread reads an object from the source again.
+func (l *loop) reread(o object.Ref) {
 	if o.Kind != object.KindNode {
 		l.state.Contain("look", o, func() { l.store(o) })
 	}
 }
 
 func (l *loop) rereadNAD(name string) {
-	l.look(object.NAD(name))
+	l.reread(object.NAD(name))
 	l.updateRanges()
 }
 

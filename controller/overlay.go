@@ -18,8 +18,8 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/sbdb"
 )
 
-// overlayObstacle says why there can be no layer2 networks; "" if there can.
-func overlayObstacle(zone string, features databaseFeatures) string {
+// whyLayer2Unsupported says why there can be no layer2 networks; "" if there can.
+func whyLayer2Unsupported(zone string, features databaseFeatures) string {
 	if zone != "" && !features.hasSwitchPeers {
 		return "needs OVN 25.03 or later if there are zones: the northbound database can't join two switches"
 	}

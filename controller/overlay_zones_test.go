@@ -38,7 +38,7 @@ func TestOverlayNeedsOneNodeWithID(t *testing.T) {
 
 func TestOverlayInZonesNeedsSwitchPeers(t *testing.T) {
 	old := databaseFeatures{hasDHCPRelay: true}
-	if inZone, central := overlayObstacle("n1", old), overlayObstacle("", old); !strings.Contains(inZone, "OVN 25.03") || central != "" {
+	if inZone, central := whyLayer2Unsupported("n1", old), whyLayer2Unsupported("", old); !strings.Contains(inZone, "OVN 25.03") || central != "" {
 		t.Errorf("got %q in a zone, and %q without", inZone, central)
 	}
 }

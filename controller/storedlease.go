@@ -119,7 +119,7 @@ func (l *loop) takeZonesAtStart() {
 
 func (l *loop) setZonePublishes(zone string, publishes bool) {
 	for _, pod := range l.state.SetZonePublishes(zone, publishes) {
-		l.look(pod)
+		l.reread(pod)
 	}
 }
 

@@ -101,9 +101,9 @@ func TestMembersTwoWants(t *testing.T) {
 	}
 }
 
-// TestMembersLookAtTouched checks that only elements that were changed are compared. So the cost of a change doesn't
+// TestMembersCompareOnlyTouched checks that only elements that were changed are compared. So the cost of a change doesn't
 // grow with the set.
-func TestMembersLookAtTouched(t *testing.T) {
+func TestMembersCompareOnlyTouched(t *testing.T) {
 	want, have := NewMembers("a", "b", "c"), NewMembers("a", "b", "c")
 	differences(want, have)
 	want.Add("d")

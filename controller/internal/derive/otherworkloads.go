@@ -37,15 +37,15 @@ func (st *State) OtherWorkloads(k rowgroup.Key) (sample []evidence.OtherWorkload
 			continue
 		}
 		isUnused = false
-		if w := st.describeWorkload(p, e); (w.HasGotLease || w.ReachesSite) && !isFullWitness(byNode[p.Node]) {
+		if w := st.describeWorkload(p, e); (w.HasGotLease || w.ReachesSite) && !hasLeaseAndNeighbor(byNode[p.Node]) {
 			byNode[p.Node] = w
 		}
 	}
 	return slices.SortedFunc(maps.Values(byNode), func(a, b evidence.OtherWorkload) int { return cmp.Compare(a.Node, b.Node) }), isUnused
 }
 
-// isFullWitness reports whether no other workload of the same node could tell more.
-func isFullWitness(w evidence.OtherWorkload) bool { return w.HasGotLease && w.Neighbor.IsValid() }
+// hasLeaseAndNeighbor reports whether no other workload of the same node could tell more.
+func hasLeaseAndNeighbor(w evidence.OtherWorkload) bool { return w.HasGotLease && w.Neighbor.IsValid() }
 
 func (st *State) describeWorkload(p *input.Pod, e input.Entry) evidence.OtherWorkload {
 	site := sitereport.ReportIn(p.Annotation, e.Key.NADKey())

@@ -169,14 +169,14 @@ func (st *State) SetOtherNetworkOwner(network, holder string) {
 	st.networks.SetOtherOwner(network, holder)
 }
 
-// SetCeded records whether a network is left to a controller of the type ovn-dhcp. If that has changed, the caller has to
+// SetLeftToOtherPlugin records whether a network is left to a controller of the type ovn-dhcp. If that has changed, the caller has to
 // store its NADs again.
-func (st *State) SetCeded(network string, isCeded bool) (changed bool) {
-	ceded := st.in.Objects.Ceded
-	changed = ceded[network] != isCeded
-	delete(ceded, network)
-	if isCeded {
-		ceded[network] = true
+func (st *State) SetLeftToOtherPlugin(network string, isLeft bool) (changed bool) {
+	left := st.in.Objects.LeftToOtherPlugin
+	changed = left[network] != isLeft
+	delete(left, network)
+	if isLeft {
+		left[network] = true
 	}
 	return changed
 }

@@ -50,8 +50,8 @@ func (s networkState) holder() string {
 	return cmp.Or(s.heldByOVNKubernetes(), s.heldByController())
 }
 
-// isCeded reports whether the switch belongs to a controller of the type ovn-dhcp, whose NADs we would otherwise serve too.
-func (s networkState) isCeded() bool {
+// isLeftToOtherPlugin reports whether the switch belongs to a controller of the type ovn-dhcp, whose NADs we would otherwise serve too.
+func (s networkState) isLeftToOtherPlugin() bool {
 	return s.plugin == derive.DefaultPluginType && s.switchPlugin() == plugintype.Beside
 }
 

@@ -119,7 +119,7 @@ func (t *Tracker) Observe(ctx context.Context, db Database, keys map[rowgroup.Ke
 	all := false
 	for network := range t.takeStale(time.Now(), keys) {
 		state := t.networkState(db, network, ports)
-		if t.state.SetCeded(network, state.isCeded()) {
+		if t.state.SetLeftToOtherPlugin(network, state.isLeftToOtherPlugin()) {
 			for name := range maps.Clone(t.nads[network]) {
 				rereadNAD(name)
 			}

@@ -100,12 +100,12 @@ func tenantOf(g *v1alpha1.NetworkGrant) string {
 	return tenant
 }
 
-// addGrant adds a grant, and that it hasn't ceded the addresses which other grants may name as their gateway.
+// addGrant adds a grant, and that it hasn't given up the addresses which other grants may name as their gateway.
 func addGrant(add adder, g *v1alpha1.NetworkGrant) {
 	add(readyGrant, "")
 	for _, gateway := range []string{"192.0.2.1", "192.0.2.10"} {
 		if !slices.Contains(g.Status.Reserved, gateway) {
-			add(readyGrant, "without ceding "+gateway)
+			add(readyGrant, "without giving up "+gateway)
 		}
 	}
 }

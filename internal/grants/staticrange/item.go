@@ -27,8 +27,8 @@ type Item struct {
 	Err error
 	// unbounded means that a void item may be meant to have addresses that Ranges lacks.
 	unbounded bool
-	// ceded holds the addresses of Ranges that other items have kept from workloads, so that it has none of them to lose.
-	ceded []netip.Addr
+	// reserved holds the addresses of Ranges that other items have kept from workloads, so that it has none of them to lose.
+	reserved []netip.Addr
 }
 
 // MayContain reports whether an item has an address, or may be meant to have it.
@@ -81,7 +81,7 @@ func (it Item) Conflict(preceding []Item) error {
 		}
 		err := it.checkAgainst(other)
 		for _, r := range it.Ranges {
-			if a := other.Ranges.addressLostTo(r, other.ceded); a.IsValid() && err == nil {
+			if a := other.Ranges.addressLostTo(r, other.reserved); a.IsValid() && err == nil {
 				err = fmt.Errorf("%s is %s here, but workloads can get it there", a, r.role(a))
 			}
 		}

@@ -272,7 +272,7 @@ func (o *Object) readStatus(from *unstructured.Unstructured) {
 	}
 	for _, text := range status.Reserved {
 		if a, err := netip.ParseAddr(text); err == nil {
-			o.ceded = append(o.ceded, a)
+			o.reserved = append(o.reserved, a)
 		}
 	}
 }
@@ -300,17 +300,17 @@ func (o Object) MeansNetwork(defined string) bool {
 	return o.namesNetwork && wasAccepted
 }
 
-// Ceded returns the sorted addresses of the ranges that only the other ranges keep from workloads, such as their gateways.
-func (all Ranges) Ceded(others Ranges) (ceded []netip.Addr) {
+// ReservedBy returns the sorted addresses of the ranges that only the other ranges keep from workloads, such as their gateways.
+func (all Ranges) ReservedBy(others Ranges) (reserved []netip.Addr) {
 	for _, r := range others {
 		for _, a := range r.reserved() {
 			if all.Contains(a) && !all.hasRole(a) {
-				ceded = append(ceded, a)
+				reserved = append(reserved, a)
 			}
 		}
 	}
-	slices.SortFunc(ceded, netip.Addr.Compare)
-	return slices.Compact(ceded)
+	slices.SortFunc(reserved, netip.Addr.Compare)
+	return slices.Compact(reserved)
 }
 
 // Spec returns the spec of a NetworkGrant that is equal to a valid item of the annotation or the flag.

@@ -159,10 +159,10 @@ func (all Ranges) hasRole(a netip.Addr) bool {
 }
 
 // addressLostTo returns a usable address of the ranges that the gateway or subnet of a further range would make
-// unusable, or the zero Addr. Those in ceded are unusable already.
-func (all Ranges) addressLostTo(r Range, ceded []netip.Addr) netip.Addr {
+// unusable, or the zero Addr. Those in reserved are unusable already.
+func (all Ranges) addressLostTo(r Range, reserved []netip.Addr) netip.Addr {
 	for _, a := range r.reserved() {
-		if all.Contains(a) && !all.hasRole(a) && !slices.Contains(ceded, a) {
+		if all.Contains(a) && !all.hasRole(a) && !slices.Contains(reserved, a) {
 			return a
 		}
 	}

@@ -17,11 +17,11 @@ import (
 // between. These cost time for every change, and memory for all objects at the start.
 type store struct {
 	// trim returns what is kept of an object, or nil if that is nothing. It accepts its own results.
-	trim    func(object any) any
-	changed func(namespace, name string)
-	filled  func() // called once, after changed for all objects that exist
-	first   sync.Once
-	amender amender // may be nil
+	trim        func(object any) any
+	changed     func(namespace, name string)
+	filled      func() // called once, after changed for all objects that exist
+	first       sync.Once
+	transformer transformer // may be nil
 	// forbidden means that there may be objects, but the API has never allowed a list of them.
 	forbidden atomic.Bool
 
@@ -31,12 +31,12 @@ type store struct {
 	patched map[cache.ObjectName]bool
 }
 
-// amender decides what a store has in place of the objects that its reflector reports. Its methods are called with the
+// transformer decides what a store has in place of the objects that its reflector reports. Its methods are called with the
 // store's lock held.
-type amender interface {
-	// amend returns what is stored under a name, given what was stored before and what trim has kept. All three may be nil.
-	amend(name cache.ObjectName, before, kept any) any
-	// pending returns the names of the objects that the amender has held back.
+type transformer interface {
+	// transform returns what is stored under a name, given what was stored before and what trim has kept. All three may be nil.
+	transform(name cache.ObjectName, before, kept any) any
+	// pending returns the names of the objects that the transformer has held back.
 	pending() []cache.ObjectName
 }
 
@@ -108,8 +108,8 @@ func (s *store) put(object, kept any) error {
 	s.mu.Lock()
 	before := s.objects[name]
 	delete(s.patched, name)
-	if s.amender != nil {
-		kept = s.amender.amend(name, before, kept)
+	if s.transformer != nil {
+		kept = s.transformer.transform(name, before, kept)
 	}
 	if kept == nil {
 		delete(s.objects, name)
@@ -140,8 +140,8 @@ func (s *store) Replace(objects []any, _ string) error {
 	}
 	s.edit(func() []cache.ObjectName {
 		previous := s.objects
-		if s.amender != nil {
-			s.amendAll(previous, now)
+		if s.transformer != nil {
+			s.transformAll(previous, now)
 		}
 		s.objects = now
 		clear(s.patched)
@@ -170,16 +170,16 @@ func differences(previous, now map[cache.ObjectName]any) []cache.ObjectName {
 	return names
 }
 
-// amendAll passes a new list through the amender, and tells it of the objects that are gone. s.mu is held.
-func (s *store) amendAll(previous, now map[cache.ObjectName]any) {
-	known := sets.KeySet(previous).Insert(s.amender.pending()...)
+// transformAll passes a new list through the transformer, and tells it of the objects that are gone. s.mu is held.
+func (s *store) transformAll(previous, now map[cache.ObjectName]any) {
+	known := sets.KeySet(previous).Insert(s.transformer.pending()...)
 	for name := range known {
 		if now[name] == nil {
-			s.amender.amend(name, previous[name], nil)
+			s.transformer.transform(name, previous[name], nil)
 		}
 	}
 	for name, kept := range now {
-		now[name] = s.amender.amend(name, previous[name], kept)
+		now[name] = s.transformer.transform(name, previous[name], kept)
 		if now[name] == nil {
 			delete(now, name)
 		}

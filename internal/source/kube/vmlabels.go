@@ -234,12 +234,12 @@ func newVMStore(prefixes vmlabels.Prefixes, pods *store, isInZone func(node stri
 		vms:        map[cache.ObjectName]*vmRecord{},
 		held:       map[cache.ObjectName]heldPod{},
 	}
-	pods.amender = v
+	pods.transformer = v
 	return v
 }
 
-// amend implements amender.
-func (v *vmStore) amend(name cache.ObjectName, before, kept any) any {
+// transform implements transformer.
+func (v *vmStore) transform(name cache.ObjectName, before, kept any) any {
 	wasHeld := v.held[name].awaited
 	delete(v.held, name)
 	previous := unpack(before)
@@ -258,7 +258,7 @@ func (v *vmStore) amend(name cache.ObjectName, before, kept any) any {
 	return v.admit(name, before, previous, nil, nil)
 }
 
-// pending implements amender.
+// pending implements transformer.
 func (v *vmStore) pending() []cache.ObjectName { return slices.Collect(maps.Keys(v.held)) }
 
 // mustWait reports whether a pod has just got a node, and its VirtualMachine has to be read first. previous may be nil.

@@ -164,7 +164,7 @@ func (v *grantVerdict) status(links staticrange.Ranges, used, reserved []netip.A
 		status.PortSecurity = v.grant.Mode
 		ready.Status = metav1.ConditionTrue
 		status.Free = ranges.Size() - status.Used - ranges.Count(reserved)
-		status.Reserved = podnet.Texts(ranges.Ceded(links))
+		status.Reserved = podnet.Texts(ranges.ReservedBy(links))
 	}
 	status.Conditions = []metav1.Condition{ready}
 	return status

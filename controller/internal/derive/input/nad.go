@@ -56,12 +56,12 @@ type NAD struct {
 	HasDevices bool
 }
 
-func parseNAD(u *unstructured.Unstructured, pluginType string, ceded map[string]bool) *NAD {
+func parseNAD(u *unstructured.Unstructured, pluginType string, leftToOtherPlugin map[string]bool) *NAD {
 	n := &NAD{Source: u, Name: u.GetNamespace() + "/" + u.GetName(), created: u.GetCreationTimestamp().Time}
 	n.config, _, _ = unstructured.NestedString(u.Object, "spec", "config")
 	read := nadconfig.Read(n.Name, n.config, pluginType)
 	n.Declared = read.Declared
-	if ceded[n.Declared.Network] && read.PluginType != pluginType {
+	if leftToOtherPlugin[n.Declared.Network] && read.PluginType != pluginType {
 		return n
 	}
 	n.Ours = read.Ours

@@ -25,8 +25,8 @@ type Objects struct {
 	Plugin     string               // this controller's CNI plugin type
 	Zone       string               // this controller's zone, or "" if there are no zones
 	Annotation podnet.AnnotationKey // the pod annotation that describes a pod's attachments
-	// Ceded has the networks whose NADs of the type ovn-dhcp are left to a controller of that very type.
-	Ceded map[string]bool
+	// LeftToOtherPlugin has the networks whose NADs of the type ovn-dhcp are left to a controller of that very type.
+	LeftToOtherPlugin map[string]bool
 
 	NADs       *derivation.Map[string, *NAD] // by namespace/name
 	Pods       *PodStore
@@ -43,19 +43,19 @@ type Objects struct {
 
 func newObjects(d *derivation.Graph, o Options) *Objects {
 	return &Objects{
-		Plugin:     o.PluginType,
-		Zone:       o.Zone,
-		Annotation: o.AnnotationKey,
-		Ceded:      map[string]bool{},
-		NADs:       facts.NewMap[string, *NAD](d, (*NAD).same),
-		Pods:       newPodStore(d, o.AnnotationKey),
-		Nodes:      facts.NewMap[string, *Node](d, (*Node).same),
-		Namespaces: facts.NewMap[string, map[string]string](d, maps.Equal),
-		podsByVM:   facts.NewCompactIndex[string](d),
-		podsByNode: facts.NewIndex[string](d),
-		allNodes:   facts.NewIndex[string](d),
-		zoneNodes:  facts.NewIndex[string](d),
-		liveNodes:  facts.NewIndex[string](d),
+		Plugin:            o.PluginType,
+		Zone:              o.Zone,
+		Annotation:        o.AnnotationKey,
+		LeftToOtherPlugin: map[string]bool{},
+		NADs:              facts.NewMap[string, *NAD](d, (*NAD).same),
+		Pods:              newPodStore(d, o.AnnotationKey),
+		Nodes:             facts.NewMap[string, *Node](d, (*Node).same),
+		Namespaces:        facts.NewMap[string, map[string]string](d, maps.Equal),
+		podsByVM:          facts.NewCompactIndex[string](d),
+		podsByNode:        facts.NewIndex[string](d),
+		allNodes:          facts.NewIndex[string](d),
+		zoneNodes:         facts.NewIndex[string](d),
+		liveNodes:         facts.NewIndex[string](d),
 
 		publishingZones: facts.NewMap[string, bool](d, derivation.Equal),
 	}
@@ -67,7 +67,7 @@ func (s *Objects) setNAD(o object.Ref, from *unstructured.Unstructured) NADInfo 
 		s.NADs.Set(o.NamespacedName(), nil, false)
 		return NADInfo{}
 	}
-	return s.storeNAD(o, parseNAD(from, s.Plugin, s.Ceded))
+	return s.storeNAD(o, parseNAD(from, s.Plugin, s.LeftToOtherPlugin))
 }
 
 func (s *Objects) storeNAD(o object.Ref, n *NAD) NADInfo {
