@@ -8,28 +8,11 @@ package e2e
 import (
 	"fmt"
 	"net/netip"
-	"slices"
-	"strings"
 	"testing"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
-
-// clusterMember is an imported guest with an address of its own, which shares further ones with its partner.
-type clusterMember struct {
-	*importedVM
-	own    []netip.Prefix
-	shared []netip.Prefix
-	wire   *station
-}
-
-// bothFamilies returns the IPv4 and the IPv6 address of a host.
-func (w *world) bothFamilies(host byte) []netip.Prefix {
-	return []netip.Prefix{w.hostPrefix(host), netip.MustParsePrefix(fmt.Sprintf("2001:db8:1::%d/64", host))}
-}
 
 func (h worldNode) startClusterMember(namespace string, own, shared []netip.Prefix) *clusterMember {
 	h.t.Helper()
@@ -41,48 +24,6 @@ func (h worldNode) startClusterMember(namespace string, own, shared []netip.Pref
 	}
 	v.stopSending()
 	return m
-}
-
-// take configures the shared addresses, and announces each only once.
-func (m *clusterMember) take() {
-	for _, addr := range m.shared {
-		m.addQuietly(addr)
-	}
-	for _, addr := range m.shared {
-		// Further padding keeps the node from taking the frame for one of its own.
-		m.w.send(m.wire, broadcast, append(ether.AnnouncementFrame(m.mac, addr.Addr()), 0))
-	}
-}
-
-func (m *clusterMember) giveUp() {
-	for _, addr := range m.shared {
-		m.removeAddress(addr)
-	}
-}
-
-func (m *clusterMember) waitForBackup() { m.waitForAdopted(m.own...) }
-
-func (m *clusterMember) waitForMaster() { m.waitForAdopted(slices.Concat(m.own, m.shared)...) }
-
-// describeAfterFailure logs how far a failover has come, if the test has failed.
-func (w *world) describeAfterFailure(members ...*clusterMember) {
-	if !w.t.Failed() {
-		return
-	}
-	neighbors, _ := w.Lab.InPhys(w.t.Context(), "ip", "-brief", "neighbor", "show", members[0].shared[0].Addr().String()).CombinedOutput()
-	lines := []string{fmt.Sprintf("the physical network has the neighbor %q", strings.Fields(string(neighbors)))}
-	for _, m := range members {
-		e := m.entry()
-		lines = append(lines, fmt.Sprintf("%s has %v, and claims %+v", m.mac, e.Adoption.Addrs(), e.Claims))
-		if e.Adoption != nil {
-			lines = append(lines, fmt.Sprintf("  rejected: %+v", e.Adoption.Rejected))
-		}
-		events := w.podEvents(m.pod)
-		for _, event := range events[max(0, len(events)-4):] {
-			lines = append(lines, "  "+event.Message)
-		}
-	}
-	w.t.Log(strings.Join(lines, "\n"))
 }
 
 func TestAdoptedAddressFollowsFailover(t *testing.T) {
@@ -131,16 +72,6 @@ func testAdoptedFailover(a, b worldNode, run byte) {
 	backup.stopSending()
 	backup.waitForMaster()
 	stranger.waitForBackup()
-}
-
-// startKeepalived lets keepalived manage the shared addresses. The member with the higher priority preempts the other.
-func (m *clusterMember) startKeepalived(priority int) *lab.Keepalived {
-	k := m.w.Lab.Keepalived(m.guest.Netns)
-	m.w.startKeepalived(k, strings.Join([]string{
-		"vrrp_instance shared {", "version 3", "interface eth0", "virtual_router_id 51", fmt.Sprint("priority ", priority), "advert_int 1",
-		"virtual_ipaddress {", m.shared[0].String(), "}", "virtual_ipaddress_excluded {", m.shared[1].String(), "}", "}", "",
-	}, "\n"))
-	return k
 }
 
 // TestKeepalivedWithAdoptedAddress has an imported pair in two zones, each of which fails in turn.

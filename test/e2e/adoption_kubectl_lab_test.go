@@ -21,7 +21,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/records/adopted"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
@@ -115,34 +114,6 @@ func (w kubeWorld) joinClusterNetwork(name string) {
 		w.must(yaml.Unmarshal([]byte(nad.Object["spec"].(map[string]any)["config"].(string)), &w.lan.Config))
 		return ""
 	})
-}
-
-// machineOf returns the machine for the manifest of a VirtualMachine with one NIC.
-func (w *world) machineOf(manifest string) *kubevirt.Machine {
-	w.t.Helper()
-	var object struct {
-		Metadata metav1.ObjectMeta
-		Spec     struct {
-			Template struct {
-				Metadata metav1.ObjectMeta
-				Spec     struct {
-					Domain struct {
-						Devices struct {
-							Interfaces [1]struct{ MACAddress string }
-						}
-					}
-					Networks [1]struct{ Multus struct{ NetworkName string } }
-				}
-			}
-		}
-	}
-	w.must(yaml.Unmarshal([]byte(manifest), &object))
-	template := object.Spec.Template
-	m := kubevirt.New(object.Metadata.Namespace, object.Metadata.Name, template.Spec.Networks[0].Multus.NetworkName)
-	m.Labels = template.Metadata.Labels
-	m.Annotations = template.Metadata.Annotations
-	m.NICs[0].MAC = template.Spec.Domain.Devices.Interfaces[0].MACAddress
-	return m
 }
 
 // waitForAdminReport waits until a command that the administrator runs on the first node prints all texts. Any white

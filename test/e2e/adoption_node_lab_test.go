@@ -214,16 +214,6 @@ func (w *world) withControllerPaused(do func()) {
 	do()
 }
 
-// addQuietly configures an address in the guest, without duplicate address detection.
-func (v *importedVM) addQuietly(addr netip.Prefix) {
-	v.w.t.Helper()
-	if addr.Addr().Is4() {
-		v.addAddress(addr)
-		return
-	}
-	v.home.runIn(v.guest.Netns, "ip", "addr", "add", addr.String(), "dev", "eth0", "nodad")
-}
-
 // testAddressesThatOnlyAnswer has a server with second addresses that only its clients ask for.
 func testAddressesThatOnlyAnswer(a, _ worldNode) {
 	v := a.startImported(a.importedMachine("default", "quiet"), a.node)

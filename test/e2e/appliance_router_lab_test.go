@@ -11,7 +11,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"net"
 	"net/netip"
 	"os"
@@ -325,34 +324,4 @@ func (s routerSite) testRouterBeyondGrant(r *routerGuest, client, victim routedH
 		"a router advertisement":            routerAdvertisementFrame(mac, netip.MustParsePrefix("2001:db8:9::/64"), 60),
 	})
 	s.assertForwardsOnly(r.lan, s.startDualPod("observer", 1, "lan").station, "10.2.7.7", "10.3.0.1", s.Lab.Phys.Gateway.String())
-}
-
-// assertOnlyAllowedArrive sends frames. Exactly those whose names begin with "allowed" must arrive.
-func (w *world) assertOnlyAllowedArrive(from, to *station, frames map[string][]byte) {
-	w.t.Helper()
-	allowed := slices.DeleteFunc(slices.Sorted(maps.Keys(frames)), func(name string) bool { return !strings.HasPrefix(name, "allowed") })
-	w.exchangeMarker(from, to, func([]byte) {})
-	marker := from.arpRequest(netip.MustParseAddr("198.19.0.1"))
-	got := w.sendAndCollect(from, frames, marker, map[string]*station{"receiver": to}, func(string, []byte) {}, allowed...)
-	if !slices.Equal(got["receiver"], allowed) {
-		w.t.Errorf("%s gets from %s the frames %q, want %q", to.addr, from.addr, got["receiver"], allowed)
-	}
-}
-
-// assertForwardsOnly checks that a router's packets from one source arrive, but neither its ARP for that source, nor its
-// packets from other sources.
-func (w *world) assertForwardsOnly(from, to *station, allowed string, denied ...string) {
-	w.t.Helper()
-	packet := func(source string) []byte {
-		w.marks++
-		return udpFrame(to.mac, from.mac, netip.MustParseAddr(source), to.addr, [2]uint16{9, 9}, fmt.Sprint("packet ", w.marks))
-	}
-	frames := map[string][]byte{
-		"allowed: from " + allowed: packet(allowed),
-		"ARP for " + allowed:       arpMessage(2, to.mac, from.mac, from.mac, netip.MustParseAddr(allowed), to.addr),
-	}
-	for _, source := range denied {
-		frames["from "+source] = packet(source)
-	}
-	w.assertOnlyAllowedArrive(from, to, frames)
 }

@@ -9,7 +9,6 @@ import (
 	"encoding/json"
 	"net/netip"
 	"os"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -75,16 +74,6 @@ func TestImportGuide(t *testing.T) {
 func (w kubeWorld) waitForAuditInManual(o manual.Output) {
 	w.t.Helper()
 	manual.Shows(w.t, o, func() string { return w.runAudit(strings.Fields(o.Command)[3:]...) })
-}
-
-func (w *world) yamlBlocksOf(page string) (blocks []string) {
-	w.t.Helper()
-	text, err := os.ReadFile("../../" + page)
-	w.must(err)
-	for _, match := range regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(string(text), -1) {
-		blocks = append(blocks, match[1])
-	}
-	return blocks
 }
 
 // startStandInVMs attaches the pods of the example, and runs their scripts with BusyBox's commands.

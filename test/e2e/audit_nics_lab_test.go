@@ -7,7 +7,6 @@ package e2e
 
 import (
 	"bytes"
-	"net"
 	"net/netip"
 	"strings"
 	"testing"
@@ -53,28 +52,6 @@ func TestBondedGuest(t *testing.T) {
 	failOver("nic2")
 	failOver("nic1")
 	w.waitForReport(0, w.traceArgs(launcher.pod, 0), "keep the workload in audit mode")
-}
-
-// waitForSwitchACL waits until an ACL with an action is in effect.
-func (w *world) waitForSwitchACL(action string) {
-	w.t.Helper()
-	poll.Eventually(w.t, poll.True("an ACL with "+action, func() bool { return w.nbctl("find", "ACL", "action="+action) != "" }))
-	w.nbctl("--wait=hv", "sync")
-}
-
-// bondNICs makes the device bond0 of nic1 and nic2, and returns the function that chooses the active one. If the kernel has no
-// bonding driver, a bridge does what that does with its defaults: it has the MAC address of the first NIC, and sends and
-// receives only on the active one.
-func (w *world) bondNICs(guest *linuxHost, mac net.HardwareAddr) (activate func(device string)) {
-	if w.Lab.InNetns(w.t.Context(), guest.netns, "ip", "link", "add", "bond0", "type", "bond", "mode", "active-backup").Run() == nil {
-		w.runIP(guest.path, "link set nic1 master bond0\nlink set nic2 master bond0\nlink set bond0 up")
-		return func(device string) { w.runIP(guest.path, "link set bond0 type bond active_slave %s", device) }
-	}
-	w.t.Log("this kernel has no bonding driver, so a bridge stands in for the bond")
-	w.runIP(guest.path, "link add bond0 address %s up type bridge mcast_snooping 0", mac)
-	return func(device string) {
-		w.runIP(guest.path, "link set nic1 down nomaster\nlink set nic2 down nomaster\nlink set %s master bond0 up", device)
-	}
 }
 
 // TestRepliesThroughOtherNIC has a client in a third subnet connect to a guest's second address. The replies follow the default

@@ -313,15 +313,6 @@ func (f *auditedFleet) assertPortsAreCheckedOnce() {
 	}
 }
 
-// auditSockets returns the arguments with which audit reaches all nodes, and the controller of only the first.
-func (w *world) auditSockets(socketOf func(node int) string) []string {
-	var sockets []string
-	for node := range w.Lab.Nodes {
-		sockets = append(sockets, socketOf(node))
-	}
-	return []string{"--node-socket", strings.Join(sockets, ","), "--controller-socket", w.ControllerSocketFor(0, 0)}
-}
-
 func (w kubeWorld) auditCommand(args ...string) *exec.Cmd {
 	w.t.Helper()
 	admin, err := w.api.Kubeconfig("admin", "system:masters")

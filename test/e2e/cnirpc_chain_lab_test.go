@@ -215,22 +215,3 @@ func (w *world) laterConf(text string, previous *types100.Result) map[string]any
 	w.must(json.Unmarshal([]byte(text), &conf))
 	return conf
 }
-
-// ipv4Setup returns a pod's MTU, addresses, routes and rules, with a placeholder for the leased address.
-func (w *world) ipv4Setup(netns string, leased net.IP) string {
-	const script = `ip link show net1 | grep -o 'mtu [0-9]*'; ip -4 addr show net1 | grep -o 'inet .*'; ip -4 route show table all; ip -4 rule`
-	placeholder := strings.NewReplacer(leased.String()+" ", "LEASED ", leased.String()+"/", "LEASED/")
-	lines := strings.Split(placeholder.Replace(w.runIn(netns, "sh", "-c", script)), "\n")
-	slices.Sort(lines)
-	return strings.Join(lines, "\n")
-}
-
-func (w *world) waitForIPv4Setup(netns string, leased net.IP, want string) {
-	w.t.Helper()
-	w.eventually(func() string {
-		if got := w.ipv4Setup(netns, leased); got != want {
-			return fmt.Sprintf("pod %s with %s has\n%s\nwant\n%s", netns, leased, got, want)
-		}
-		return ""
-	})
-}

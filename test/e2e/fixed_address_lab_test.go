@@ -43,13 +43,6 @@ func (w *world) podWithSelection(namespace, name, fields string) *corev1.Pod {
 	return pod
 }
 
-// preparePod creates a pod, and returns its ADD.
-func (w *world) preparePod(pod *corev1.Pod) site.Call {
-	w.t.Helper()
-	w.must(w.PutPod(pod))
-	return w.Attach("ADD", pod, w.lan, w.addNetns(strings.TrimPrefix(string(pod.UID), "uid-")))
-}
-
 func (w *siteWorld) waitForDNS(name string, want netip.Prefix) {
 	w.t.Helper()
 	w.eventually(func() string {

@@ -7,16 +7,12 @@ package e2e
 
 import (
 	"encoding/json"
-	"net/netip"
-	"os"
-	"regexp"
 	"strings"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"sigs.k8s.io/yaml"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
@@ -192,74 +188,8 @@ func (w *world) followOutageGuide(machine *kubevirt.Machine) {
 	w.waitForGuideStatus("dhcp-outages.md", "vm/db", "StartedOnStoredLease")
 }
 
-// readGuide returns a guide's text. For a name such as "appliances.md#Forward packets", the text begins at that heading.
-func (w *world) readGuide(guide string) string {
-	w.t.Helper()
-	file, heading, hasHeading := strings.Cut(guide, "#")
-	page, err := os.ReadFile("../../docs/guides/" + file)
-	w.must(err)
-	if !hasHeading {
-		return string(page)
-	}
-	_, text, found := strings.Cut(string(page), "# "+heading+"\n")
-	if !found {
-		w.t.Fatalf("%s has no heading %q", file, heading)
-	}
-	return text
-}
-
-// guideText returns the first group of a regular expression's first match in a guide.
-func (w *world) guideText(guide, pattern string) string {
-	w.t.Helper()
-	match := regexp.MustCompile(pattern).FindStringSubmatch(w.readGuide(guide))
-	if match == nil {
-		w.t.Fatalf("nothing in %s matches %q", guide, pattern)
-	}
-	return match[1]
-}
-
-// guideObject returns a guide's first manifest of a kind.
-func (w *world) guideObject(guide, kind string) string {
-	w.t.Helper()
-	return w.guideText(guide, "```yaml\n(apiVersion: .*\nkind: "+kind+"\n[^`]*)```")
-}
-
-// guidePod returns a guide's first pod, on the first node.
-func (w *world) guidePod(guide string) *corev1.Pod {
-	w.t.Helper()
-	pod := w.Pod("default", "", 0, "")
-	w.must(yaml.UnmarshalStrict([]byte(w.guideObject(guide, "Pod")), pod))
-	return pod
-}
-
-// guideNetwork returns a guide's first NAD, with the world's plugin type.
-func (w *world) guideNetwork(guide string) site.Network {
-	w.t.Helper()
-	var nad struct {
-		Metadata metav1.ObjectMeta
-		Spec     struct{ Config string }
-	}
-	w.must(yaml.Unmarshal([]byte(w.guideObject(guide, "NetworkAttachmentDefinition")), &nad))
-	network := site.Network{Namespace: nad.Metadata.Namespace, Name: nad.Metadata.Name}
-	w.must(json.Unmarshal([]byte(nad.Spec.Config), &network.Config))
-	return network
-}
-
 func (w *world) podOfKubectlRun(name, nad string) *corev1.Pod {
 	pod := w.Pod("default", name, 0, "")
 	pod.Annotations = map[string]string{podnet.SelectionAnnotation: nad}
 	return pod
-}
-
-func (w *world) startGuidePod(pod *corev1.Pod, network site.Network) (netns string, addr netip.Prefix) {
-	w.t.Helper()
-	call := w.prepareAdd(pod, network)
-	result := w.callCNI(0, call)
-	return call.ContainerID, netip.MustParsePrefix(result.IPs[0].Address.String())
-}
-
-// waitForGuideStatus waits until status, with these arguments, prints what a guide shows.
-func (w *world) waitForGuideStatus(guide, args string, await ...string) {
-	w.t.Helper()
-	w.waitForManual(manual.Output{Page: "docs/guides/" + guide, Command: "kubectl ovn-dhcp status " + args, Await: await})
 }

@@ -207,3 +207,13 @@ func (v *importedVM) ownAddresses(column string) []string {
 	})
 	return slices.Sorted(slices.Values(fields))
 }
+
+// addQuietly configures an address in the guest, without duplicate address detection.
+func (v *importedVM) addQuietly(addr netip.Prefix) {
+	v.w.t.Helper()
+	if addr.Addr().Is4() {
+		v.addAddress(addr)
+		return
+	}
+	v.home.runIn(v.guest.Netns, "ip", "addr", "add", addr.String(), "dev", "eth0", "nodad")
+}

@@ -88,3 +88,27 @@ func (h worldNode) startMultihomedGuest(name string, second site.Network) (*laun
 	h.must(os.WriteFile(h.udhcpcScriptPath(), []byte(udhcpcScript), 0o755))
 	return launcher, guest
 }
+
+// bondNICs makes the device bond0 of nic1 and nic2, and returns the function that chooses the active one. If the kernel has no
+// bonding driver, a bridge does what that does with its defaults: it has the MAC address of the first NIC, and sends and
+// receives only on the active one.
+func (w *world) bondNICs(guest *linuxHost, mac net.HardwareAddr) (activate func(device string)) {
+	if w.Lab.InNetns(w.t.Context(), guest.netns, "ip", "link", "add", "bond0", "type", "bond", "mode", "active-backup").Run() == nil {
+		w.runIP(guest.path, "link set nic1 master bond0\nlink set nic2 master bond0\nlink set bond0 up")
+		return func(device string) { w.runIP(guest.path, "link set bond0 type bond active_slave %s", device) }
+	}
+	w.t.Log("this kernel has no bonding driver, so a bridge stands in for the bond")
+	w.runIP(guest.path, "link add bond0 address %s up type bridge mcast_snooping 0", mac)
+	return func(device string) {
+		w.runIP(guest.path, "link set nic1 down nomaster\nlink set nic2 down nomaster\nlink set %s master bond0 up", device)
+	}
+}
+
+// auditSockets returns the arguments with which audit reaches all nodes, and the controller of only the first.
+func (w *world) auditSockets(socketOf func(node int) string) []string {
+	var sockets []string
+	for node := range w.Lab.Nodes {
+		sockets = append(sockets, socketOf(node))
+	}
+	return []string{"--node-socket", strings.Join(sockets, ","), "--controller-socket", w.ControllerSocketFor(0, 0)}
+}

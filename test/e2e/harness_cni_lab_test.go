@@ -21,7 +21,7 @@ import (
 
 	"github.com/containernetworking/cni/pkg/invoke"
 	"github.com/containernetworking/cni/pkg/types"
-	"github.com/containernetworking/cni/pkg/types/100"
+	types100 "github.com/containernetworking/cni/pkg/types/100"
 	"github.com/containernetworking/cni/pkg/version"
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
@@ -222,4 +222,11 @@ func (w *world) waitForRepairRound() {
 		w.must(postponed.Put(unknown))
 		poll.Eventually(w.t, poll.True("a round of repairs", func() bool { return !postponed.Has(unknown) }))
 	}
+}
+
+// preparePod creates a pod, and returns its ADD.
+func (w *world) preparePod(pod *corev1.Pod) site.Call {
+	w.t.Helper()
+	w.must(w.PutPod(pod))
+	return w.Attach("ADD", pod, w.lan, w.addNetns(strings.TrimPrefix(string(pod.UID), "uid-")))
 }

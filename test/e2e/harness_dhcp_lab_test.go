@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"strings"
 	"time"
 
@@ -17,6 +18,7 @@ import (
 	"github.com/insomniacslk/dhcp/dhcpv4/server4"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 )
@@ -145,4 +147,108 @@ func (w *world) startScriptedServer(offer netip.Addr, kind dhcpv4.MessageType, c
 		<-done
 		w.must(w.Lab.DHCP.Start(w.t.Context()))
 	}
+}
+
+// addAfterLeaseLoss has Kea lose its leases, and then adds and deletes a pod. It returns the number of DECLINEs.
+func (w *world) addAfterLeaseLoss(kea *lab.Kea, held []netip.Addr, name string, node int) (declines int) {
+	w.t.Helper()
+	w.must(kea.LoseLeases(w.t.Context()))
+	before := len(kea.Log())
+	pod, netns := w.newPod(name, node)
+	call := w.Attach("ADD", pod, w.lan, netns)
+	_, addr := resultAddresses(w.t, w.callCNI(node, call))
+	if w.vms {
+		addr = w.waitForAddressOtherThan(pod, held...)
+	}
+	log := kea.Log()[before:]
+	if slices.Contains(held, addr.Addr()) {
+		w.t.Errorf("%s got %s, which another pod holds", name, addr)
+	}
+	for _, taken := range held {
+		declined := strings.Contains(log, "DHCPDECLINE for addr "+taken.String())
+		if declined {
+			declines++
+		}
+		if !declined && strings.Contains(log, "lease "+taken.String()+" has been allocated") {
+			w.t.Errorf("%s has not declined %s:\n%s", name, taken, log)
+		}
+	}
+	if !w.vms {
+		w.waitForPing(netns, held[0].String())
+	}
+	call.Command = "DEL"
+	w.callCNI(node, call)
+	w.must(w.Delete("pod", pod.Namespace, pod.Name))
+	return declines
+}
+
+// assertNotReleased checks that the DHCP server has seen no RELEASE of a guest.
+func (w *world) assertNotReleased(g *lab.Guest) {
+	w.t.Helper()
+	for line := range strings.Lines(w.Lab.DHCP.Log()) {
+		if strings.Contains(line, "DHCPRELEASE") && strings.Contains(line, g.MAC.String()) {
+			w.t.Errorf("the guest's lease was released: %s", line)
+		}
+	}
+}
+
+// splitPool returns 20 addresses for each server of a load-balancing pair. first is the last byte of the first address.
+func (w *world) splitPool(first byte) []lab.Pool {
+	return []lab.Pool{
+		{First: w.Lab.Phys.Host(first), Last: w.Lab.Phys.Host(first + 19)},
+		{First: w.Lab.Phys.Host(first + 20), Last: w.Lab.Phys.Host(first + 39), Machine: 1},
+	}
+}
+
+// assertNoDHCPv4From checks that the DHCP server has heard no DHCPv4 from a MAC address.
+func (w *world) assertNoDHCPv4From(mac fmt.Stringer) {
+	w.t.Helper()
+	for line := range strings.Lines(w.Lab.DHCP.Log()) {
+		if strings.Contains(line, mac.String()) && (strings.Contains(line, "DHCPDISCOVER") || strings.Contains(line, "DHCPREQUEST")) {
+			w.t.Errorf("the DHCP server was asked: %s", line)
+		}
+	}
+}
+
+func otherClientOf(m *member, n int) net.HardwareAddr {
+	return append(net.HardwareAddr{2, 0x77, byte(n)}, m.mac[3:]...)
+}
+
+// waitForLeasesOfOthers gets one lease by broadcast and one as a relay agent. The member must stay reachable.
+func (w *world) waitForLeasesOfOthers(m *member) {
+	w.t.Helper()
+	for i, way := range []dhcpv4.Modifier{dhcpv4.WithBroadcast(true), dhcpv4.WithRelay(m.addr.AsSlice())} {
+		discover, err := dhcpv4.NewDiscovery(otherClientOf(m, i), way)
+		w.must(err)
+		request, err := dhcpv4.NewRequestFromOffer(w.waitForDHCPReply(m, discover, dhcpv4.MessageTypeOffer), way)
+		w.must(err)
+		w.waitForDHCPReply(m, request, dhcpv4.MessageTypeAck)
+	}
+	w.waitForReachable(m.addr.String())
+}
+
+// waitForDHCPReply repeats a message until its sender gets a reply of a kind.
+func (w *world) waitForDHCPReply(m *member, message *dhcpv4.DHCPv4, kind dhcpv4.MessageType) (reply *dhcpv4.DHCPv4) {
+	w.t.Helper()
+	isReply := func(frame []byte) bool {
+		datagram, _ := ether.ParseDatagram(frame)
+		reply, _ = dhcpv4.FromBytes(datagram.Payload) // nil for any other frame
+		return reply != nil && reply.TransactionID == message.TransactionID && reply.MessageType() == kind
+	}
+	send := func() { w.sendDHCP(m, message) }
+	send()
+	if !w.waitForMarker(m.station, send, isReply, func([]byte) {}) {
+		w.t.Fatalf("%s gets no %s for %s with giaddr %s", m.pod.Name, kind, message.ClientHWAddr, message.GatewayIPAddr)
+	}
+	return reply
+}
+
+// sendDHCP sends a message from a member's own MAC address, as a client or, if it has a giaddr, as a relay agent.
+func (w *world) sendDHCP(m *member, message *dhcpv4.DHCPv4) {
+	w.t.Helper()
+	source, target, port := netip.IPv4Unspecified(), netip.MustParseAddr("255.255.255.255"), uint16(dhcpv4.ClientPort)
+	if !message.GatewayIPAddr.IsUnspecified() {
+		source, target, port = m.addr, w.Lab.Phys.Gateway, dhcpv4.ServerPort
+	}
+	w.send(m.station, broadcast, udpFrame(broadcast, m.mac, source, target, [2]uint16{port, dhcpv4.ServerPort}, string(message.ToBytes())))
 }

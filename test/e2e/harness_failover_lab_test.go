@@ -8,10 +8,13 @@ package e2e
 import (
 	"fmt"
 	"net/netip"
+	"slices"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
@@ -89,4 +92,64 @@ func (w *world) loseZone() (restore func()) {
 		w.must(w.SignalNode(0, syscall.SIGCONT))
 		w.must(w.SignalController(0, syscall.SIGCONT))
 	}
+}
+
+// clusterMember is an imported guest with an address of its own, which shares further ones with its partner.
+type clusterMember struct {
+	*importedVM
+	own    []netip.Prefix
+	shared []netip.Prefix
+	wire   *station
+}
+
+// take configures the shared addresses, and announces each only once.
+func (m *clusterMember) take() {
+	for _, addr := range m.shared {
+		m.addQuietly(addr)
+	}
+	for _, addr := range m.shared {
+		// Further padding keeps the node from taking the frame for one of its own.
+		m.w.send(m.wire, broadcast, append(ether.AnnouncementFrame(m.mac, addr.Addr()), 0))
+	}
+}
+
+func (m *clusterMember) giveUp() {
+	for _, addr := range m.shared {
+		m.removeAddress(addr)
+	}
+}
+
+func (m *clusterMember) waitForBackup() { m.waitForAdopted(m.own...) }
+
+func (m *clusterMember) waitForMaster() { m.waitForAdopted(slices.Concat(m.own, m.shared)...) }
+
+// describeAfterFailure logs how far a failover has come, if the test has failed.
+func (w *world) describeAfterFailure(members ...*clusterMember) {
+	if !w.t.Failed() {
+		return
+	}
+	neighbors, _ := w.Lab.InPhys(w.t.Context(), "ip", "-brief", "neighbor", "show", members[0].shared[0].Addr().String()).CombinedOutput()
+	lines := []string{fmt.Sprintf("the physical network has the neighbor %q", strings.Fields(string(neighbors)))}
+	for _, m := range members {
+		e := m.entry()
+		lines = append(lines, fmt.Sprintf("%s has %v, and claims %+v", m.mac, e.Adoption.Addrs(), e.Claims))
+		if e.Adoption != nil {
+			lines = append(lines, fmt.Sprintf("  rejected: %+v", e.Adoption.Rejected))
+		}
+		events := w.podEvents(m.pod)
+		for _, event := range events[max(0, len(events)-4):] {
+			lines = append(lines, "  "+event.Message)
+		}
+	}
+	w.t.Log(strings.Join(lines, "\n"))
+}
+
+// startKeepalived lets keepalived manage the shared addresses. The member with the higher priority preempts the other.
+func (m *clusterMember) startKeepalived(priority int) *lab.Keepalived {
+	k := m.w.Lab.Keepalived(m.guest.Netns)
+	m.w.startKeepalived(k, strings.Join([]string{
+		"vrrp_instance shared {", "version 3", "interface eth0", "virtual_router_id 51", fmt.Sprint("priority ", priority), "advert_int 1",
+		"virtual_ipaddress {", m.shared[0].String(), "}", "virtual_ipaddress_excluded {", m.shared[1].String(), "}", "}", "",
+	}, "\n"))
+	return k
 }

@@ -14,8 +14,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/insomniacslk/dhcp/dhcpv4"
 	"golang.org/x/sys/unix"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -137,4 +139,35 @@ func isPacket(frame []byte, from, to netip.Addr, f flow) bool {
 	source, target := from.As4(), to.As4()
 	return bytes.Equal(frame[26:30], source[:]) && bytes.Equal(frame[30:34], target[:]) &&
 		binary.BigEndian.Uint16(frame[34:]) == f.source && binary.BigEndian.Uint16(frame[36:]) == f.target
+}
+
+// asFirstFragment turns a datagram into the first fragment of a longer one.
+func asFirstFragment(frame []byte) []byte {
+	frame[20], frame[24], frame[25] = 0x20, 0, 0
+	binary.BigEndian.PutUint16(frame[24:], checksum(frame[14:34]))
+	return frame
+}
+
+// discoverFrame returns a client's DHCPDISCOVER.
+func (w *world) discoverFrame(mac net.HardwareAddr) []byte {
+	w.t.Helper()
+	m, err := dhcpv4.NewDiscovery(mac)
+	w.must(err)
+	from := netip.AddrPortFrom(netip.IPv4Unspecified(), dhcpv4.ClientPort)
+	return ether.UDPFrame(mac, broadcast, from, netip.AddrPortFrom(broadcastIPv4, dhcpv4.ServerPort), m.ToBytes())
+}
+
+// clientFrame returns a broadcast DHCP message from a MAC address, for the client chaddr. text makes it unique.
+func (w *world) clientFrame(from, chaddr net.HardwareAddr, kind dhcpv4.MessageType, text string) []byte {
+	w.t.Helper()
+	m, err := dhcpv4.New(dhcpv4.WithHwAddr(chaddr), dhcpv4.WithMessageType(kind))
+	w.must(err)
+	return udpFrame(broadcast, from, netip.IPv4Unspecified(), broadcastIPv4, [2]uint16{68, 67}, fmt.Sprintf("%s%32s", m.ToBytes(), text))
+}
+
+var discardPorts = [2]uint16{9, 9}
+
+// withVLANTag returns the frame with an additional VLAN tag.
+func withVLANTag(frame []byte, vlan byte) []byte {
+	return slices.Concat(frame[:12], []byte{0x81, 0, 0, vlan}, frame[12:])
 }

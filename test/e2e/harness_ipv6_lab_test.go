@@ -8,6 +8,8 @@ package e2e
 import (
 	"fmt"
 	"net/netip"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -159,4 +161,58 @@ func (w *world) waitForGuestIPv6(g *dualGuest, global int) {
 // ipv6OnlyIPAM returns the ipam object of a network without IPv4.
 func ipv6OnlyIPAM(mode string) map[string]any {
 	return map[string]any{"type": "dhcp", "ipv4": podnet.IPv4Off, "ipv6": mode}
+}
+
+// bothFamilies returns the IPv4 and the IPv6 address of a host.
+func (w *world) bothFamilies(host byte) []netip.Prefix {
+	return []netip.Prefix{w.hostPrefix(host), netip.MustParsePrefix(fmt.Sprintf("2001:db8:1::%d/64", host))}
+}
+
+// acquireGuestLease6 has the guest get an address from the DHCPv6 server, and use it.
+func (w *world) acquireGuestLease6(g *dualGuest, router netip.Addr) {
+	w.t.Helper()
+	w.waitForGuestIPv6(g, 1)
+	dir := w.t.TempDir()
+	script := filepath.Join(dir, "script")
+	w.must(os.WriteFile(script, []byte("#!/bin/sh\n[ $reason != BOUND6 ] || ip addr add $new_ip6_address/64 dev $interface\n"), 0o755))
+	client := w.Lab.InNetns(w.t.Context(), g.Netns, "ld.so", "/usr/sbin/dhclient", "-6", "-d", "-cf", "/dev/null", "-lf", filepath.Join(dir, "leases"), "-pf", filepath.Join(dir, "pid"), "-sf", script, "eth0")
+	w.must(client.Start())
+	w.waitForGuestIPv6(g, 2)
+	w.must(client.Process.Kill())
+	_ = client.Wait()                    // it was killed
+	leased := w.guestAddrs6(g)[0].Addr() // the lowest: the server's range begins at ::100
+	w.waitForPing(g.Netns, "-I", leased.String(), router.String())
+}
+
+// waitForDHCPv6Messages waits until each of the pods has sent a DHCPv6 message to the site's server after something has
+// happened.
+func (w *world) waitForDHCPv6Messages(message string, happen func(), pods ...*dualPod) {
+	w.t.Helper()
+	asked := func(p *dualPod) int {
+		return strings.Count(w.Lab.DHCP.Log(), "DHCP"+message+"(br0) 00:03:00:01:"+p.mac.String())
+	}
+	before := map[*dualPod]int{}
+	for _, p := range pods {
+		before[p] = asked(p)
+	}
+	happen()
+	for _, p := range pods {
+		w.eventually(func() string {
+			if asked(p) == before[p] {
+				return fmt.Sprintf("%s has sent no %s", p.pod.Name, message)
+			}
+			return ""
+		})
+	}
+}
+
+// enableIPv6 gives the world's network IPv6, and further settings.
+func (w *world) enableIPv6(changes map[string]any) {
+	w.t.Helper()
+	w.lan = w.lanWith(map[string]any{"ipam": map[string]any{"type": "dhcp", "ipv6": podnet.IPv6Auto}})
+	w.lan = w.lanWith(changes)
+	w.must(w.PutNetwork(w.lan))
+	// The router would make an address from its own advertisement, and send from that.
+	w.must(w.Lab.InPhys(w.t.Context(), "sh", "-c", "echo 0 >/proc/sys/net/ipv6/conf/"+w.Lab.Phys.Bridge+"/autoconf").Run())
+	w.changePhysAddr("add", routerPrefix6)
 }

@@ -8,6 +8,7 @@ package e2e
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net"
 	"net/netip"
 	"os"
@@ -248,4 +249,61 @@ func (w overlayWorld) killNode(n *lab.Node) {
 	for _, port := range n.Ports() {
 		w.must(runCommand(w.Lab.InPhys(w.t.Context(), "ip", "link", "set", port, "down")))
 	}
+}
+
+// overlayPageBlock returns the code block of docs/guides/layer2.md in a language.
+func (w *world) overlayPageBlock(language string) string {
+	w.t.Helper()
+	page, err := os.ReadFile("../../docs/guides/layer2.md")
+	w.must(err)
+	_, rest, found := strings.Cut(string(page), "```"+language+"\n")
+	if !found {
+		w.t.Fatalf("docs/guides/layer2.md has no block in %s", language)
+	}
+	block, _, _ := strings.Cut(rest, "```")
+	return block
+}
+
+// overlayPageServers has the language of each server's configuration in docs/guides/layer2.md.
+var overlayPageServers = map[string]string{lab.ServerKea: "json", lab.ServerDnsmasq: "ini"}
+
+// startPageServer runs a server from its configuration in docs/guides/layer2.md, until the test ends. changes are pairs
+// of a text there and its replacement.
+func (w *world) startPageServer(kind string, changes ...string) *lab.SiteServer {
+	w.t.Helper()
+	config := strings.NewReplacer(changes...).Replace(w.overlayPageBlock(overlayPageServers[kind]))
+	server, err := w.Lab.Overlay.StartConfigured(w.t.Context(), kind, config)
+	w.must(err)
+	w.t.Cleanup(func() {
+		if w.t.Failed() {
+			w.t.Log(server.Log())
+		}
+		w.must(server.Stop(context.Background()))
+	})
+	return server
+}
+
+// testOverlayRejected adds a layer2 network to a site whose OVN can't relay DHCP. The NAD must be told why, and get no
+// rows.
+func (w *world) testOverlayRejected() {
+	w.t.Helper()
+	blue := w.lanWith(map[string]any{
+		"name": "blue", "topology": "layer2", "subnets": "10.50.0.0/24",
+		"ipam": map[string]any{"type": "dhcp", "relay": map[string]any{
+			"server": "10.2.0.2", "address": "10.1.192.50/24", "nextHop": "10.1.192.1", "nodes": []string{"node1"},
+		}},
+	})
+	blue.Name = "blue"
+	w.must(w.PutNetwork(blue))
+	w.waitForProblem("networkattachmentdefinition.default.blue", "InvalidNetworkConfig", "needs OVN 24.09 or later")
+	if rows := w.nbctl("show"); strings.Contains(rows, "blue") {
+		w.t.Errorf("the refused network has rows:\n%s", rows)
+	}
+}
+
+// relayWith returns the world's network with another value in ipam.relay.
+func (w *world) relayWith(key string, value any) site.Network {
+	relay := maps.Clone(w.lan.Config["ipam"].(map[string]any)["relay"].(map[string]any))
+	relay[key] = value
+	return w.lanWith(map[string]any{"ipam": map[string]any{"type": "dhcp", "relay": relay}})
 }

@@ -52,3 +52,16 @@ func (w *world) waitForRenewals(further int) {
 
 // metricsAddress is where the node daemons serve their metrics. Every node has a network namespace of its own.
 const metricsAddress = "127.0.0.1:9402"
+
+// waitForReadiness waits until the response of the first node's daemon to a readiness probe contains a text.
+func (w *world) waitForReadiness(text string) {
+	w.t.Helper()
+	probe := "exec 3<>/dev/tcp/" + strings.Replace(metricsAddress, ":", "/", 1) + ` && printf 'GET /readyz HTTP/1.0\r\n\r\n' >&3 && cat <&3`
+	w.eventually(func() string {
+		response, _ := w.Lab.Nodes[0].Command(w.t.Context(), "bash", "-c", probe).CombinedOutput() // it may not listen yet
+		if !strings.Contains(string(response), text) {
+			return "the response to the readiness probe lacks " + text + ": " + string(response)
+		}
+		return ""
+	})
+}

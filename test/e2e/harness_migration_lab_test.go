@@ -159,3 +159,14 @@ func runCases(t *testing.T, nodes func(*testing.T) (worldNode, worldNode), cases
 		t.Run(name, func(t *testing.T) { run(a.forSubtest(t), b.forSubtest(t)) })
 	}
 }
+
+// skipMigrationCheck annotates a target pod as the message of a refusal says.
+func (w *world) skipMigrationCheck(target *vm) {
+	w.t.Helper()
+	w.must(w.ChangePod(target.pod.Namespace, target.pod.Name, func(pod *corev1.Pod) { pod.Annotations["ovn-dhcp-ipam/skip-migration-check"] = "true" }))
+}
+
+// putAnsweredNAD creates a NAD of a network on which the node keeps leases, and would release them at a DEL.
+func (w *world) putAnsweredNAD(namespace, name, network string) site.Network {
+	return w.putFurtherNAD(namespace, name, map[string]any{"name": network, "ipam": map[string]any{"type": "dhcp", "answer": "ovn"}})
+}

@@ -161,3 +161,31 @@ func (w *world) prioritizeOVS() {
 		}
 	}
 }
+
+// waitForLogLine waits until a daemon has logged a line with all of the texts.
+func (w *world) waitForLogLine(texts ...string) {
+	w.t.Helper()
+	w.eventually(func() string {
+		for line := range strings.Lines(w.Logs()) {
+			if !slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(line, text) }) {
+				return ""
+			}
+		}
+		return fmt.Sprintf("no line of the logs has %q", texts)
+	})
+}
+
+// rivalPort is the name of the port that addRivalPort adds.
+const rivalPort = "rival"
+
+// addRivalPort adds another program's port with an attachment's iface-id, where ovn-controller ignores it. The daemon then
+// doesn't restore the attachment's own port.
+func (w *world) addRivalPort(ifaceID string) {
+	w.t.Helper()
+	w.vsctl(0, "add-port", "br-ex", rivalPort, "--", "set", "Interface", rivalPort, "type=internal", "external_ids:iface-id="+ifaceID)
+}
+
+func (w *world) macOnNode(node int, device string) string {
+	w.t.Helper()
+	return strings.Fields(w.runOnNode(node, "ip", "-brief", "link", "show", device))[2]
+}

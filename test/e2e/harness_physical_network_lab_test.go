@@ -10,6 +10,7 @@ import (
 	"net/netip"
 	"strings"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 )
 
@@ -64,4 +65,30 @@ func (w *world) startPolicedPort(node int) *lab.PolicedPort {
 func (w *world) waitForReachable(addr string) {
 	w.t.Helper()
 	w.waitForPing(physicalNetwork, addr)
+}
+
+// outsideHost6 is the IPv6 address of the site's router, which sends the pings.
+var outsideHost6 = netip.MustParsePrefix("2001:db8:1::1/64")
+
+// pinOutsideHost gives a guest permanent neighbor entries for the host that pings it. Otherwise the guest would ask for
+// that host, and so remind the node of an address that it has forgotten.
+func (w *world) pinOutsideHost(g *lab.Guest) {
+	w.t.Helper()
+	out, err := w.Lab.InPhys(w.t.Context(), "ip", "-br", "link", "show", w.Lab.Phys.Bridge).Output()
+	w.must(err)
+	mac, err := podnet.ParseMAC(strings.Fields(string(out))[2])
+	w.must(err)
+	for _, addr := range []netip.Addr{w.Lab.Phys.Gateway, outsideHost6.Addr(), podnet.LinkLocal(mac)} {
+		w.runIn(g.Netns, "ip", "neigh", "replace", addr.String(), "lladdr", mac.String(), "dev", "eth0", "nud", "permanent")
+	}
+}
+
+// assertGatewayHasNoEntry checks that the gateway's ARP cache doesn't map an address to a MAC address.
+func (w *world) assertGatewayHasNoEntry(addr netip.Addr, mac net.HardwareAddr) {
+	w.t.Helper()
+	out, err := w.Lab.InPhys(w.t.Context(), "ip", "neigh", "show", addr.String()).Output()
+	w.must(err)
+	if strings.Contains(string(out), mac.String()) {
+		w.t.Errorf("the gateway sends the packets for %s to %s: %s", addr, mac, out)
+	}
 }

@@ -163,3 +163,34 @@ func (w *world) waitForLostPings(netns string, args ...string) {
 		return ""
 	})
 }
+
+// waitForReachability waits until a pod reaches an address or, if want is false, doesn't reach it.
+func (w *world) waitForReachability(p *dualPod, target netip.Addr, want bool) {
+	w.t.Helper()
+	if want {
+		w.waitForPing(p.netns, target.String())
+		return
+	}
+	poll.Eventually(w.t, func() error { return w.checkNoPingReply(p.netns, target.String()) })
+}
+
+// checkFirstPacket checks that the first packet of a pod reaches the gateway. The ADD must have resolved the gateway's MAC
+// address. Otherwise, the kernel would hold the packet back and repeat its ARP request until OVN lets that pass.
+func (w *world) checkFirstPacket(netns string) error {
+	gateway := w.Lab.Phys.Gateway.String()
+	neighbor, err := w.Lab.InNetns(w.t.Context(), netns, "ip", "neigh", "show", gateway, "dev", "net1").CombinedOutput()
+	if err != nil {
+		return fmt.Errorf("list neighbors: %w: %s", err, neighbor)
+	}
+	if !strings.Contains(string(neighbor), "lladdr") {
+		return fmt.Errorf("the pod doesn't know its gateway's MAC address: %q", neighbor)
+	}
+	return w.checkPing(netns, gateway)
+}
+
+// pingInBackground pings once a second until the test ends, whatever the result.
+func (w *world) pingInBackground(netns string, args ...string) {
+	cmd := w.Lab.InNetns(w.t.Context(), netns, "ping", append([]string{"-q"}, args...)...)
+	w.must(cmd.Start())
+	w.t.Cleanup(func() { _ = cmd.Wait() }) // The end of the test has killed it.
+}

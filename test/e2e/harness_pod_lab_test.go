@@ -9,6 +9,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"net"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -197,3 +198,66 @@ func (w *world) podWithStaticAddresses(namespace, name string, node int, static,
 const lanRanges = `
 - {network: lan, range: 10.1.192.10-10.1.192.49, subnet: 10.1.192.0/24, gateway: 10.1.192.1, dns: [10.1.192.1], namespaces: [default]}
 - {network: lan, range: "2001:db8:1::10-2001:db8:1::4f", subnet: "2001:db8:1::/64", namespaces: [default]}`
+
+// ipv4Setup returns a pod's MTU, addresses, routes and rules, with a placeholder for the leased address.
+func (w *world) ipv4Setup(netns string, leased net.IP) string {
+	const script = `ip link show net1 | grep -o 'mtu [0-9]*'; ip -4 addr show net1 | grep -o 'inet .*'; ip -4 route show table all; ip -4 rule`
+	placeholder := strings.NewReplacer(leased.String()+" ", "LEASED ", leased.String()+"/", "LEASED/")
+	lines := strings.Split(placeholder.Replace(w.runIn(netns, "sh", "-c", script)), "\n")
+	slices.Sort(lines)
+	return strings.Join(lines, "\n")
+}
+
+func (w *world) waitForIPv4Setup(netns string, leased net.IP, want string) {
+	w.t.Helper()
+	w.eventually(func() string {
+		if got := w.ipv4Setup(netns, leased); got != want {
+			return fmt.Sprintf("pod %s with %s has\n%s\nwant\n%s", netns, leased, got, want)
+		}
+		return ""
+	})
+}
+
+// waitForPinnedPortOn waits until port security limits a pod's port on a NAD to the addresses in its entry.
+func (w *world) waitForPinnedPortOn(nad string, pod *corev1.Pod, e podnet.Entry) {
+	w.t.Helper()
+	port := podnet.PortName(nad, pod.Namespace, pod.Name)
+	w.eventually(func() string {
+		if got := w.nbctl("lsp-get-port-security", port); got != e.MAC.String()+" "+e.Leased().Addr().String() {
+			return fmt.Sprintf("port security of %s: %q", port, got)
+		}
+		return ""
+	})
+}
+
+// editPod changes a pod.
+func (w *world) editPod(m *member, change func(pod *corev1.Pod)) {
+	w.t.Helper()
+	w.must(w.ChangePod(m.pod.Namespace, m.pod.Name, change))
+}
+
+func (w *world) relabel(m *member, labels map[string]string) {
+	w.t.Helper()
+	w.editPod(m, func(pod *corev1.Pod) { pod.Labels = labels })
+}
+
+// podSelecting returns a pod on the first node whose network selection has further JSON fields.
+func (w *world) podSelecting(name, fields string) *corev1.Pod {
+	pod := w.Pod("default", name, 0, "uid-"+name)
+	pod.Annotations = map[string]string{podnet.SelectionAnnotation: `[{"name":"lan",` + fields + `}]`}
+	return pod
+}
+
+// waitForAddressOtherThan returns a pod's leased address, once that is none of those that others hold.
+func (w *world) waitForAddressOtherThan(pod *corev1.Pod, held ...netip.Addr) (addr netip.Prefix) {
+	w.t.Helper()
+	w.eventually(func() string {
+		e, _ := w.entry(pod, "default/lan")
+		addr = e.Leased()
+		if !addr.IsValid() || slices.Contains(held, addr.Addr()) {
+			return fmt.Sprintf("%s has %s, and others hold %v", pod.Name, addr, held)
+		}
+		return ""
+	})
+	return addr
+}

@@ -7,14 +7,21 @@ package e2e
 
 import (
 	"bytes"
+	"context"
 	"errors"
+	"fmt"
+	"maps"
 	"net"
 	"net/netip"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/containernetworking/plugins/pkg/ns"
 	"github.com/mdlayher/packet"
 	"golang.org/x/sys/unix"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/backoff"
 )
 
 // station is an interface on the network. Tests send and receive whole frames
@@ -124,4 +131,51 @@ func (w *world) receive(s *station, before time.Time) []byte {
 	}
 	w.must(err)
 	return frame[:n]
+}
+
+// assertOnlyAllowedArrive sends frames. Exactly those whose names begin with "allowed" must arrive.
+func (w *world) assertOnlyAllowedArrive(from, to *station, frames map[string][]byte) {
+	w.t.Helper()
+	allowed := slices.DeleteFunc(slices.Sorted(maps.Keys(frames)), func(name string) bool { return !strings.HasPrefix(name, "allowed") })
+	w.exchangeMarker(from, to, func([]byte) {})
+	marker := from.arpRequest(netip.MustParseAddr("198.19.0.1"))
+	got := w.sendAndCollect(from, frames, marker, map[string]*station{"receiver": to}, func(string, []byte) {}, allowed...)
+	if !slices.Equal(got["receiver"], allowed) {
+		w.t.Errorf("%s gets from %s the frames %q, want %q", to.addr, from.addr, got["receiver"], allowed)
+	}
+}
+
+// receiveUntilMarker returns the frames that a station has received before a marker, which another one sends now.
+func (w *world) receiveUntilMarker(from, at *station) (frames [][]byte) {
+	w.t.Helper()
+	w.marks++
+	marker := udpFrame(at.mac, from.mac, from.addr, at.addr, [2]uint16{9, 9}, fmt.Sprint("marker ", w.marks))
+	send := func() { w.send(from, at.mac, marker) }
+	send()
+	isMarker := func(frame []byte) bool { return bytes.Equal(frame, marker) }
+	if !w.waitForMarker(at, send, isMarker, func(frame []byte) { frames = append(frames, frame) }) {
+		w.t.Fatal("the marker does not arrive")
+	}
+	return frames
+}
+
+func stationMAC(n byte) net.HardwareAddr { return net.HardwareAddr{2, 0x57, 0, 0, 0, n} }
+
+// keepSending sends a frame twice a second.
+func (w *world) keepSending(from *station, frame []byte) (stop func()) {
+	ctx, stop := context.WithCancel(w.t.Context())
+	go func() {
+		for backoff.Sleep(ctx, time.Second/2) == nil {
+			_, _ = from.conn.WriteTo(frame, &packet.Addr{HardwareAddr: frame[:6]}) // a filter may drop it
+		}
+	}()
+	return stop
+}
+
+func (w *world) waitForFrame(from, to *station, frame []byte) {
+	w.t.Helper()
+	send := func() { w.send(from, frame[:6], frame) }
+	if !w.waitForMarker(to, send, func(got []byte) bool { return bytes.Equal(got, frame) }, func([]byte) {}) {
+		w.t.Fatal("the frame doesn't arrive after the remedy")
+	}
 }

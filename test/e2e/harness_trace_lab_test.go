@@ -7,11 +7,15 @@ package e2e
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 )
 
 // runReport runs status or trace on a node, and returns the output. It ignores the exit status, which follows from the
@@ -65,4 +69,26 @@ func (w *world) controllerSockets(controller, node int) string {
 		}
 	}
 	return strings.Join(sockets, ",")
+}
+
+// watchTrace runs trace --watch until the test ends.
+func (w *world) watchTrace(pod *corev1.Pod) (waitForOutput func(text string)) {
+	output, err := os.Create(filepath.Join(w.t.TempDir(), "output"))
+	w.must(err)
+	defer output.Close()
+	watch := w.Lab.Nodes[0].Command(w.t.Context(), w.plainProduct(), append(w.traceArgs(pod, 0), "--watch")...)
+	watch.Stdout = output
+	watch.Stderr = output
+	w.must(watch.Start())
+	w.t.Cleanup(func() { _ = watch.Wait() })
+	return func(text string) {
+		w.t.Helper()
+		poll.Eventually(w.t, func() error {
+			printed, err := os.ReadFile(output.Name())
+			if err == nil && !strings.Contains(unwrapped(string(printed)), text) {
+				return fmt.Errorf("trace --watch doesn't say %q:\n%s", text, printed)
+			}
+			return err
+		})
+	}
 }

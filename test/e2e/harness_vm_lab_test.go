@@ -7,6 +7,7 @@ package e2e
 
 import (
 	"fmt"
+	"maps"
 	"net"
 	"net/netip"
 	"strings"
@@ -15,6 +16,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/yaml"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/records/storedlease"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -162,4 +164,46 @@ func (w *world) waitForStoredLease(v *vm) {
 		}
 		return ""
 	})
+}
+
+// machineOf returns the machine for the manifest of a VirtualMachine with one NIC.
+func (w *world) machineOf(manifest string) *kubevirt.Machine {
+	w.t.Helper()
+	var object struct {
+		Metadata metav1.ObjectMeta
+		Spec     struct {
+			Template struct {
+				Metadata metav1.ObjectMeta
+				Spec     struct {
+					Domain struct {
+						Devices struct {
+							Interfaces [1]struct{ MACAddress string }
+						}
+					}
+					Networks [1]struct{ Multus struct{ NetworkName string } }
+				}
+			}
+		}
+	}
+	w.must(yaml.Unmarshal([]byte(manifest), &object))
+	template := object.Spec.Template
+	m := kubevirt.New(object.Metadata.Namespace, object.Metadata.Name, template.Spec.Networks[0].Multus.NetworkName)
+	m.Labels = template.Metadata.Labels
+	m.Annotations = template.Metadata.Annotations
+	m.NICs[0].MAC = template.Spec.Domain.Devices.Interfaces[0].MACAddress
+	return m
+}
+
+func (w *world) startPodAndGuest(name string, annotations map[string]string) []*member {
+	w.t.Helper()
+	pod := w.Pod("default", name, 0, "uid-"+name)
+	pod.Annotations = maps.Clone(annotations)
+	m := w.machineOnLAN(name + "-vm")
+	m.Annotations = annotations
+	v := w.startVM(m, 0)
+	g := w.bootGuestOnline(v)
+	return []*member{
+		w.attachAsMember(pod),
+		{station: w.openStation(g.Netns, "eth0", v.mac, v.addr.Addr()), pod: v.pod},
+	}
 }

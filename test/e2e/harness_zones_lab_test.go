@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
@@ -77,4 +79,11 @@ func startZone(t *testing.T, name string, o site.Options) *world {
 	w := newWorld(t, o)
 	w.apply(fmt.Sprintf("{apiVersion: v1, kind: Node, metadata: {name: %s, annotations: {k8s.ovn.org/zone-name: %s}}}", w.Lab.Nodes[0].Name, name))
 	return w
+}
+
+// putZoneNode writes a Node as an administrator of plain OVN with zones has it.
+func (w *world) putZoneNode(node int, isCordoned bool, ready corev1.ConditionStatus) {
+	w.t.Helper()
+	w.apply(fmt.Sprintf(`{apiVersion: v1, kind: Node, metadata: {name: %s, annotations: {k8s.ovn.org/node-id: "%d"}},
+spec: {unschedulable: %t}, status: {conditions: [{type: Ready, status: %q}]}}`, w.Lab.Nodes[node].Name, node+2, isCordoned, ready))
 }

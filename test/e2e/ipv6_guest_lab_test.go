@@ -8,8 +8,6 @@ package e2e
 import (
 	"fmt"
 	"net/netip"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -21,22 +19,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
-
-// acquireGuestLease6 has the guest get an address from the DHCPv6 server, and use it.
-func (w *world) acquireGuestLease6(g *dualGuest, router netip.Addr) {
-	w.t.Helper()
-	w.waitForGuestIPv6(g, 1)
-	dir := w.t.TempDir()
-	script := filepath.Join(dir, "script")
-	w.must(os.WriteFile(script, []byte("#!/bin/sh\n[ $reason != BOUND6 ] || ip addr add $new_ip6_address/64 dev $interface\n"), 0o755))
-	client := w.Lab.InNetns(w.t.Context(), g.Netns, "ld.so", "/usr/sbin/dhclient", "-6", "-d", "-cf", "/dev/null", "-lf", filepath.Join(dir, "leases"), "-pf", filepath.Join(dir, "pid"), "-sf", script, "eth0")
-	w.must(client.Start())
-	w.waitForGuestIPv6(g, 2)
-	w.must(client.Process.Kill())
-	_ = client.Wait()                    // it was killed
-	leased := w.guestAddrs6(g)[0].Addr() // the lowest: the server's range begins at ::100
-	w.waitForPing(g.Netns, "-I", leased.String(), router.String())
-}
 
 // TestIPv6Guest has guests that choose their IPv6 addresses themselves. They must reach pods and the router,
 // keep their addresses in a migration, and get no address that somebody else has.

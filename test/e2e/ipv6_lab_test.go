@@ -23,7 +23,6 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
@@ -38,16 +37,6 @@ func TestIPv6(t *testing.T) {
 	t.Run("VLAN", func(t *testing.T) {
 		newWorld(t, site.Options{Lab: lab.Options{Nodes: 2, VLAN: 100, DNSMasqArgs: routerAdvertisementArgs}}).testSLAAC()
 	})
-}
-
-// waitForReachability waits until a pod reaches an address or, if want is false, doesn't reach it.
-func (w *world) waitForReachability(p *dualPod, target netip.Addr, want bool) {
-	w.t.Helper()
-	if want {
-		w.waitForPing(p.netns, target.String())
-		return
-	}
-	poll.Eventually(w.t, func() error { return w.checkNoPingReply(p.netns, target.String()) })
 }
 
 func (w *world) testSLAAC() {
@@ -193,28 +182,6 @@ func TestDHCPv6(t *testing.T) {
 	}
 	w.waitForCleanup(0, before)
 	w.acquireGuestLease6(w.startDualGuest("vm1", 0), router.Addr())
-}
-
-// waitForDHCPv6Messages waits until each of the pods has sent a DHCPv6 message to the site's server after something has
-// happened.
-func (w *world) waitForDHCPv6Messages(message string, happen func(), pods ...*dualPod) {
-	w.t.Helper()
-	asked := func(p *dualPod) int {
-		return strings.Count(w.Lab.DHCP.Log(), "DHCP"+message+"(br0) 00:03:00:01:"+p.mac.String())
-	}
-	before := map[*dualPod]int{}
-	for _, p := range pods {
-		before[p] = asked(p)
-	}
-	happen()
-	for _, p := range pods {
-		w.eventually(func() string {
-			if asked(p) == before[p] {
-				return fmt.Sprintf("%s has sent no %s", p.pod.Name, message)
-			}
-			return ""
-		})
-	}
 }
 
 // TestRouterFlags has a router announce a prefix beside a DHCPv6 server, to each of 32 pods with other flags. The flags

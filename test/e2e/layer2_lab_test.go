@@ -6,7 +6,6 @@
 package e2e
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
@@ -37,22 +36,4 @@ func TestOverlay(t *testing.T) {
 	w.runCases(quickOverlayCases)
 	w.testTraceNetworkAfterPods()
 	w.assertMatchesParsed()
-}
-
-// testOverlayRejected adds a layer2 network to a site whose OVN can't relay DHCP. The NAD must be told why, and get no
-// rows.
-func (w *world) testOverlayRejected() {
-	w.t.Helper()
-	blue := w.lanWith(map[string]any{
-		"name": "blue", "topology": "layer2", "subnets": "10.50.0.0/24",
-		"ipam": map[string]any{"type": "dhcp", "relay": map[string]any{
-			"server": "10.2.0.2", "address": "10.1.192.50/24", "nextHop": "10.1.192.1", "nodes": []string{"node1"},
-		}},
-	})
-	blue.Name = "blue"
-	w.must(w.PutNetwork(blue))
-	w.waitForProblem("networkattachmentdefinition.default.blue", "InvalidNetworkConfig", "needs OVN 24.09 or later")
-	if rows := w.nbctl("show"); strings.Contains(rows, "blue") {
-		w.t.Errorf("the refused network has rows:\n%s", rows)
-	}
 }

@@ -8,7 +8,6 @@ package e2e
 import (
 	"encoding/json"
 	"fmt"
-	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -189,13 +188,6 @@ func (w *world) testWrongRouter() {
 	w.waitForFinding("misled", traceRow(trace.Failed, "scope", "wrong router option: 10.50.0.254 instead of 10.50.0.1"))
 	call.Command = "DEL"
 	w.callCNI(noGateway, call)
-}
-
-// relayWith returns the world's network with another value in ipam.relay.
-func (w *world) relayWith(key string, value any) site.Network {
-	relay := maps.Clone(w.lan.Config["ipam"].(map[string]any)["relay"].(map[string]any))
-	relay[key] = value
-	return w.lanWith(map[string]any{"ipam": map[string]any{"type": "dhcp", "relay": relay}})
 }
 
 func (w *world) testSilentNextHop() {

@@ -101,10 +101,3 @@ func newZonedOverlay(t *testing.T) overlayWorld {
 	w := newOverlay(t, site.Options{Lab: lab.Options{Nodes: 3, OverlayGateways: 2, ZonePerNode: true}})
 	return overlayWorld{w, overlayDnsmasq{DHCPServer: w.Lab.DHCP}}
 }
-
-// putZoneNode writes a Node as an administrator of plain OVN with zones has it.
-func (w *world) putZoneNode(node int, isCordoned bool, ready corev1.ConditionStatus) {
-	w.t.Helper()
-	w.apply(fmt.Sprintf(`{apiVersion: v1, kind: Node, metadata: {name: %s, annotations: {k8s.ovn.org/node-id: "%d"}},
-spec: {unschedulable: %t}, status: {conditions: [{type: Ready, status: %q}]}}`, w.Lab.Nodes[node].Name, node+2, isCordoned, ready))
-}

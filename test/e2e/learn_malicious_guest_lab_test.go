@@ -7,7 +7,6 @@ package e2e
 
 import (
 	"bytes"
-	"encoding/binary"
 	"fmt"
 	"io"
 	"net"
@@ -186,18 +185,6 @@ func (c *learningWorld) controllerMetric(name string) float64 {
 	}
 	c.t.Fatalf("no metric %s in\n%s", name, text)
 	return 0
-}
-
-// withVLANTag returns the frame with an additional VLAN tag.
-func withVLANTag(frame []byte, vlan byte) []byte {
-	return slices.Concat(frame[:12], []byte{0x81, 0, 0, vlan}, frame[12:])
-}
-
-// asFirstFragment turns a datagram into the first fragment of a longer one.
-func asFirstFragment(frame []byte) []byte {
-	frame[20], frame[24], frame[25] = 0x20, 0, 0
-	binary.BigEndian.PutUint16(frame[24:], checksum(frame[14:34]))
-	return frame
 }
 
 // sendAndCollectChecked is sendAndCollect with a marker that the sender may send. It also checks that no

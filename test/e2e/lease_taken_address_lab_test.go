@@ -7,8 +7,6 @@ package e2e
 
 import (
 	"net/netip"
-	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -56,37 +54,4 @@ func (w *world) testTakenAddressesDeclined(kea *lab.Kea) {
 	if declines == 0 {
 		w.t.Error("the server has leased no address that a pod holds")
 	}
-}
-
-// addAfterLeaseLoss has Kea lose its leases, and then adds and deletes a pod. It returns the number of DECLINEs.
-func (w *world) addAfterLeaseLoss(kea *lab.Kea, held []netip.Addr, name string, node int) (declines int) {
-	w.t.Helper()
-	w.must(kea.LoseLeases(w.t.Context()))
-	before := len(kea.Log())
-	pod, netns := w.newPod(name, node)
-	call := w.Attach("ADD", pod, w.lan, netns)
-	_, addr := resultAddresses(w.t, w.callCNI(node, call))
-	if w.vms {
-		addr = w.waitForAddressOtherThan(pod, held...)
-	}
-	log := kea.Log()[before:]
-	if slices.Contains(held, addr.Addr()) {
-		w.t.Errorf("%s got %s, which another pod holds", name, addr)
-	}
-	for _, taken := range held {
-		declined := strings.Contains(log, "DHCPDECLINE for addr "+taken.String())
-		if declined {
-			declines++
-		}
-		if !declined && strings.Contains(log, "lease "+taken.String()+" has been allocated") {
-			w.t.Errorf("%s has not declined %s:\n%s", name, taken, log)
-		}
-	}
-	if !w.vms {
-		w.waitForPing(netns, held[0].String())
-	}
-	call.Command = "DEL"
-	w.callCNI(node, call)
-	w.must(w.Delete("pod", pod.Namespace, pod.Name))
-	return declines
 }

@@ -9,7 +9,6 @@ import (
 	"context"
 	"fmt"
 	"os/exec"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -35,19 +34,6 @@ func TestLogAndDumps(t *testing.T) {
 		t.Fatal("an ADD without a network namespace has succeeded")
 	}
 	w.waitForLogLine("level=WARN", "command=ADD", "pod=default/failing network=default/lan")
-}
-
-// waitForLogLine waits until a daemon has logged a line with all of the texts.
-func (w *world) waitForLogLine(texts ...string) {
-	w.t.Helper()
-	w.eventually(func() string {
-		for line := range strings.Lines(w.Logs()) {
-			if !slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(line, text) }) {
-				return ""
-			}
-		}
-		return fmt.Sprintf("no line of the logs has %q", texts)
-	})
 }
 
 func (w *world) assertDumpHas(daemon, socket string, texts ...string) {

@@ -14,7 +14,6 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/status"
-
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
@@ -84,12 +83,6 @@ func (h worldNode) prepareTarget(v *vm) *vm {
 	pod := v.machine.Target(v.pod.Spec.NodeName, h.name())
 	h.must(h.PutPod(pod))
 	return h.prepareSandbox(v.machine, pod, h.node)
-}
-
-// skipMigrationCheck annotates a target pod as the message of a refusal says.
-func (w *world) skipMigrationCheck(target *vm) {
-	w.t.Helper()
-	w.must(w.ChangePod(target.pod.Namespace, target.pod.Name, func(pod *corev1.Pod) { pod.Annotations["ovn-dhcp-ipam/skip-migration-check"] = "true" }))
 }
 
 // waitForNoSurvey waits until the pods' entries have lost the fields of package sitesurvey.

@@ -14,8 +14,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
@@ -118,21 +116,6 @@ func testOrdinalNamesBecomeHashed(a, b worldNode) {
 	m.OrdinalNames = false
 	m.NIC("nic1").NAD = "default/second" // nic2 gets the NAD key that nic1 had
 	source.handOver(g, "nic2", source.launchTarget(b, second))
-}
-
-// putAnsweredNAD creates a NAD of a network on which the node keeps leases, and would release them at a DEL.
-func (w *world) putAnsweredNAD(namespace, name, network string) site.Network {
-	return w.putFurtherNAD(namespace, name, map[string]any{"name": network, "ipam": map[string]any{"type": "dhcp", "answer": "ovn"}})
-}
-
-// assertNotReleased checks that the DHCP server has seen no RELEASE of a guest.
-func (w *world) assertNotReleased(g *lab.Guest) {
-	w.t.Helper()
-	for line := range strings.Lines(w.Lab.DHCP.Log()) {
-		if strings.Contains(line, "DHCPRELEASE") && strings.Contains(line, g.MAC.String()) {
-			w.t.Errorf("the guest's lease was released: %s", line)
-		}
-	}
 }
 
 func testNADChange(a, b worldNode) {

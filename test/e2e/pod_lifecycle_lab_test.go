@@ -45,20 +45,6 @@ func TestPathInOneZone(t *testing.T) {
 	newKubeWorld(t, site.Options{Lab: lab.Options{Nodes: 2}}).testPath()
 }
 
-// checkFirstPacket checks that the first packet of a pod reaches the gateway. The ADD must have resolved the gateway's MAC
-// address. Otherwise, the kernel would hold the packet back and repeat its ARP request until OVN lets that pass.
-func (w *world) checkFirstPacket(netns string) error {
-	gateway := w.Lab.Phys.Gateway.String()
-	neighbor, err := w.Lab.InNetns(w.t.Context(), netns, "ip", "neigh", "show", gateway, "dev", "net1").CombinedOutput()
-	if err != nil {
-		return fmt.Errorf("list neighbors: %w: %s", err, neighbor)
-	}
-	if !strings.Contains(string(neighbor), "lladdr") {
-		return fmt.Errorf("the pod doesn't know its gateway's MAC address: %q", neighbor)
-	}
-	return w.checkPing(netns, gateway)
-}
-
 func (w *world) testPath() {
 	t := w.t
 	before := []map[string]string{w.snapshot(0), w.snapshot(1)}

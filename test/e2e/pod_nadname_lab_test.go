@@ -6,7 +6,6 @@
 package e2e
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 
@@ -73,16 +72,4 @@ func (w *world) testHotPlugOfTwin() {
 	}
 	e, _ := w.entry(pod, "default/twin")
 	w.waitForPing(physicalNetwork, e.Leased().Addr().String())
-}
-
-// waitForPinnedPortOn waits until port security limits a pod's port on a NAD to the addresses in its entry.
-func (w *world) waitForPinnedPortOn(nad string, pod *corev1.Pod, e podnet.Entry) {
-	w.t.Helper()
-	port := podnet.PortName(nad, pod.Namespace, pod.Name)
-	w.eventually(func() string {
-		if got := w.nbctl("lsp-get-port-security", port); got != e.MAC.String()+" "+e.Leased().Addr().String() {
-			return fmt.Sprintf("port security of %s: %q", port, got)
-		}
-		return ""
-	})
 }

@@ -22,17 +22,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
-// editPod changes a pod.
-func (w *world) editPod(m *member, change func(pod *corev1.Pod)) {
-	w.t.Helper()
-	w.must(w.ChangePod(m.pod.Namespace, m.pod.Name, change))
-}
-
-func (w *world) relabel(m *member, labels map[string]string) {
-	w.t.Helper()
-	w.editPod(m, func(pod *corev1.Pod) { pod.Labels = labels })
-}
-
 // TestPolicies covers those tests of Kubernetes' NetworkPolicy that apply to a secondary network. The pods are
 // on two nodes, and one of them is a virtual machine's.
 func TestPolicies(t *testing.T) {

@@ -6,7 +6,6 @@
 package e2e
 
 import (
-	"fmt"
 	"strings"
 	"syscall"
 	"testing"
@@ -147,24 +146,4 @@ func TestReversals(t *testing.T) {
 	deletePolicy(w)
 	w.waitForRow("Port_Group", "external_ids", "Netpol", false)
 	w.waitForRow("Port_Group", "external_ids", "retired", false)
-}
-
-// waitForRow waits until a northbound table has a row with a text in a column, or until it has none.
-func (w *world) waitForRow(table, column, text string, exists bool) {
-	w.t.Helper()
-	w.eventually(func() string {
-		values := w.nbctl("--bare", "--columns="+column, "list", table)
-		if strings.Contains(values, text) != exists {
-			return fmt.Sprintf("whether a row of %s has %q in %s is not yet %v:\n%s", table, text, column, exists, values)
-		}
-		return ""
-	})
-}
-
-// assertRecomputeChangesNothing checks that OVN has computed what the northbound database says.
-func (w *world) assertRecomputeChangesNothing() {
-	w.t.Helper()
-	if err := w.Lab.CheckRecompute(w.t.Context()); err != nil {
-		w.t.Error(err)
-	}
 }

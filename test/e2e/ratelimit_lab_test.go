@@ -8,15 +8,9 @@ package e2e
 import (
 	"encoding/binary"
 	"fmt"
-	"net"
-	"net/netip"
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/insomniacslk/dhcp/dhcpv4"
-
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 )
 
 // An allowance is how many packets may reach ovn-controller: a burst, and then some per second.
@@ -88,15 +82,6 @@ func (g floodGauge) assertLimited(what string, from *station, allowed allowance,
 
 // sameFrames returns the frames of a flood that are all the same.
 func sameFrames(frame []byte) func(int) []byte { return func(int) []byte { return frame } }
-
-// discoverFrame returns a client's DHCPDISCOVER.
-func (w *world) discoverFrame(mac net.HardwareAddr) []byte {
-	w.t.Helper()
-	m, err := dhcpv4.NewDiscovery(mac)
-	w.must(err)
-	from := netip.AddrPortFrom(netip.IPv4Unspecified(), dhcpv4.ClientPort)
-	return ether.UDPFrame(mac, broadcast, from, netip.AddrPortFrom(broadcastIPv4, dhcpv4.ServerPort), m.ToBytes())
-}
 
 // withTTL1 sets the time to live of an IPv4 packet to 1.
 func withTTL1(frame []byte) []byte {

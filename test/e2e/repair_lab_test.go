@@ -139,13 +139,3 @@ func (w *repairWorld) describeNode() []string {
 	w.must(err)
 	return slices.Sorted(slices.Values(append(facts, records...)))
 }
-
-// rivalPort is the name of the port that addRivalPort adds.
-const rivalPort = "rival"
-
-// addRivalPort adds another program's port with an attachment's iface-id, where ovn-controller ignores it. The daemon then
-// doesn't restore the attachment's own port.
-func (w *world) addRivalPort(ifaceID string) {
-	w.t.Helper()
-	w.vsctl(0, "add-port", "br-ex", rivalPort, "--", "set", "Interface", rivalPort, "type=internal", "external_ids:iface-id="+ifaceID)
-}

@@ -119,15 +119,3 @@ func TestNodeSubnetOnOtherVLAN(t *testing.T) {
 	w.assertAddGives(0, w.prepareAdd(w.podWithStaticAddresses("default", "honest", 0, untagged.Addr().String(), ""), w.lan), untagged)
 	w.waitForReachable(untagged.Addr().String())
 }
-
-// podSelecting returns a pod on the first node whose network selection has further JSON fields.
-func (w *world) podSelecting(name, fields string) *corev1.Pod {
-	pod := w.Pod("default", name, 0, "uid-"+name)
-	pod.Annotations = map[string]string{podnet.SelectionAnnotation: `[{"name":"lan",` + fields + `}]`}
-	return pod
-}
-
-func (w *world) macOnNode(node int, device string) string {
-	w.t.Helper()
-	return strings.Fields(w.runOnNode(node, "ip", "-brief", "link", "show", device))[2]
-}

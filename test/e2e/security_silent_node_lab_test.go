@@ -7,7 +7,6 @@ package e2e
 
 import (
 	"bytes"
-	"fmt"
 	"net"
 	"net/netip"
 	"strings"
@@ -106,20 +105,6 @@ func provokeNode(from *station, node netip.Addr, stop <-chan struct{}) error {
 		case <-tick.C:
 		}
 	}
-}
-
-// receiveUntilMarker returns the frames that a station has received before a marker, which another one sends now.
-func (w *world) receiveUntilMarker(from, at *station) (frames [][]byte) {
-	w.t.Helper()
-	w.marks++
-	marker := udpFrame(at.mac, from.mac, from.addr, at.addr, [2]uint16{9, 9}, fmt.Sprint("marker ", w.marks))
-	send := func() { w.send(from, at.mac, marker) }
-	send()
-	isMarker := func(frame []byte) bool { return bytes.Equal(frame, marker) }
-	if !w.waitForMarker(at, send, isMarker, func(frame []byte) { frames = append(frames, frame) }) {
-		w.t.Fatal("the marker does not arrive")
-	}
-	return frames
 }
 
 // discoverSender returns the first sender of a message to DHCP servers that is not the pod; nil if there is none.

@@ -20,14 +20,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
-// splitPool returns 20 addresses for each server of a load-balancing pair. first is the last byte of the first address.
-func (w *world) splitPool(first byte) []lab.Pool {
-	return []lab.Pool{
-		{First: w.Lab.Phys.Host(first), Last: w.Lab.Phys.Host(first + 19)},
-		{First: w.Lab.Phys.Host(first + 20), Last: w.Lab.Phys.Host(first + 39), Machine: 1},
-	}
-}
-
 func (w *serviceWorld) startPair() {
 	w.t.Helper()
 	w.scope.Paired = true

@@ -18,72 +18,17 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"sigs.k8s.io/yaml"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
-// vrrpExample is deploy/examples/virtual-ip.yaml, which a test may change before it starts the machines.
-type vrrpExample struct {
-	config, policy string
-	machines       []*kubevirt.Machine
-	virtual        []netip.Addr
-}
-
-func (w *world) vrrpExample() vrrpExample {
-	w.t.Helper()
-	data, err := os.ReadFile("../../deploy/examples/virtual-ip.yaml")
-	w.must(err)
-	return w.parseVRRPExample(string(data), netip.MustParseAddr("10.1.192.30"), netip.MustParseAddr("2001:db8:1::30"))
-}
-
-func (w *world) parseVRRPExample(objects string, virtual ...netip.Addr) vrrpExample {
-	w.t.Helper()
-	e := vrrpExample{virtual: virtual}
-	for text := range strings.SplitSeq(objects, "\n---\n") {
-		var object struct {
-			Kind     string
-			Metadata metav1.ObjectMeta
-			Data     map[string]string
-			Spec     struct {
-				Template struct{ Metadata metav1.ObjectMeta }
-			}
-		}
-		w.must(yaml.Unmarshal([]byte(text), &object))
-		switch object.Kind {
-		case "ConfigMap":
-			e.config = object.Data["keepalived.conf"]
-		case "VirtualMachine":
-			m := w.machineOnLAN(object.Metadata.Name)
-			m.Labels, m.Annotations = object.Spec.Template.Metadata.Labels, object.Spec.Template.Metadata.Annotations
-			e.machines = append(e.machines, m)
-		default:
-			e.policy = text
-		}
-	}
-	return e
-}
-
 // vrrpOptions returns a site with static ranges and a router that announces IPv6.
 func vrrpOptions(nodes int) site.Options {
 	return site.Options{Lab: lab.Options{Nodes: nodes, DNSMasqArgs: routerAdvertisementArgs}, ControllerArgs: []string{"--static-ranges", lanRanges}}
-}
-
-// enableIPv6 gives the world's network IPv6, and further settings.
-func (w *world) enableIPv6(changes map[string]any) {
-	w.t.Helper()
-	w.lan = w.lanWith(map[string]any{"ipam": map[string]any{"type": "dhcp", "ipv6": podnet.IPv6Auto}})
-	w.lan = w.lanWith(changes)
-	w.must(w.PutNetwork(w.lan))
-	// The router would make an address from its own advertisement, and send from that.
-	w.must(w.Lab.InPhys(w.t.Context(), "sh", "-c", "echo 0 >/proc/sys/net/ipv6/conf/"+w.Lab.Phys.Bridge+"/autoconf").Run())
-	w.changePhysAddr("add", routerPrefix6)
 }
 
 // vrrpRouter is a guest with keepalived.
@@ -150,13 +95,6 @@ func (h worldNode) bootRouter(m *kubevirt.Machine, config string) *vrrpRouter {
 
 func (r *vrrpRouter) withPriority(priority int) string {
 	return strings.ReplaceAll(r.config, "priority 100", fmt.Sprint("priority ", priority))
-}
-
-func (w *world) startKeepalived(k *lab.Keepalived, config string) {
-	w.t.Helper()
-	ctx, cancel := context.WithTimeout(w.t.Context(), waitTimeout)
-	defer cancel()
-	w.must(k.Start(ctx, config))
 }
 
 // start starts keepalived in both guests.

@@ -8,7 +8,6 @@ package e2e
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/containernetworking/cni/pkg/types"
@@ -22,16 +21,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
-
-// assertNoDHCPv4From checks that the DHCP server has heard no DHCPv4 from a MAC address.
-func (w *world) assertNoDHCPv4From(mac fmt.Stringer) {
-	w.t.Helper()
-	for line := range strings.Lines(w.Lab.DHCP.Log()) {
-		if strings.Contains(line, mac.String()) && (strings.Contains(line, "DHCPDISCOVER") || strings.Contains(line, "DHCPREQUEST")) {
-			w.t.Errorf("the DHCP server was asked: %s", line)
-		}
-	}
-}
 
 // TestStaticAddresses applies the example to a real API server, and has a tenant of another namespace try to take
 // its addresses.

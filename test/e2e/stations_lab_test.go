@@ -80,8 +80,6 @@ func (h worldNode) startHypervisor(e nestedGuestsExample) *hypervisor {
 	return &hypervisor{vm: v, at: h, home: h.world, guest: g, wire: h.openStation(g.Netns, "eth0", v.mac, v.addr.Addr())}
 }
 
-func stationMAC(n byte) net.HardwareAddr { return net.HardwareAddr{2, 0x57, 0, 0, 0, n} }
-
 // startStation starts a macvlan container with a DHCP client, which gets these arguments.
 func (h *hypervisor) startStation(n byte, args ...string) *lab.Guest {
 	h.home.t.Helper()
@@ -145,14 +143,6 @@ func (h *hypervisor) listed(mac net.HardwareAddr) podnet.Station {
 	return podnet.Station{}
 }
 
-// clientFrame returns a broadcast DHCP message from a MAC address, for the client chaddr. text makes it unique.
-func (w *world) clientFrame(from, chaddr net.HardwareAddr, kind dhcpv4.MessageType, text string) []byte {
-	w.t.Helper()
-	m, err := dhcpv4.New(dhcpv4.WithHwAddr(chaddr), dhcpv4.WithMessageType(kind))
-	w.must(err)
-	return udpFrame(broadcast, from, netip.IPv4Unspecified(), broadcastIPv4, [2]uint16{68, 67}, fmt.Sprintf("%s%32s", m.ToBytes(), text))
-}
-
 // waitForRejection sends requests from a MAC address until an Event says why it is rejected.
 func (h *hypervisor) waitForRejection(mac net.HardwareAddr, why string) {
 	h.at.t.Helper()
@@ -176,16 +166,6 @@ func (h *hypervisor) assertOnlyArrives(victim *member, frames map[string][]byte)
 	got := h.home.sendAndCollect(h.wire, frames, marker, map[string]*station{"victim": victim.station}, func(string, []byte) {}, "allowed")
 	if arrived := slices.Compact(got["victim"]); !slices.Equal(arrived, []string{"allowed"}) {
 		h.home.t.Errorf("these frames have reached the victim: %q", arrived)
-	}
-}
-
-// assertGatewayHasNoEntry checks that the gateway's ARP cache doesn't map an address to a MAC address.
-func (w *world) assertGatewayHasNoEntry(addr netip.Addr, mac net.HardwareAddr) {
-	w.t.Helper()
-	out, err := w.Lab.InPhys(w.t.Context(), "ip", "neigh", "show", addr.String()).Output()
-	w.must(err)
-	if strings.Contains(string(out), mac.String()) {
-		w.t.Errorf("the gateway sends the packets for %s to %s: %s", addr, mac, out)
 	}
 }
 

@@ -15,13 +15,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
-// pingInBackground pings once a second until the test ends, whatever the result.
-func (w *world) pingInBackground(netns string, args ...string) {
-	cmd := w.Lab.InNetns(w.t.Context(), netns, "ping", append([]string{"-q"}, args...)...)
-	w.must(cmd.Start())
-	w.t.Cleanup(func() { _ = cmd.Wait() }) // The end of the test has killed it.
-}
-
 // TestTraceClaimsOnlyWhatItKnows has drops that trace could overlook, or for which it could give the wrong advice.
 func TestTraceClaimsOnlyWhatItKnows(t *testing.T) {
 	t.Parallel()

@@ -6,23 +6,13 @@
 package e2e
 
 import (
-	"bytes"
-	"context"
 	"fmt"
-	"maps"
 	"net"
-	"os"
-	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/insomniacslk/dhcp/dhcpv4"
-	"github.com/mdlayher/packet"
-	corev1 "k8s.io/api/core/v1"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -31,22 +21,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
-
-// noDrops is what trace says about an attachment that has lost no frame.
-const noDrops = "none by port security or the node's filters"
-
-var discardPorts = [2]uint16{9, 9}
-
-// keepSending sends a frame twice a second.
-func (w *world) keepSending(from *station, frame []byte) (stop func()) {
-	ctx, stop := context.WithCancel(w.t.Context())
-	go func() {
-		for backoff.Sleep(ctx, time.Second/2) == nil {
-			_, _ = from.conn.WriteTo(frame, &packet.Addr{HardwareAddr: frame[:6]}) // a filter may drop it
-		}
-	}()
-	return stop
-}
 
 // TestLastingDrops has a guest tag its frames while a user watches, and then stop.
 func TestLastingDrops(t *testing.T) {
@@ -84,62 +58,6 @@ func TestCutOffStaticGuestIsAProblem(t *testing.T) {
 	addr := w.hostPrefix(77)
 	defer w.startStaticAddress(w.addGuest(v), addr)()
 	w.waitForReport(0, []string{"status", "--problems", "-o", "json", w.sourceFlag}, v.pod.Name, addr.Addr().String())
-}
-
-// watchTrace runs trace --watch until the test ends.
-func (w *world) watchTrace(pod *corev1.Pod) (waitForOutput func(text string)) {
-	output, err := os.Create(filepath.Join(w.t.TempDir(), "output"))
-	w.must(err)
-	defer output.Close()
-	watch := w.Lab.Nodes[0].Command(w.t.Context(), w.plainProduct(), append(w.traceArgs(pod, 0), "--watch")...)
-	watch.Stdout = output
-	watch.Stderr = output
-	w.must(watch.Start())
-	w.t.Cleanup(func() { _ = watch.Wait() })
-	return func(text string) {
-		w.t.Helper()
-		poll.Eventually(w.t, func() error {
-			printed, err := os.ReadFile(output.Name())
-			if err == nil && !strings.Contains(unwrapped(string(printed)), text) {
-				return fmt.Errorf("trace --watch doesn't say %q:\n%s", text, printed)
-			}
-			return err
-		})
-	}
-}
-
-var printedAnnotation = regexp.MustCompile(`with the annotation (\S+): '([^']*)'`)
-
-// followRemedy sends a frame until trace has a remedy of some name. It applies the grant, and returns the annotation that the
-// pod, which has no template, needs.
-func (w *world) followRemedy(m *member, frame []byte, name string) (annotations map[string]string) {
-	w.t.Helper()
-	defer w.keepSending(m.station, frame)()
-	_, remedy := w.waitForNamedRemedy(w.traceArgs(m.pod, 0), name)
-	annotation := printedAnnotation.FindStringSubmatch(remedy.Text)
-	if annotation == nil {
-		w.t.Fatalf("the remedy names no annotation: %s", remedy.Text)
-	}
-	w.apply(w.asJSON(remedy.Changes[0].Object))
-	return map[string]string{annotation[1]: annotation[2]}
-}
-
-// startWithRemedy starts a pod with the annotation of a remedy, and waits until it has its grant.
-func (w *world) startWithRemedy(name string, annotations map[string]string) *member {
-	w.t.Helper()
-	w.waitForGrants(name)
-	return w.startRouterPod(name, func(pod *corev1.Pod) { maps.Copy(pod.Annotations, annotations) })
-}
-
-// waitForGrants waits until the controller has read the objects that were applied, by starting a pod after them.
-func (w *world) waitForGrants(name string) { w.startRouterPod("before-" + name) }
-
-func (w *world) waitForFrame(from, to *station, frame []byte) {
-	w.t.Helper()
-	send := func() { w.send(from, frame[:6], frame) }
-	if !w.waitForMarker(to, send, func(got []byte) bool { return bytes.Equal(got, frame) }, func([]byte) {}) {
-		w.t.Fatal("the frame doesn't arrive after the remedy")
-	}
 }
 
 // TestRemediesForDrops does what trace says about dropped frames, which must then pass. It has the cases that TestRemediesWork lacks.

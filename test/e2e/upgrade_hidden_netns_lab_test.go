@@ -50,16 +50,3 @@ func TestHiddenNetnsStopsRollout(t *testing.T) {
 	w.waitForServerLog(ack, acks+1)
 	w.waitForReachable(addr.Addr().String())
 }
-
-// waitForReadiness waits until the response of the first node's daemon to a readiness probe contains a text.
-func (w *world) waitForReadiness(text string) {
-	w.t.Helper()
-	probe := "exec 3<>/dev/tcp/" + strings.Replace(metricsAddress, ":", "/", 1) + ` && printf 'GET /readyz HTTP/1.0\r\n\r\n' >&3 && cat <&3`
-	w.eventually(func() string {
-		response, _ := w.Lab.Nodes[0].Command(w.t.Context(), "bash", "-c", probe).CombinedOutput() // it may not listen yet
-		if !strings.Contains(string(response), text) {
-			return "the response to the readiness probe lacks " + text + ": " + string(response)
-		}
-		return ""
-	})
-}

@@ -7,9 +7,6 @@ package e2e
 
 import (
 	"bytes"
-	"maps"
-	"net"
-	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
@@ -18,7 +15,6 @@ import (
 
 	"github.com/insomniacslk/dhcp/dhcpv4"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
@@ -63,20 +59,6 @@ func TestDHCPForOtherClientsAllowed(t *testing.T) {
 	}
 }
 
-func (w *world) startPodAndGuest(name string, annotations map[string]string) []*member {
-	w.t.Helper()
-	pod := w.Pod("default", name, 0, "uid-"+name)
-	pod.Annotations = maps.Clone(annotations)
-	m := w.machineOnLAN(name + "-vm")
-	m.Annotations = annotations
-	v := w.startVM(m, 0)
-	g := w.bootGuestOnline(v)
-	return []*member{
-		w.attachAsMember(pod),
-		{station: w.openStation(g.Netns, "eth0", v.mac, v.addr.Addr()), pod: v.pod},
-	}
-}
-
 // restartWithRecordsOfV030 restarts the first node's daemon as if v0.3.0 had attached its pods. Their strict nftables rules
 // are still in place, as after an upgrade by way of v0.4.0.
 func (w *world) restartWithRecordsOfV030() {
@@ -90,47 +72,4 @@ func (w *world) restartWithRecordsOfV030() {
 		w.must(os.WriteFile(path, bytes.ReplaceAll(record, []byte(`,"router_known":true`), nil), 0o600))
 	}
 	w.must(w.StartNode(w.t.Context(), 0))
-}
-
-func otherClientOf(m *member, n int) net.HardwareAddr {
-	return append(net.HardwareAddr{2, 0x77, byte(n)}, m.mac[3:]...)
-}
-
-// waitForLeasesOfOthers gets one lease by broadcast and one as a relay agent. The member must stay reachable.
-func (w *world) waitForLeasesOfOthers(m *member) {
-	w.t.Helper()
-	for i, way := range []dhcpv4.Modifier{dhcpv4.WithBroadcast(true), dhcpv4.WithRelay(m.addr.AsSlice())} {
-		discover, err := dhcpv4.NewDiscovery(otherClientOf(m, i), way)
-		w.must(err)
-		request, err := dhcpv4.NewRequestFromOffer(w.waitForDHCPReply(m, discover, dhcpv4.MessageTypeOffer), way)
-		w.must(err)
-		w.waitForDHCPReply(m, request, dhcpv4.MessageTypeAck)
-	}
-	w.waitForReachable(m.addr.String())
-}
-
-// waitForDHCPReply repeats a message until its sender gets a reply of a kind.
-func (w *world) waitForDHCPReply(m *member, message *dhcpv4.DHCPv4, kind dhcpv4.MessageType) (reply *dhcpv4.DHCPv4) {
-	w.t.Helper()
-	isReply := func(frame []byte) bool {
-		datagram, _ := ether.ParseDatagram(frame)
-		reply, _ = dhcpv4.FromBytes(datagram.Payload) // nil for any other frame
-		return reply != nil && reply.TransactionID == message.TransactionID && reply.MessageType() == kind
-	}
-	send := func() { w.sendDHCP(m, message) }
-	send()
-	if !w.waitForMarker(m.station, send, isReply, func([]byte) {}) {
-		w.t.Fatalf("%s gets no %s for %s with giaddr %s", m.pod.Name, kind, message.ClientHWAddr, message.GatewayIPAddr)
-	}
-	return reply
-}
-
-// sendDHCP sends a message from a member's own MAC address, as a client or, if it has a giaddr, as a relay agent.
-func (w *world) sendDHCP(m *member, message *dhcpv4.DHCPv4) {
-	w.t.Helper()
-	source, target, port := netip.IPv4Unspecified(), netip.MustParseAddr("255.255.255.255"), uint16(dhcpv4.ClientPort)
-	if !message.GatewayIPAddr.IsUnspecified() {
-		source, target, port = m.addr, w.Lab.Phys.Gateway, dhcpv4.ServerPort
-	}
-	w.send(m.station, broadcast, udpFrame(broadcast, m.mac, source, target, [2]uint16{port, dhcpv4.ServerPort}, string(message.ToBytes())))
 }

@@ -155,12 +155,6 @@ func (w *leaseUseWorld) testRefusal() {
 	w.waitForPodEvent(w.vms[0].pod, podevent.DHCPLeaseLost, "refuses the address")
 }
 
-func (w *world) waitForOverdueLease(v *vm) {
-	w.t.Helper()
-	time.Sleep(time.Until(w.leaseEnd(v)))
-	w.waitForReport(v.node, []string{"status", w.sourceFlag, "-o", "json"}, podevent.DHCPLeaseOverdue, fmt.Sprintf("the lease of %s has ended", v.addr.Addr()))
-}
-
 // TestOverdueGuestYieldsToOtherHost gives a host on the VLAN the address that a guest keeps without a lease.
 func TestOverdueGuestYieldsToOtherHost(t *testing.T) {
 	testenv.Declare(t, testenv.Long)

@@ -16,8 +16,6 @@ import (
 	"testing"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
-
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
@@ -276,33 +274,6 @@ func (w *answeringWorld) reserveOther(addr netip.Prefix, dns string) {
 	w.waitForFlows(w.vm.node)
 	stopPings()
 	w.vm.addr = addr
-}
-
-// waitForRefusal waits until a node has learned that the server offers an address in place of a VM's present one.
-func (w *world) waitForRefusal(pod *corev1.Pod, addr netip.Addr) {
-	w.t.Helper()
-	w.eventually(func() string {
-		if e, _ := w.entry(pod, "default/lan"); e.DHCP.Renewal.Refusal.Offered != addr {
-			return fmt.Sprintf("annotation entry %+v", e)
-		}
-		return ""
-	})
-}
-
-// startOver makes a guest seem to leave its refused address: it sends a DISCOVER, and answers no ARP until its node has leased
-// the address on offer. The guest keeps the old address configured, so that a test can try to send from it afterwards.
-func (w *world) startOver(g *lab.Guest, pod *corev1.Pod, offered netip.Prefix) {
-	w.t.Helper()
-	const setting = " >/proc/sys/net/ipv4/conf/eth0/arp_ignore"
-	w.runIn(g.Netns, "sh", "-c", "echo 8"+setting)
-	w.send(w.openStation(g.Netns, "eth0", g.MAC, netip.Addr{}), broadcast, w.discoverFrame(g.MAC))
-	w.eventually(func() string {
-		if e, _ := w.entry(pod, "default/lan"); e.Leased() != offered {
-			return fmt.Sprintf("annotation entry %+v", e)
-		}
-		return ""
-	})
-	w.runIn(g.Netns, "sh", "-c", "echo 0"+setting)
 }
 
 // assertOldAddressBlocked checks that the guest, which still has its old address, can't speak from it.

@@ -7,8 +7,6 @@ package e2e
 
 import (
 	"fmt"
-	"slices"
-	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -29,56 +27,6 @@ func newBriefLeaseWorld(t *testing.T) (*world, *lab.Kea) {
 	kea, err := w.Lab.StartKea(t.Context(), briefLease)
 	w.must(err)
 	return w, kea
-}
-
-// bootStaticGuest starts a guest that has the ADD's address in its configuration, and sends nothing.
-func (w *world) bootStaticGuest(v *vm) *lab.Guest {
-	w.t.Helper()
-	g := w.addGuest(v)
-	w.must(g.LinkUp(w.t.Context()))
-	w.runIn(g.Netns, "ip", "addr", "add", v.addr.String(), "dev", "eth0")
-	return g
-}
-
-// leaseOnce runs a DHCP client that ends when it has a lease, which must be for the ADD's address.
-func (w *world) leaseOnce(v *vm, g *lab.Guest, args ...string) {
-	w.t.Helper()
-	out := w.runIn(g.Netns, "busybox", slices.Concat(strings.Fields("udhcpc -fqn -t 60 -T 1 -s /bin/true"), args)...)
-	if !strings.Contains(out, fmt.Sprintf("lease of %s ", v.addr.Addr())) {
-		w.t.Fatalf("the guest didn't get %s: %s", v.addr, out)
-	}
-}
-
-func (w *world) leaseEnd(v *vm) time.Time {
-	e, _ := w.entry(v.pod, "default/lan")
-	return e.DHCP.Expires
-}
-
-// outliveLeases waits until the VMs' present leases would have ended. They must have been renewed without a gap.
-func (w *world) outliveLeases(vms ...*vm) {
-	w.t.Helper()
-	var last time.Time
-	for _, v := range vms {
-		if end := w.leaseEnd(v); end.After(last) {
-			last = end
-		}
-	}
-	time.Sleep(time.Until(last.Add(time.Second))) // The entry has whole seconds.
-	for _, v := range vms {
-		poll.Eventually(w.t, poll.True("a renewal for "+v.pod.Name, func() bool {
-			end := w.leaseEnd(v)
-			if end.IsZero() {
-				w.t.Fatalf("%s has lost its address: %s", v.pod.Name, w.podEvents(v.pod))
-			}
-			return end.After(last)
-		}))
-		w.assertNoEvent(v.pod, podevent.DHCPLeaseLost)
-	}
-}
-
-func (w *world) waitForRenewer(v *vm, who string) {
-	w.t.Helper()
-	w.waitForReport(v.node, []string{"status", w.sourceFlag, "-o", "json"}, fmt.Sprintf(`"renewedBy":%q`, who))
 }
 
 func TestStaticGuestKeepsLease(t *testing.T) {

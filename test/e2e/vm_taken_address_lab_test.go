@@ -8,7 +8,6 @@ package e2e
 import (
 	"fmt"
 	"net/netip"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -22,20 +21,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
-
-// waitForAddressOtherThan returns a pod's leased address, once that is none of those that others hold.
-func (w *world) waitForAddressOtherThan(pod *corev1.Pod, held ...netip.Addr) (addr netip.Prefix) {
-	w.t.Helper()
-	w.eventually(func() string {
-		e, _ := w.entry(pod, "default/lan")
-		addr = e.Leased()
-		if !addr.IsValid() || slices.Contains(held, addr.Addr()) {
-			return fmt.Sprintf("%s has %s, and others hold %v", pod.Name, addr, held)
-		}
-		return ""
-	})
-	return addr
-}
 
 // startVMWithLeaseOf has Kea lose its leases, and starts a VM that gets an address which is taken. Kea skips an address whenever
 // a DISCOVER is repeated, so the VM is given a lease beforehand.

@@ -16,7 +16,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/trunk"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
@@ -46,9 +45,6 @@ var lifecycleNetworks = map[string]map[string]any{
 func lifecycleIPAM(ipv4, answer string) podnet.IPAM {
 	return podnet.IPAM{Type: podnet.IPAMTypeDHCP, IPv4: ipv4, IPv6: podnet.IPv6Auto, Answer: answer}
 }
-
-// outsideHost6 is the IPv6 address of the site's router, which sends the pings.
-var outsideHost6 = netip.MustParsePrefix("2001:db8:1::1/64")
 
 // addressSource is a guest that gets its addresses in one way. Each guest also has a link-local address, and one by SLAAC.
 type addressSource struct {
@@ -231,17 +227,4 @@ func (g *quietGuest) fallQuiet() {
 		g.addrs = append(g.addrs, netip.MustParsePrefix(strings.Fields(line)[3]).Addr())
 	}
 	w.pinOutsideHost(g.guest)
-}
-
-// pinOutsideHost gives a guest permanent neighbor entries for the host that pings it. Otherwise the guest would ask for
-// that host, and so remind the node of an address that it has forgotten.
-func (w *world) pinOutsideHost(g *lab.Guest) {
-	w.t.Helper()
-	out, err := w.Lab.InPhys(w.t.Context(), "ip", "-br", "link", "show", w.Lab.Phys.Bridge).Output()
-	w.must(err)
-	mac, err := podnet.ParseMAC(strings.Fields(string(out))[2])
-	w.must(err)
-	for _, addr := range []netip.Addr{w.Lab.Phys.Gateway, outsideHost6.Addr(), podnet.LinkLocal(mac)} {
-		w.runIn(g.Netns, "ip", "neigh", "replace", addr.String(), "lladdr", mac.String(), "dev", "eth0", "nud", "permanent")
-	}
 }
