@@ -3,15 +3,6 @@
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package e2e tests the product with real parts: OVN, Open vSwitch and DHCP servers.
-//
-// The files harness_* hold the helpers that several topics share; start with the type world. The other files hold the
-// scenarios.
-//
-// A helper's name says what it does. A verb acts (startGuest), waitFor… waits for a condition, assert… fails the test
-// unless something holds now, and check… returns an error instead. test… is a part of a scenario. A noun, is… or has…
-// only returns a value. The exceptions are must, eventually, and helpers that are named after their tool, such as
-// nbctl.
 package e2e
 
 import (
