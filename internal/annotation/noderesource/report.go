@@ -37,9 +37,9 @@ type Report struct {
 	Withheld Reason `json:"withheld,omitempty"`
 	// Since is when Withheld got its value.
 	Since time.Time `json:"since,omitzero"`
-	// Witness is the node that was answered, if the reason is CutOff.
-	Witness string `json:"witness,omitempty"`
-	// Missed is who has answered the witness.
+	// AnsweredNode is the other node, which was answered, if the reason is CutOff.
+	AnsweredNode string `json:"witness,omitempty"`
+	// Missed is who has answered that node.
 	Missed Peer `json:"missed,omitzero"`
 
 	// The other fields are for the comparison between nodes. They are current only on the Lease.

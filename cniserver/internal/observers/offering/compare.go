@@ -62,7 +62,7 @@ func (t *tester) updateWitness(ctx context.Context) error {
 	isCutOff := old.Withheld == noderesource.CutOff
 	if isCutOff {
 		// The witness need not be answered any more. An outage of the gateway doesn't repair this node.
-		isUsable, err := t.witnesses.isUsable(ctx, old.Witness, t.name)
+		isUsable, err := t.witnesses.isUsable(ctx, old.AnsweredNode, t.name)
 		if err != nil || isUsable {
 			return err
 		}

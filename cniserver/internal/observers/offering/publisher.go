@@ -231,7 +231,7 @@ func (p *publisher) dated(name corev1.ResourceName, r noderesource.Report) noder
 	case "":
 		p.cfg.Log.Info("offering a network resource", "resource", name)
 	case noderesource.CutOff:
-		p.cfg.Log.Warn("withholding a network resource, because the physical network answers another node but not this one", "resource", name, "witness", r.Witness, "peer", r.Missed.String())
+		p.cfg.Log.Warn("withholding a network resource, because the physical network answers another node but not this one", "resource", name, "witness", r.AnsweredNode, "peer", r.Missed.String())
 	default:
 		p.cfg.Log.Info("withholding a network resource", "resource", name, "reason", r.Withheld)
 	}

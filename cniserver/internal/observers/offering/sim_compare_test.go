@@ -26,7 +26,7 @@ func TestNodeWithoutVLANNeverOffers(t *testing.T) {
 		c.join("a")
 		b := c.join("b")
 		b.cut()
-		if got := b.await(noderesource.CutOff, time.Minute); got.Witness != "a" || got.Missed.Addr != c.Gateway.Addr() {
+		if got := b.await(noderesource.CutOff, time.Minute); got.AnsweredNode != "a" || got.Missed.Addr != c.Gateway.Addr() {
 			t.Errorf("the report is %+v, want the witness a and the gateway", got)
 		}
 		for _, node := range c.api.takeUsage().written {
@@ -98,8 +98,8 @@ func TestStaleReportsDoNotHideWitness(t *testing.T) {
 			n.edit(func(node *corev1.Node) { node.Status.Conditions[0].Status = corev1.ConditionUnknown })
 		}
 		b.cut()
-		if got := b.await(noderesource.CutOff, toWithhold+challengeTimeout); got.Witness != "a" {
-			t.Errorf("the witness is %s, want a", got.Witness)
+		if got := b.await(noderesource.CutOff, toWithhold+challengeTimeout); got.AnsweredNode != "a" {
+			t.Errorf("the witness is %s, want a", got.AnsweredNode)
 		}
 	})
 }
@@ -116,7 +116,7 @@ func TestCutOffLastsWhileWitnessDoes(t *testing.T) {
 		third.await(offered, time.Minute)
 		a.edit(func(node *corev1.Node) { node.Status.Conditions = nil })
 		time.Sleep(3 * time.Minute)
-		if got := b.await(noderesource.CutOff, 0); got.Witness != "third" || !got.Since.Equal(before.Since) {
+		if got := b.await(noderesource.CutOff, 0); got.AnsweredNode != "third" || !got.Since.Equal(before.Since) {
 			t.Errorf("the report has changed from %+v to %+v, want only the new witness", before, got)
 		}
 		third.edit(func(node *corev1.Node) { node.Status.Conditions = nil })

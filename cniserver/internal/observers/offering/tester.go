@@ -260,6 +260,6 @@ func (t *tester) onCutOff(by witness) {
 		t.relapses = 0
 	}
 	t.update(func(r *noderesource.Report) {
-		*r = noderesource.Report{Withheld: noderesource.CutOff, Witness: by.node, Missed: by.Peer, Peer: r.Peer}
+		*r = noderesource.Report{Withheld: noderesource.CutOff, AnsweredNode: by.node, Missed: by.Peer, Peer: r.Peer}
 	})
 }
