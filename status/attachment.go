@@ -8,18 +8,18 @@ import (
 	"cmp"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
-
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/leaseend"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/podend"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/podnic"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -297,4 +297,107 @@ func (a Attachment) binding() string {
 		return ""
 	}
 	return BindingBound
+}
+
+// setAdopted adds the addresses that the guest has adopted or claimed. An adopted IPv4 address takes the place of a
+// missing lease.
+func (a *Attachment) setAdopted(e podnet.Entry, addresses portaddr.List) {
+	a.Adopted = podnet.Texts(addresses.From(portaddr.Adopted, portaddr.Confirmed).Prefixes())
+	a.Claimed = podnet.Texts(addresses.From(portaddr.Adopted, portaddr.Requested).Addrs())
+	ipv4 := addresses.Own().IPv4()
+	if len(ipv4) == 0 || ipv4[0].Source != portaddr.Adopted {
+		return
+	}
+	a.Address = ipv4[0].Prefix.String()
+	a.setEnd(leaseend.End{Kind: leaseend.Never})
+	if gateway := e.Adoption.Gateway(); gateway.IsValid() {
+		a.Gateway = gateway.String()
+	}
+	if a.Lease == podnet.StateLost {
+		a.Lease = podnet.StateBound
+	}
+}
+
+// reliesOnAdoption reports whether the address that the attachment needs in order to work is an adopted one.
+func (a Attachment) reliesOnAdoption() bool {
+	return slices.Contains(a.Adopted, a.Address) || a.IPv6Only && len(a.Adopted) > 0
+}
+
+// furtherIPv4 returns the adopted IPv4 addresses other than Address.
+func (a Attachment) furtherIPv4() []string {
+	return slices.DeleteFunc(slices.Clone(a.Adopted), func(text string) bool { return text == a.Address || strings.Contains(text, ":") })
+}
+
+// Values of Attachment.RenewedBy.
+const (
+	RenewedByGuest = "guest"
+	RenewedByNode  = "node"
+)
+
+// renewerOf returns who renews the lease in a VM's entry, or "" if there is nothing to renew or nobody is known to.
+func renewerOf(d podnet.DHCPStatus) string {
+	switch {
+	case d.Expires.IsZero():
+		return ""
+	case d.Answer != nil, d.Renewal.ByNode:
+		return RenewedByNode
+	case d.State == podnet.StateBound:
+		return RenewedByGuest
+	}
+	return ""
+}
+
+// Values of Attachment.Reachability.
+const (
+	Reachable   = string(sitereport.Reachable)
+	Unreachable = string(sitereport.Unreachable)
+	// ReachabilityUnknown means that nothing has been observed that shows either.
+	ReachabilityUnknown = string(sitereport.Unknown)
+)
+
+func (a Attachment) reachability(measured sitereport.Report) string {
+	return string(assess.AttachmentVerdict(measured.Verdict, a.portUse(), a.Findings))
+}
+
+func (a Attachment) portUse() assess.PortUse {
+	switch {
+	case a.PortSecurity == SecurityDisabled:
+		return assess.PortDisabled
+	case a.VM == "" && a.Lease == podnet.StateLost && len(a.IPv6)+len(a.VirtualIPs) == 0:
+		return assess.PortStripped
+	case a.PortSecurity == SecurityAddress && a.hasAddress():
+		return assess.PortPinned
+	}
+	return assess.PortUnconfirmed
+}
+
+// AddDaemonProblems adds the problems of the daemons that serve the attachment. Their last measurement may then be out of date.
+func (a *Attachment) AddDaemonProblems(problems []Problem) {
+	a.Problems = append(a.Problems, problems...)
+	if len(problems) > 0 && a.Reachability == Reachable {
+		a.Reachability = ReachabilityUnknown
+	}
+}
+
+// Works reports whether the attachment's ADD has succeeded, and it has no problem but advice. A guest needs no address for that.
+func (a Attachment) Works() bool {
+	return a.isAttached() && !slices.ContainsFunc(a.Problems, func(p Problem) bool { return !p.Advisory })
+}
+
+// isAttached reports whether the ADD has succeeded. Lease stays pending after that for the guests that start without an address.
+func (a Attachment) isAttached() bool {
+	isWithGuest := a.VM != "" && (a.Lease != LeasePending || a.StaticOnly || a.IPv6Only || a.has(podevent.StartedWithoutLease))
+	awaitsController := len(a.Claimed) > 0 && a.Audit == nil
+	return isWithGuest && !awaitsController || a.hasAddress() || a.PortSecurity == SecurityDisabled
+}
+
+// hasAddress reports whether the attachment has an IPv4 address or, without IPv4, one of IPv6 beyond the link.
+func (a Attachment) hasAddress() bool {
+	if !a.IPv6Only {
+		return a.Address != "" && a.Lease != podnet.StateLost
+	}
+	return slices.ContainsFunc(a.IPv6, func(text string) bool {
+		prefix, err := netip.ParsePrefix(text)
+		return err == nil && prefix.Addr().IsGlobalUnicast()
+	})
 }

@@ -10,6 +10,9 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/droprules"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // Node is what the daemon of the pod's node knows. Its errors are texts, "" for none.
@@ -281,3 +284,90 @@ const (
 	StepAwaitAddress = evidence.StepAwaitAddress
 	StepLast         = evidence.StepLast
 )
+
+// Drop describes the frames of an attachment that were dropped for one reason.
+type Drop struct {
+	// Reason is as in the metric ovn_dhcp_ipam_node_dropped_frames_total.
+	Reason string `json:"reason"`
+	// Frames is a lower bound, because only a part of a flood is counted.
+	Frames uint64 `json:"frames"`
+	// Last is when the node last noticed such a frame. Ended says that this is about a minute ago or more.
+	Last  time.Time `json:"last"`
+	Ended bool      `json:"ended,omitempty"`
+	// Samples describes a few of the frames, the newest last. Some reasons have none.
+	Samples []Frame `json:"samples,omitempty"`
+	Cause   string  `json:"cause"`
+	Remedy  string  `json:"remedy"`
+	// Request is what the grant in Remedy is for; nil if it proposes none that the controller could refuse.
+	Request *podnet.Static `json:"request,omitempty"`
+}
+
+// Frame holds the addresses of a frame.
+type Frame struct {
+	SourceMAC      string `json:"sourceMAC"`
+	DestinationMAC string `json:"destinationMAC"`
+	Tagged         bool   `json:"tagged,omitempty"`
+	VLAN           int    `json:"vlan,omitempty"`
+	Protocol       string `json:"protocol"`
+	// Source and Destination are the zero Addr unless the frame is IP or ARP.
+	Source      netip.Addr `json:"source,omitzero"`
+	Destination netip.Addr `json:"destination,omitzero"`
+	// ARPSenderMAC is the MAC address that ARP or neighbor discovery names as its sender, if that is not SourceMAC.
+	ARPSenderMAC string `json:"arpSenderMAC,omitempty"`
+}
+
+// Dropped is an address from which port security doesn't let a guest send, and when that was last reported.
+type Dropped struct {
+	Address netip.Addr `json:"address"`
+	Time    time.Time  `json:"time"`
+}
+
+// Forwarded says that port security drops packets that an attachment forwards, or that it is expected to forward.
+type Forwarded struct {
+	// Source is the address that the attachment has sent a packet from. It is the zero Addr if the dropped packets were on
+	// their way to the attachment, and then their address isn't known.
+	Source netip.Addr `json:"source,omitzero"`
+	// Time is when that was last noticed.
+	Time time.Time `json:"time"`
+}
+
+// Reviewed returns the Drop with a remedy that fits the controller's answer about its Request. c may be nil.
+func (d Drop) Reviewed(c *Controller) Drop {
+	d.Remedy = droprules.Reviewed(convert[evidence.Drop](d), convert[*evidence.Controller](c)).Remedy
+	return d
+}
+
+func (f Frame) String() string { return convert[evidence.Frame](f).String() }
+
+// PortUsage says how close a VLAN is to the number of ports that a broadcast can reach on one node.
+type PortUsage struct {
+	Count int `json:"count"`
+	// Limit is 0 for none. Unless it is Enforced, the daemon only warns from there on.
+	Limit    int  `json:"limit,omitempty"`
+	Enforced bool `json:"enforced,omitempty"`
+	// Origin says where Limit comes from.
+	Origin string `json:"origin"`
+	// Backlog is nil unless the node's kernel may drop broadcasts for these ports.
+	Backlog *SmallBacklog `json:"backlog,omitempty"`
+}
+
+// SmallBacklog says that the Value of a node's BacklogSysctl is too small for the Ports that get each broadcast.
+type SmallBacklog struct {
+	Ports       int `json:"ports"`
+	Value       int `json:"value"`
+	Recommended int `json:"recommended"`
+}
+
+// BacklogSysctl is the sysctl that SmallBacklog is about.
+const BacklogSysctl = evidence.BacklogSysctl
+
+// Finding compares the number of ports with the limit.
+func (u PortUsage) Finding() Finding {
+	return findingOf(assess.CheckPortUsage(convert[evidence.PortUsage](u)))
+}
+
+// Problem describes the value and its effect.
+func (b SmallBacklog) Problem() string { return convert[evidence.SmallBacklog](b).Problem() }
+
+// Remedy names the value to set.
+func (b SmallBacklog) Remedy() string { return convert[evidence.SmallBacklog](b).Remedy() }

@@ -4,9 +4,13 @@
 package trace
 
 import (
+	"context"
+	"encoding/json"
+	"net/http"
 	"net/netip"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/tracesocket"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -84,3 +88,16 @@ func (q Question) ExpectsServer() bool { return convert[evidence.Question](q).Ex
 
 // Check returns an error if the question is not valid.
 func (q Question) Check() error { return convert[evidence.Question](q).Check() }
+
+// Path is where daemons answer questions on their unix sockets: by POST, in JSON.
+const Path = tracesocket.Path
+
+// Handler returns an HTTP handler that answers questions.
+func Handler[A Node | Controller](answer func(context.Context, Question) A) http.Handler {
+	return tracesocket.Handler(func(ctx context.Context, q evidence.Question) A { return answer(ctx, convert[Question](q)) })
+}
+
+// Ask asks the daemon that listens on a unix socket. It returns the answer without decoding it.
+func Ask(ctx context.Context, socket string, q Question) (json.RawMessage, error) {
+	return tracesocket.Ask(ctx, socket, convert[evidence.Question](q))
+}

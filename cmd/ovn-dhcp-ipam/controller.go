@@ -9,7 +9,9 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"os"
+	"strconv"
 	"time"
 
 	"github.com/google/uuid"
@@ -170,4 +172,18 @@ func (c *common) completeController(cfg *controller.Config, from source, metrics
 	cfg.PluginType, cfg.Learn, cfg.Log = c.pluginType, c.learn, log
 	cfg.AnnotationKey = c.annotationKey
 	cfg.Source, cfg.AnnotatePod, cfg.Metrics = from.follow(cfg.Zone), from.pods.AnnotatePod, metrics.registry
+}
+
+// lineRate is the value of --acl-logging-rate-limit. It refuses 0, which could mean no lines as well as no limit.
+type lineRate int
+
+func (r *lineRate) String() string { return strconv.Itoa(int(*r)) }
+
+func (r *lineRate) Set(text string) error {
+	n, err := strconv.ParseInt(text, 10, 32)
+	if err != nil || n < 1 {
+		return fmt.Errorf("must be a number between 1 and %d", math.MaxInt32)
+	}
+	*r = lineRate(n)
+	return nil
 }

@@ -12,18 +12,20 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"regexp"
+	"strconv"
 	"strings"
 
+	"github.com/go-logr/logr"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-
-	"github.com/go-logr/logr"
 	"k8s.io/klog/v2"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/commands/cli"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/source/directory"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/source/kube"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -197,4 +199,38 @@ func (c *common) source(component string, log *slog.Logger) (source, error) {
 		cluster: client.ClusterID,
 		kube:    client,
 	}, nil
+}
+
+// addMaxFrameRate adds the flag --max-frame-rate.
+func (c *common) addMaxFrameRate(limit *int) {
+	const usage = "maximum number of `frames` per second that the daemon sends to each physical network. The lowest limit that you can set is 5 frames per second (default 0, which limits only retransmissions)"
+	c.set.Func("max-frame-rate", usage, func(value string) (err error) {
+		*limit, err = strconv.Atoi(value)
+		if err != nil {
+			return errors.New("must be a whole number")
+		}
+		return framebudget.CheckCap(*limit)
+	})
+}
+
+// Package flag accepts a flag with one dash or two, but prints one. The other commands and the manual have two,
+// so the functions below add the second dash to what that package prints.
+
+// help returns the help of a daemon's command.
+func (o *options) help() string {
+	var flags strings.Builder
+	previous := o.set.Output()
+	o.set.SetOutput(&flags)
+	o.set.PrintDefaults()
+	o.set.SetOutput(previous)
+	list := strings.ReplaceAll("\n"+flags.String(), "\n  -", "\n  --")
+	return fmt.Sprintf("%s\n\nUsage: %s %s [FLAGS]\n\nFlags:%s", o.about, cli.Program, o.usage, list)
+}
+
+// beforeFlagName matches an error of package flag up to the flag's name. It skips a quoted value, which may hold any text.
+var beforeFlagName = regexp.MustCompile(`^(flag provided but not defined:|flag needs an argument:|invalid (boolean )?value "(\\.|[^"\\])*" for( flag)?) -`)
+
+// withTwoDashes returns the text of an error of package flag, with two dashes before the flag's name.
+func withTwoDashes(err error) string {
+	return beforeFlagName.ReplaceAllString(err.Error(), "${0}-")
 }

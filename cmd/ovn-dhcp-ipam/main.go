@@ -12,6 +12,7 @@ import (
 	"errors"
 	"flag"
 	"os"
+	"runtime/debug"
 
 	"github.com/spf13/cobra"
 
@@ -55,4 +56,20 @@ func daemon(name, summary string, run func(ctx context.Context, args []string) e
 	}
 	cmd.SetHelpFunc(func(cmd *cobra.Command, _ []string) { cobra.CheckErr(cmd.RunE(cmd, []string{"-h"})) })
 	return cmd
+}
+
+// These are the daemons' values of GOGC: how much garbage a heap may have, in percent of what is in use. Go's default is 100.
+const (
+	// The controller's heap is large, and a change makes little garbage.
+	controllerGCPercent = 30
+	// Go counts global variables as being in use. The tables of gopacket, which the command capture needs, have 5 MiB, and so
+	// about double the garbage that the node daemon's small heap may have.
+	nodeGCPercent = 50
+)
+
+// limitGarbage sets GOGC, unless the environment has a value of its own.
+func limitGarbage(percent int) {
+	if os.Getenv("GOGC") == "" {
+		debug.SetGCPercent(percent)
+	}
 }

@@ -7,11 +7,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"time"
+
+	"github.com/containernetworking/cni/pkg/invoke"
+	"github.com/prometheus/client_golang/prometheus"
+	resourcev1 "k8s.io/api/resource/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/internal/podresources"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver"
@@ -20,6 +27,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/trunk"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/source/kube"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -157,4 +165,99 @@ func machineID() (string, error) {
 		return "", fmt.Errorf("read the machine ID: %w", err)
 	}
 	return strings.TrimSpace(string(id)), nil
+}
+
+// checkDeviceOwners has the server ask kubelet which pod owns a device. An empty socket turns that off.
+// api is nil outside of a cluster.
+func checkDeviceOwners(cfg *cniserver.Config, socket string, api *kube.Client) {
+	if socket == "" {
+		return
+	}
+	const remedy = "mount kubelet's pod-resources directory into the node daemon (the chart's paths.kubelet), or set --pod-resources"
+	podResources := podresources.Client(socket)
+	if err := podResources.Find(); err != nil && api != nil {
+		cfg.Log.Warn("can't check which pod owns a virtual function; "+remedy, "err", err)
+	}
+	var listSlices podresources.SliceLister
+	if api != nil {
+		listSlices = func(ctx context.Context, driver string) ([]resourcev1.ResourceSlice, error) {
+			return api.ResourceSlices(ctx, cfg.NodeName, driver)
+		}
+	}
+	cfg.Allotted = func(ctx context.Context, namespace, pod, pci string) (bool, error) {
+		allotted, err := podResources.Allotted(ctx, namespace, pod, pci, listSlices)
+		if errors.Is(err, podresources.ErrNoSocket) {
+			return false, fmt.Errorf("%w: %w; %s", cniserver.ErrOwnerUnchecked, err, remedy)
+		}
+		return allotted, err
+	}
+}
+
+// dhcpPluginCheck finds out whether the node daemon can delegate leases to the CNI dhcp plugin. If it can't, the ADD of
+// every pod fails, so the daemon must not be ready: that stops a rollout.
+type dhcpPluginCheck struct {
+	// plugin is empty if the daemon doesn't delegate. socket is empty if the plugin's daemon is not to be checked.
+	plugin, socket string
+	log            *slog.Logger
+
+	// hasRun avoids starting a process for each readiness probe.
+	hasRun atomic.Bool
+	// logged is the text of the last result.
+	logged atomic.Value
+}
+
+// ready returns why delegation can't work. It also logs each new reason, because the kubelet reports only the status
+// code of a failed probe.
+func (c *dhcpPluginCheck) ready(ctx context.Context) error {
+	if c.plugin == "" {
+		return nil
+	}
+	err := errors.Join(c.checkPlugin(ctx), c.checkDaemon(ctx))
+	text := fmt.Sprint(err)
+	if c.logged.Swap(text) != text && err != nil {
+		c.log.Warn("the node daemon is not ready, because it can't delegate leases as --dhcp asks", "err", err)
+	}
+	return err
+}
+
+func (c *dhcpPluginCheck) checkPlugin(ctx context.Context) error {
+	_, err := os.Stat(c.plugin)
+	if errors.Is(err, fs.ErrNotExist) {
+		c.hasRun.Store(false)
+		return fmt.Errorf("the CNI dhcp plugin %s is missing: install it on the node, and mount its directory, which is paths.cniBin in the chart", c.plugin)
+	}
+	if c.hasRun.Load() {
+		return nil
+	}
+	_, err = invoke.GetVersionInfo(ctx, c.plugin, nil)
+	if err != nil {
+		return fmt.Errorf("the CNI dhcp plugin %s doesn't run: %w; in the daemon's container, it must be a statically linked program", c.plugin, err)
+	}
+	c.hasRun.Store(true)
+	return nil
+}
+
+func (c *dhcpPluginCheck) checkDaemon(ctx context.Context) error {
+	if c.socket == "" {
+		return nil
+	}
+	var dialer net.Dialer
+	conn, err := dialer.DialContext(ctx, "unix", c.socket)
+	if err != nil {
+		return fmt.Errorf("the CNI dhcp plugin has no daemon: %w; run one, with dhcpPlugin.daemon=true in the chart, or name its socket in --dhcp-socket", err)
+	}
+	return conn.Close()
+}
+
+// zoneMetric returns the gauge by which a node daemon says that its zone needs a controller. An alert compares it with the
+// controllers' metrics, so a missing controller is noticed without a heartbeat in the Kubernetes API.
+func zoneMetric(form installation.Form, node string) prometheus.Collector {
+	gauge := prometheus.NewGaugeVec(prometheus.GaugeOpts{
+		Name: "ovn_dhcp_ipam_node_zone_info",
+		Help: "Always 1; the label names the node's OVN zone. Only nodes with their own OVN databases have this metric.",
+	}, []string{"ovn_zone"})
+	if form == installation.Interconnect {
+		gauge.WithLabelValues(node).Set(1)
+	}
+	return gauge
 }

@@ -6,6 +6,7 @@ package oracle
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"sync"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/status"
 )
 
@@ -220,4 +222,90 @@ func (w Workload) pings() (pings []Ping) {
 		}
 	}
 	return pings
+}
+
+func isOutage(f finding.Finding) bool { return f.Impact == finding.Outage }
+
+// maxCandidates is how many causes a finding may name.
+const maxCandidates = 3
+
+// rankOfTruth returns the index of the fault among a finding's causes, or -1.
+func (t *Trial) rankOfTruth(f finding.Finding) int {
+	return slices.IndexFunc(f.Causes, func(c finding.Cause) bool { return c.Name == trueCauses[t.Site.Fault] })
+}
+
+// compare returns how findings differ from what the traffic has shown in the present phase.
+func (t *Trial) compare(found Findings) error {
+	errs := []error{t.findUntruths(found)}
+	for _, w := range t.Site.Workloads {
+		if t.isHarmed(w) && !slices.ContainsFunc(found[w.Name], isOutage) && t.Site.blindSpot(w) == "" {
+			errs = append(errs, fmt.Errorf("missed outage of %s", w.Name))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+func (t *Trial) isHarmed(w Workload) bool { return slices.Contains(t.harmed, w.Name) }
+
+// findUntruths returns the false alarms and wrong causes.
+func (t *Trial) findUntruths(found Findings) error {
+	var errs []error
+	for _, w := range t.Site.Workloads {
+		for _, f := range found[w.Name] {
+			if untruth := t.untruthIn(w, f); untruth != "" {
+				errs = append(errs, fmt.Errorf("%s on %s: %s %s: %s", untruth, w.Name, f.Impact, f.Reason, f.Message()))
+			}
+		}
+	}
+	return errors.Join(errs...)
+}
+
+func (t *Trial) untruthIn(w Workload, f finding.Finding) string {
+	isAffected := t.isHarmed(w) || t.hasFault && w.Kind == IdleNIC && t.Site.wouldHarm(w)
+	switch {
+	case f.Impact == finding.Advice:
+		return ""
+	case f.Impact == finding.AtRisk && t.hasFault && t.Site.Fault == ServerDown: // Leases will end.
+		return ""
+	case !isAffected:
+		return "false alarm"
+	case len(f.Causes) > maxCandidates:
+		return "too many causes"
+	case len(f.Causes) == 0 && f.Reason != podevent.SiteUnreachable: // The observation is itself the cause.
+		return ""
+	case t.rankOfTruth(f) < 0:
+		return "wrong cause"
+	}
+	return ""
+}
+
+// CompareReasons returns an error unless several outputs give one fault the same name. outputs has the findings of each about
+// one workload. An output without an outage is left out, since other checks decide whether it should have one.
+func CompareReasons(outputs map[string][]finding.Finding) error {
+	reasons := map[string]string{}
+	for output, findings := range outputs {
+		origins := finding.WithoutConsequences(findings)
+		if i := slices.IndexFunc(origins, isOutage); i >= 0 {
+			reasons[output] = origins[i].Reason
+		}
+	}
+	if len(slices.Compact(slices.Sorted(maps.Values(reasons)))) > 1 {
+		return fmt.Errorf("the outputs give the fault different names: %v", reasons)
+	}
+	return nil
+}
+
+// AwaitSameReasons waits until status and another command name the outage of each workload alike.
+func (t *Trial) AwaitSameReasons(command string, view func() Findings) {
+	t.T.Helper()
+	t.Await("the fault", func() error {
+		listed := t.Bed.Status()
+		var errs []error
+		for name, findings := range view() {
+			if err := CompareReasons(map[string][]finding.Finding{"status": listed[name], command: findings}); err != nil {
+				errs = append(errs, fmt.Errorf("%s: %w", name, err))
+			}
+		}
+		return errors.Join(errs...)
+	})
 }

@@ -4,6 +4,7 @@
 package assess
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -235,4 +236,24 @@ func (a *attachment) showsEndOf(e Event) bool {
 func IsStaleAdvice(now time.Time, reason string, reported time.Time) bool {
 	const lifetime = 6 * time.Minute // The Event about a guest's ARP is repeated after five.
 	return !reported.IsZero() && now.Sub(reported) > lifetime && finding.RowOf(reason).Has(finding.Incident)
+}
+
+// sandboxPrefixes match what the kubelet, the container runtime and Multus put before the error of a plugin. The innermost
+// comes first. The group keeps the network's name, since the error may be that of another plugin.
+var sandboxPrefixes = []*regexp.Regexp{
+	regexp.MustCompile(`error adding container to (network "[^"]*": )(?:plugin type="[^"]*"(?: name="[^"]*")? failed \(add\): )?`),
+	regexp.MustCompile(`(Multus: )\[[^\]]*\]: `),
+	regexp.MustCompile(`(plugin type="[^"]*"(?: name="[^"]*")? failed \(add\): )`),
+}
+
+// sandboxError returns the cause in the message of a FailedCreatePodSandBox Event, or else all of it. It only shortens what
+// is shown, so nothing depends on these words.
+func sandboxError(message string) string {
+	message, _, _ = strings.Cut(message, "': StdinData: ") // The shim of Multus appends its configuration.
+	for _, prefix := range sandboxPrefixes {
+		if at := prefix.FindStringSubmatchIndex(message); at != nil {
+			return strings.TrimSpace(message[at[2]:at[3]] + message[at[1]:])
+		}
+	}
+	return message
 }

@@ -242,3 +242,81 @@ func (l layer2) mismatch(address netip.Prefix, gateway netip.Addr) string {
 	}
 	return ""
 }
+
+// withZoneFaults adds the faults of the tunnels between zones to the finding about the gateway node.
+func withZoneFaults(f Result, zones *evidence.Zones) Result {
+	if zones == nil || len(zones.Faults) == 0 {
+		return f
+	}
+	const remedy = "give each node its own ID, and each zone a chassis for every other node (docs/guides/layer2.md#zones); beside OVN-Kubernetes, see the log of ovnkube-controller"
+	faults := strings.Join(zones.Faults, "; ")
+	if f.Verdict == Failed {
+		return failed(podevent.ZoneUnreachable, "%s", faults).advise(remedy)
+	}
+	return warning(podevent.ZoneUnreachable, "%s; but %s", f.Observations[0].Text, faults).advise(remedy).withImpact(finding.AtRisk)
+}
+
+// isRouterElsewhere reports whether the network's router is in another zone than the pod.
+func (a *attachment) isRouterElsewhere() bool {
+	if a.Controller == nil || a.Controller.Zones == nil {
+		return false
+	}
+	zones := a.Controller.Zones
+	return !slices.ContainsFunc(zones.Gateways, func(g evidence.GatewayNode) bool { return g.Active && g.Name == zones.Own })
+}
+
+// uplinkMAC returns the MAC address on the physical network of the router in the pod's zone.
+func (l layer2) uplinkMAC(a *attachment) string {
+	if c := a.Controller; c != nil && c.Zones != nil && c.Zones.RouterMAC != "" {
+		return c.Zones.RouterMAC
+	}
+	return l.router.UplinkMAC().String()
+}
+
+// packets returns those that the router answers, and those that pass it to and from the DHCP server. The latter are
+// only followed, since a DHCP exchange in the pod's name could change its lease.
+func (l layer2) packets(a *attachment) []Packet {
+	r, names := l.router, l.names
+	own, router := a.ipv4().Addr(), r.Gateway.Addr()
+	pod, routerMAC := a.portName(), r.GatewayMAC().String()
+	var arp, echo *evidence.Reply
+	if a.Node != nil {
+		arp, echo = a.Node.Gateway, a.Node.Echo
+	}
+	silent := l.hints().silentGateway
+	toRouter := course{ports: []string{names.SwitchToRouter()}, does: "reaches the router", would: "would reach the router", beyond: silent}
+	andBack := course{ports: []string{pod}, does: "is answered by OVN", would: "would be answered by OVN", beyond: silent}
+	toSite := leaving(names.SwitchToRouter(), names.RouterToUplink(), names.LocalnetPort())
+	toPod := course{ports: []string{names.UplinkToRouter(), names.RouterToSwitch(), pod}, would: "would reach the pod through the relay"}
+	if a.isRouterElsewhere() { // ovn-trace sees only one zone
+		toRouter = course{ports: []string{names.SwitchToTransit()}, does: "leaves the zone for the router", would: "would leave the zone for the router", beyond: l.hints().silentSite}
+		toRouter.endsAtSwitch = true
+		andBack = toRouter
+		toSite = toRouter
+	}
+	hop, _ := a.askedHop()
+	if hop != router { // the lease names another, which lookAtScope reports
+		arp, echo = nil, nil
+	}
+
+	fromPod := func(toMAC, match string) []string {
+		return followCommand(names.Switch(), pod, a.entry.MAC.String(), toMAC, match)
+	}
+	udp := func(from, to netip.Addr, sourcePort int) string {
+		return fmt.Sprintf("ip4.src == %s && ip4.dst == %s && ip.ttl == 64 && udp.src == %d && udp.dst == 67", from, to, sourcePort)
+	}
+	packets := []Packet{
+		{Name: arpRequest, to: router.String(), reply: arp, course: andBack, Command: fromPod(broadcastMAC, arpMatch(a.entry.MAC, own, router))},
+		{Name: echoRequest, to: router.String(), reply: echo, course: toRouter, Command: fromPod(routerMAC, echoMatch(own, router))},
+	}
+	if a.isAdopted() {
+		return packets
+	}
+	discover := fromPod(broadcastMAC, udp(netip.IPv4Unspecified(), netip.AddrFrom4([4]byte{255, 255, 255, 255}), 68))
+	packets = append(packets, Packet{Name: "DHCPDISCOVER", course: toSite, Command: discover})
+	if !a.isRouterElsewhere() {
+		offer := followCommand(names.Uplink(), names.LocalnetPort(), anyMAC, l.uplinkMAC(a), udp(r.Server, router, 67))
+		packets = append(packets, Packet{Name: "DHCPOFFER", course: toPod, Command: offer})
+	}
+	return append(packets, Packet{Name: "renewal", course: toSite, Command: fromPod(routerMAC, udp(own, r.Server, 68))})
+}

@@ -4,7 +4,9 @@
 package assess
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -15,6 +17,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/podnic"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/trunk"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/propose"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -223,4 +226,110 @@ func (a *attachment) stuckAt(step string) bool {
 // a failed DHCP exchange, because that failure explains the wait better.
 func (a *attachment) waitsForCap() bool {
 	return a.add != nil && a.add.DHCP == nil && a.add.HeldByCap > a.now.Sub(a.add.Began).Abs()/2
+}
+
+// otherType returns the NAD's plugin type if the installation is known to serve a different one, and otherwise "".
+func otherType(e evidence.Evidence) string {
+	if e.Controller == nil || e.Controller.PluginType == "" {
+		return ""
+	}
+	nad := podnet.NADName(e.NADKey)
+	written := nadconfig.Read(nad, e.NADConfig, "")
+	if !written.Ours || nadconfig.Read(nad, e.NADConfig, e.Controller.PluginType).Ours {
+		return ""
+	}
+	return written.PluginType
+}
+
+// wrongType never advises to change the daemons' type, which would strand their other networks.
+func wrongType(e evidence.Evidence) Result {
+	served := e.Controller.PluginType
+	e.PluginType = otherType(e)
+	r := failed(podevent.WrongPluginType, "NetworkAttachmentDefinition %s has type %.64q, but this installation serves %q", podnet.NADName(e.NADKey), e.PluginType, served)
+	if e.NADOwner != "" {
+		return r.advise(fmt.Sprintf("use a NAD of type %q instead of ClusterUserDefinedNetwork %s, unless another program is meant to serve it", served, e.NADOwner))
+	}
+	text := fmt.Sprintf("change the NAD's type to %q, unless another program is meant to serve it", served)
+	return r.withRemedies(propose.ChangePluginType.With(text, propose.NetworkPatches(e, map[string]any{"type": served})...))
+}
+
+// CheckInbound checks whether packets from outside hosts are taken away before they reach OVN.
+func CheckInbound(e evidence.Evidence) Results {
+	if e.Subject == nil || e.Node == nil || e.Node.NodePorts == nil {
+		return nil
+	}
+	f := judgeNodePorts(*e.Node.NodePorts, e.Node.Bridge, podnet.VMName(e.Subject) != "")
+	f.Place = finding.PlaceNodePorts
+	return []Result{f}
+}
+
+func judgeNodePorts(p evidence.NodePorts, bridge string, isGuest bool) Result {
+	const remedy = "use another port, change the Service's nodePort, or map the network to another bridge: see docs/reference/limits.md#node-ports"
+	lost := func(ports []string) string {
+		return fmt.Sprintf("outside hosts can't reach %s: a flow on bridge %s takes these packets, as OVN-Kubernetes does for a NodePort Service", shortList(ports), bridge)
+	}
+	switch {
+	case p.Error != "":
+		return unknown("%s", p.Error)
+	case len(p.Listening) > 0:
+		return warning(podevent.NodePortsDiverted, "the pod listens, but %s", lost(p.Listening)).advise(remedy)
+	case isGuest:
+		return warning(podevent.NodePortsDiverted, "%s", lost(p.Diverted)).advise("if the guest listens on one of them, " + remedy)
+	}
+	return ok("%s; the pod has no TCP or UDP socket there", lost(p.Diverted))
+}
+
+func shortList(ports []string) string {
+	const most = 12
+	if len(ports) <= most {
+		return strings.Join(ports, ", ")
+	}
+	return fmt.Sprintf("%s and %d more up to %s", strings.Join(ports[:most], ", "), len(ports)-most, ports[len(ports)-1])
+}
+
+// nodeFaultPlaces returns the places that are listed only if the node has found a fault there. They come last, because
+// the attachment gets its address in spite of them.
+func (a *attachment) nodeFaultPlaces() (faults []place) {
+	if a.Node == nil {
+		return nil
+	}
+	if a.Node.FilterError != "" {
+		faults = append(faults, place{finding.PlaceFilters, lookAtFilterError})
+	}
+	if a.Node.Unpoliced && a.hasEgressLimit() {
+		faults = append(faults, place{finding.PlaceBandwidth, lookAtUnenforcedLimit})
+	}
+	return faults
+}
+
+func (a *attachment) hasEgressLimit() bool {
+	if a.Subject == nil {
+		return false
+	}
+	limits, err := podnet.ParseBandwidth(a.Subject.Annotations)
+	return err == nil && limits.Egress > 0
+}
+
+func lookAtUnenforcedLimit(a *attachment) Result {
+	return warning(podevent.BandwidthNotEnforced, "%s is not enforced: the node's interface has no policing filter, because the kernel rejected it or the pod was annotated after it started", podnet.EgressBandwidthAnnotation).
+		advise("check that the node has Open vSwitch's kernel datapath and the modules sch_ingress, cls_matchall, cls_basic and act_police (search ovs-vswitchd's log for \"policing\"); then " + a.recreate())
+}
+
+func lookAtBottleneck(a *attachment) Result { return a.judgeBottleneck(*a.Node.Bottleneck) }
+
+func (a *attachment) judgeBottleneck(b evidence.Bottleneck) Result {
+	fits := b.Device.MTU - b.Overhead
+	remedy := fmt.Sprintf("raise the MTU of %s and of the network behind it to %d; or, for an MTU of %d, %s",
+		b.Device.Name, b.MTU+b.Overhead, fits, a.changeNetwork("mtu"))
+	owner := "network"
+	if a.Subject != nil {
+		owner = "interface"
+		remedy += ", then " + a.recreate()
+	}
+	return failed(podevent.LargePacketsLost, "the %s has MTU %d, but packets above %d bytes can't leave the node, because %s has MTU %d", owner, b.MTU, fits, b.Device.Name, b.Device.MTU).advise(remedy)
+}
+
+func lookAtFilterError(a *attachment) Result {
+	return failed(podevent.FiltersNotInstalled, "the interface lacks some of the node's filters: %s", a.Node.FilterError).
+		advise("recreate the pod without hostUsers: false, if it has that; otherwise give the node Linux 5.16 or later with the modules nf_tables, nft_limit, nft_dup_netdev and nft_fwd_netdev (docs/operations/security.md#the-nodes-filters)")
 }

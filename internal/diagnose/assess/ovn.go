@@ -14,6 +14,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/ovnversion"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
@@ -261,4 +262,93 @@ func listsPrefixWith(column []string, addr netip.Addr) bool {
 		prefix, err := netip.ParsePrefix(word)
 		return err == nil && prefix.Contains(addr)
 	})
+}
+
+// workloadAddresses returns the addresses that the pod lists for all its NICs and stations on the attachment's NAD.
+func (a *attachment) workloadAddresses() portaddr.List {
+	isVM := podnet.VMName(a.Subject) != ""
+	list := portaddr.OfPort(a.entry, isVM)
+	networks, _ := podnet.AnnotationKeyOf(a.Subject).Networks(a.Subject) // a.entry was read from them
+	for _, key := range networks.Keys() {
+		if e, _, err := networks.Entry(key); err == nil && portaddr.AreSiblings(a.NADKey, key) {
+			list = append(list, portaddr.OfPort(e, isVM)...)
+		}
+	}
+	return list
+}
+
+// cutSharedAddresses removes from each element of port security the addresses of the workload's other MAC addresses, and
+// returns each of them once. With all stations there would be a thousand.
+func (a *attachment) cutSharedAddresses(security []string) (short, shared []string) {
+	all := a.workloadAddresses()
+	for _, element := range security {
+		mac, _, _ := strings.Cut(element, " ")
+		own := all.OfMAC(mac)
+		if len(own) == 0 { // a virtual MAC address has the NIC's addresses
+			own = a.addresses()
+		}
+		ofOthers := podnet.Texts(all.SharedWith(own).Addrs())
+		var kept []string
+		for word := range strings.FieldsSeq(element) {
+			first, _, _ := strings.Cut(word, "/") // a range of virtual IPs is written as prefixes
+			switch {
+			case !slices.Contains(ofOthers, first):
+				kept = append(kept, word)
+			case !slices.Contains(shared, word):
+				shared = append(shared, word)
+			}
+		}
+		short = append(short, strings.Join(kept, " "))
+	}
+	return short, shared
+}
+
+// describeSecurity returns a port's port security in a form that is short enough for a finding.
+func (a *attachment) describeSecurity(port *evidence.Port) string {
+	short, shared := a.cutSharedAddresses(a.withoutRoutedPrefixes(port.PortSecurity))
+	if len(shared) == 0 {
+		return fmt.Sprintf("%q", short)
+	}
+	return fmt.Sprintf("%q and the workload's shared addresses %v", short, shared)
+}
+
+// An ovnFault is a fault of OVN or Open vSwitch that the daemons avoid, but that another program can still cause.
+type ovnFault struct {
+	ovnversion.Fault
+	// isOfDatapath means that the versions are those of Open vSwitch, and count only with its userspace datapath.
+	isOfDatapath bool
+	// effect completes a sentence that begins with the version.
+	effect string
+}
+
+var (
+	lostPortGroup = ovnFault{
+		Fault:  ovnversion.LostPortGroup,
+		effect: "can stop enforcing a policy if another program deletes its port group",
+	}
+	conntrackAbort = ovnFault{
+		Fault:        ovnversion.ConntrackAbort,
+		isOfDatapath: true,
+		effect:       "can abort in its userspace datapath when a packet meets an expired connection",
+	}
+	northdAbort = ovnFault{
+		Fault:  ovnversion.NorthdAbort,
+		effect: "can abort ovn-northd if another program deletes a switch or router",
+	}
+)
+
+// withOVNFault names a fault in a finding if the node's version has it. The verdict stays, since nothing shows that
+// the fault has occurred, and a distribution may have added the fix.
+func (a *attachment) withOVNFault(f Result, fault ovnFault) Result {
+	if a.Node == nil {
+		return f
+	}
+	product, version := "OVN", a.Node.OVNVersion
+	if fault.isOfDatapath {
+		product, version = "Open vSwitch", a.Node.UserspaceOVSVersion
+	}
+	if fault.IsIn(version) {
+		return f.alsoSeen("unrelated to that, %s %s %s (fixed in %s)", product, version, fault.effect, fault.Fixed)
+	}
+	return f
 }

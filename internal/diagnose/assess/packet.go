@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -239,4 +240,97 @@ func (p Packet) nextStep() string {
 		return "nothing if that host ignores pings; otherwise check the pod's own firewall and routes, and filters for IP on the way"
 	}
 	return "nothing if the server ignores DHCPINFORM, as some do; otherwise check that it is running"
+}
+
+// These are the values of Reply.Unsent.
+const (
+	UnsentFirewall  = "firewall"
+	UnsentRoute     = "route"
+	UnsentAddress   = "address"
+	UnsentInterface = "interface"
+	UnsentOther     = "other"
+)
+
+// unsent is the result for a packet that has never reached OVN, so that its way there doesn't matter.
+func (p Packet) unsent() Result {
+	cause, isKnown := causeInPod(p.reply.Unsent)
+	if !isKnown {
+		return unknown("the node could not send it: %s", p.reply.Error)
+	}
+	return warning(podevent.PacketNotSent, "the %s to %s doesn't leave the pod: %s", p.Name, p.to, p.reply.Error).causedBy(cause)
+}
+
+// causeInPod returns the cause that a value of Reply.Unsent stands for. isKnown is false if it says nothing about the pod.
+func causeInPod(unsent string) (cause finding.Candidate, isKnown bool) {
+	switch unsent {
+	case UnsentFirewall:
+		return finding.Candidate{Name: "pod-firewall", Text: "the pod's own firewall drops it",
+			Remedy: "nothing if that is intended, as with a VPN's kill switch; otherwise allow the subnet in the pod's output rules (nft list ruleset, iptables -S)"}, true
+	case UnsentRoute:
+		return finding.Candidate{Name: "pod-route", Text: "the pod's routes reject it", Remedy: "check the routes and rules in the pod (ip route show table all, ip rule)"}, true
+	case UnsentAddress:
+		return finding.Candidate{Name: "pod-address", Text: "the pod's interface lacks the address", Remedy: "find out what in the pod has removed the address"}, true
+	case UnsentInterface:
+		return finding.Candidate{Name: "pod-interface", Text: "the pod's interface is down or gone", Remedy: "find out what in the pod has changed the interface"}, true
+	}
+	return finding.Candidate{}, false
+}
+
+// way is what ovn-trace says about a packet.
+type way struct {
+	output  string // the last port of the course, if the packet gets there
+	dropped string // the last table of a packet that does not get there, and the match there
+	// unresolved says that a router lacks the MAC address of its next hop.
+	unresolved bool
+}
+
+// Lines of ovn-trace(8)'s detailed output.
+var (
+	traceTable  = regexp.MustCompile(`^\d+\. (\w+)(?: \([^)]*\))?: (.*)$`)
+	traceEgress = regexp.MustCompile(`^egress\(.*, outport="([^"]*)"\)$`)
+	traceOutput = regexp.MustCompile(`^/\* output to "([^"]+)", type "[^"]*" \*/$`)
+)
+
+// parseWay finds out where a packet ends that is meant to pass these output ports. ovn-trace doesn't
+// always say that a table drops the packet, so the last table on that way counts.
+func parseWay(trace string, ports ...string) (w way) {
+	elsewhere := false // on the way to another port, like the copies of a broadcast
+	for line := range strings.Lines(trace) {
+		line = strings.TrimSpace(line)
+		if port := traceEgress.FindStringSubmatch(line); port != nil {
+			elsewhere = !slices.Contains(ports, port[1])
+		}
+		if line == "/* No MAC binding. */" && !elsewhere {
+			return way{unresolved: true}
+		}
+		if port := traceOutput.FindStringSubmatch(line); port != nil && slices.Index(ports, port[1]) == len(ports)-1 {
+			return way{output: port[1]}
+		}
+		// A table "_action" only carries out what the table "_eval" before it has decided.
+		if t := traceTable.FindStringSubmatch(line); t != nil && !elsewhere && !strings.HasSuffix(t[1], "_action") {
+			w.dropped = t[1] + ": " + t[2]
+		}
+	}
+	return w
+}
+
+// impact returns what a dropped packet means. A policy that drops it does what it was written for.
+func (w way) impact() finding.Impact {
+	if table, _, _ := strings.Cut(w.dropped, ":"); strings.Contains(table, "acl") {
+		return finding.Advice
+	}
+	return finding.Outage
+}
+
+// remedy returns what to do about a packet that is dropped.
+func (w way) remedy() string {
+	switch {
+	case strings.Contains(w.dropped, "port_sec"):
+		return "check whether the pod uses another IP or MAC address than its lease has; port_security of the port has those that it may use"
+	case strings.Contains(w.dropped, "acl"):
+		return "check the MultiNetworkPolicies that select the pod: kubectl get multi-networkpolicies"
+	case strings.HasPrefix(w.dropped, "lr_"):
+		return "check the network's logical router with ovn-nbctl, and see the controller's log"
+	}
+	return "check the logical switch port with ovn-nbctl"
 }

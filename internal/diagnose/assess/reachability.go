@@ -4,8 +4,12 @@
 package assess
 
 import (
+	"slices"
+
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/uplink"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plaintext"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/siterules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
@@ -142,4 +146,144 @@ func (a *attachment) otherHolder() Result {
 		return ok("no other pod claims it; hosts outside of the cluster are not checked")
 	}
 	return ok("nobody else claims it: no other pod, and no host that answers an ARP probe")
+}
+
+func describeEdit(from *uplink.Settings) string {
+	return "an edit has moved the network's running workloads here from " + evidence.SegmentName(from.PhysicalNetwork, from.VLAN)
+}
+
+func wrongEdit(from *uplink.Settings) finding.Candidate {
+	return finding.Candidate{Name: "wrong-vlan", Text: "the edited network doesn't match the VLANs of your switches",
+		Remedy: "if the fault began with the edit, change the network back to " + evidence.SegmentName(from.PhysicalNetwork, from.VLAN) + ", or make the same change on your switches"}
+}
+
+// givenEdit returns the judgement on a silent peer, if the network was moved to a VLAN on which nothing is known to work. The edit
+// may be long ago, so it is the only cause only if the peer's subnet is still offered on the former VLAN.
+func (a *attachment) givenEdit(j siterules.Judgement) siterules.Judgement {
+	from := a.Node.MovedFrom
+	if from == nil || a.Overlay != nil || !j.MayBe(finding.SwitchPort) && !j.MayBe(finding.GatewayDown) && !j.MayBe(finding.HostDown) {
+		return j
+	}
+	j.Evidence += "; " + describeEdit(from)
+	offersSubnet := func(s evidence.Server) bool { return s.Offer.Contains(a.Node.Reachability.Peer) }
+	if from.PhysicalNetwork == a.PhysicalNetwork && slices.ContainsFunc(a.Node.Elsewhere[from.VLAN].Servers, offersSubnet) {
+		j.Evidence += ", where a DHCP server still offers their subnet"
+		j.Causes = nil
+	}
+	j.Causes = append([]finding.Candidate{wrongEdit(from)}, j.Causes[:min(len(j.Causes), 2)]...)
+	return j
+}
+
+// measured returns the node's judgement, narrowed down by the trace's other facts. It is the zero value if there is none.
+func (a *attachment) measured() (j siterules.Judgement) {
+	if a.Node == nil || a.Node.Reachability == nil {
+		return j
+	}
+	r := a.Node.Reachability
+	j = siterules.Judgement{Verdict: sitereport.Verdict(r.Verdict), Reason: r.Reason, Evidence: r.Evidence, Causes: r.Causes, IsOwn: r.Isolated && r.IsOwn}
+	j.IsAdvisory = j.Verdict != sitereport.Unreachable && !r.Harmful // Older daemons send only the verdict.
+	if !r.Silent {
+		return j.GivenLargerPacketsOn(a.WorkingNode)
+	}
+	hasDHCP := len(a.Node.Servers.Servers) > 0
+	mayDropOnlyProbes := hasDHCP && !r.IsOwn && j.Verdict == sitereport.Unknown
+	if a.WorkingNode != "" && !mayDropOnlyProbes {
+		j = j.GivenWorkingNode(a.WorkingNode, r.HearsNothing && !hasDHCP)
+	}
+	if a.silentNodes > 0 && j.MayBe(finding.GatewayDown) {
+		j = j.GivenSilentNodes(a.silentNodes)
+	}
+	if hasDHCP {
+		j = j.GivenDHCPReply()
+		if a.Overlay == nil {
+			j = j.GivenOffers(offersOf(a.Node.Servers.Servers), r.Peer)
+		}
+	}
+	if !hasDHCP && a.WorkingNode == "" {
+		j = a.givenEdit(j)
+	}
+	j.Since = r.SilentSince
+	return j
+}
+
+// gatewayOfOlderNode is lookAtGateway for the daemons up to v0.5.0, which send single requests and compare nothing.
+func (a *attachment) gatewayOfOlderNode() Result {
+	switch {
+	case a.Subject == nil:
+		return skipped("not checked: the node daemon is older than this command")
+	case a.Node.Gateway != nil && a.Node.Gateway.Error != "":
+		request := "an ARP request"
+		if a.isIPv6Only() {
+			request = "a neighbor solicitation"
+		}
+		return failed(podevent.SiteUnreachable, "%s from the pod's address failed: %s", request, a.Node.Gateway.Error).advise(a.layout.hints().silentGateway)
+	case a.Node.Site != nil && a.Node.Site.Error != "":
+		return a.silentSite()
+	case a.Node.Gateway != nil:
+		return ok("answers the pod")
+	case a.Node.Site != nil:
+		return ok("answers the node")
+	case !a.address().IsValid():
+		return pending("there is no address yet")
+	case a.entry.Static.Privileges().HasRole(podnet.RoleGateway):
+		return a.unconfirmed("not checked: the workload may itself be the gateway")
+	case podnet.VMName(a.Subject) != "":
+		return a.unconfirmed("not checked: the node doesn't ask for it in a guest's name")
+	}
+	return a.unconfirmed("not checked: the pod's lease or static range names neither a gateway nor a DHCP server on its subnet")
+}
+
+// silentSite is the finding about a site that hasn't answered the node's test.
+func (a *attachment) silentSite() Result {
+	remedy := a.layout.hints().silentSite
+	_, overlay := a.layout.(layer2)
+	switch {
+	case overlay && (a.Controller == nil || len(a.Controller.Policies) > 0):
+		return warning(podevent.CheckWarned, "%s, but a policy may be dropping them", a.Node.Site.Error).advise(remedy)
+	case a.isIPv6Only() && a.entry.Static.IPv6().IsValid():
+		return warning(podevent.CheckWarned, "%s, but a static address needs no router", a.Node.Site.Error).advise(remedy)
+	case a.isIPv6Only(), a.isStaticOnly(), a.isAdopted():
+		return failed(podevent.SiteUnreachable, "%s", a.Node.Site.Error).advise(remedy)
+	}
+	return failed(podevent.SiteUnreachable, "%s, and no DHCP server answers either", a.Node.Site.Error).advise(remedy)
+}
+
+const guestElsewhere = "the virtual machine's guest runs in another pod"
+
+// guestIsElsewhere reports whether the pod is the target of a migration that hasn't ended, or the source of one that has.
+func (a *attachment) guestIsElsewhere() bool {
+	if a.Subject == nil {
+		return false
+	}
+	if c := a.Controller; c != nil && c.Port != nil {
+		return c.Port.Disabled
+	}
+	networks, _ := podnet.AnnotationKeyOf(a.Subject).Networks(a.Subject) // lookAtCall reports an unreadable annotation
+	return podnet.VMName(a.Subject) != "" && podnet.LauncherOf(a.Subject, networks).Awaited()
+}
+
+// PortUse says how far an attachment's port lets it use an address.
+type PortUse int
+
+// These are the uses of a port.
+const (
+	// PortUnconfirmed stands for an address that is missing, contested, or not yet seen in use.
+	PortUnconfirmed PortUse = iota
+	PortPinned
+	// PortStripped means that the node has taken the last address from a pod's interface.
+	PortStripped
+	PortDisabled
+)
+
+// AttachmentVerdict combines the node's measurement of an attachment's segment with what is known about the attachment itself.
+func AttachmentVerdict(measured sitereport.Verdict, use PortUse, findings []finding.Finding) sitereport.Verdict {
+	switch {
+	case use == PortDisabled:
+		return sitereport.Unknown
+	case use == PortStripped, slices.ContainsFunc(findings, CutsOff):
+		return sitereport.Unreachable
+	case measured != sitereport.Reachable, use != PortPinned, hasReason(findings, podevent.PortNotBound):
+		return sitereport.Unknown
+	}
+	return sitereport.Reachable
 }

@@ -10,6 +10,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/audit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/propose"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
@@ -179,4 +180,15 @@ func Reviewed(d evidence.Drop, c *evidence.Controller) evidence.Drop {
 func IsDropOver(d evidence.Drop) bool {
 	isCutOff := HasFacts(d) && DropReason(d.Reason) == DropForeignAddress && d.Facts.Port.IsWatched && !d.Facts.Port.HasAddress
 	return d.Ended && !isCutOff
+}
+
+// SentSamples returns the samples of the frames that a workload in audit mode has sent. Its report also has some that it
+// has received, whose source is another host.
+func SentSamples(report *audit.Report) (sent []audit.Sample) {
+	for reason, f := range report.Findings {
+		if DropReason(reason) != DropOtherDestination {
+			sent = append(sent, f.Samples...)
+		}
+	}
+	return sent
 }

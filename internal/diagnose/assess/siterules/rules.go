@@ -5,15 +5,173 @@
 package siterules
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
+	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
+
+// These are the roles of a host that the node asks. Messages print them. Any other host has the role "".
+const (
+	RoleGateway    = "gateway"
+	RoleDHCPServer = "DHCP server"
+)
+
+// Observation holds what a node has seen when it asked the site in the name of one workload.
+type Observation struct {
+	// Peer is the host that stands for the site. It is usually the gateway, and the zero Addr if none is known.
+	Peer     netip.Addr
+	PeerRole string
+	// IsPeerUnused says that Peer is the gateway of other workloads in the subnet, but not of this one.
+	IsPeerUnused bool
+	// LacksRoute says that the workload is known to have no route through its gateway.
+	LacksRoute bool
+	// IsRouted says that OVN's router is between the workload and Peer.
+	IsRouted bool
+	// FromNode says that no workload could send, so the node has asked from a MAC address of its own making.
+	FromNode bool
+	// IsGuestSilent says that the guest that a trace is about has not confirmed its address, so another sender has asked.
+	IsGuestSilent bool
+	// Reply says whether Peer has answered by unicast, and HasAnswered whether it did so earlier.
+	Reply       outcome.Result
+	HasAnswered bool
+	// SilentSince is when the node first missed the reply, or the zero Time.
+	SilentSince time.Time
+	// IsProxied says that a broadcast request for a silent Peer is answered, as by a switch that suppresses ARP.
+	IsProxied bool
+	// AnswersSource says that Peer has answered the node from which a guest is migrating here.
+	AnswersSource bool
+	// AnsweredProbes says that Peer used to answer probes from a MAC address without an IP address.
+	AnsweredProbes bool
+	// IsQuiet says that no ARP at all has arrived on the VLAN for a while.
+	IsQuiet bool
+	// HadUplink says that the physical bridge has had a port to the site.
+	HadUplink bool
+	// IsReflected says that a broadcast of the node has come back through the uplink that it left by. Nothing else is tested then.
+	IsReflected bool
+
+	// MTU is the size of packets that should pass. Passes is the largest size that does, or 0 if that is unknown.
+	MTU, Passes int
+	// PassedBefore is the largest size that Peer has answered earlier.
+	PassedBefore int
+	// IsLimitShared says that Passes is less than hosts take by default, and that another host has the same limit.
+	IsLimitShared bool
+	// LosesPings says that Peer has answered ARP, but no ping. Passes then holds only for the way out.
+	LosesPings bool
+	// Device is the node's way out, and DeviceMTU the largest packet that fits through it. They are zero if they are unknown.
+	Device    string
+	DeviceMTU int
+
+	// Comparison is filled in only if Peer is silent, except that a Witness may answer larger packets than Peer.
+	Comparison
+}
+
+// Comparison holds the tests that narrow down why a peer is silent.
+type Comparison struct {
+	// Witness is another host outside of the node that answers the workload.
+	Witness netip.Addr
+	// OtherHosts says whether any of the subnet's other known hosts answers, and Caller whether one does that keeps asking for a
+	// workload's address, and so is running.
+	OtherHosts, Caller outcome.Result
+	// OtherSubnet says whether the site answers a workload of another subnet on the VLAN.
+	OtherSubnet outcome.Result
+	// Neighbor says whether the site answers another workload on the node.
+	Neighbor outcome.Result
+	// Relay says whether a DHCP server answers the node, which no policy can prevent.
+	Relay outcome.Result
+
+	// HasUplink says whether the physical bridge has a port to the site, and Link whether such a port is up.
+	HasUplink, Link outcome.Result
+	// Sent says whether the workload's request has left through the uplink with the network's VLAN tag, and Received whether
+	// the reply has arrived there.
+	Sent, Received outcome.Result
+	// Retagged says that the request has left with another tag.
+	Retagged bool
+
+	// These say whether Peer answers probes that bypass Open vSwitch: from the uplink's own MAC address, from another one, and
+	// from another one that asks for a multicast reply.
+	OwnMAC, OtherMAC, Multicast outcome.Result
+}
+
+// needsPeer reports whether the workload's traffic depends on Peer. The silence of any other host is a fact about that host.
+func (o Observation) needsPeer() bool {
+	return o.IsRouted || o.PeerRole == RoleGateway && !o.IsPeerUnused
+}
+
+func (o Observation) peerName() string { return HostName(o.PeerRole, o.Peer) }
+
+// HostName names a host for a message. Its role may be "".
+func HostName(role string, addr netip.Addr) string {
+	return strings.TrimSpace(role + " " + addr.String())
+}
+
+// SizeMargin is how much larger the packets on another node must be to count as larger. Ports differ by the room that they leave
+// for two VLAN tags.
+const SizeMargin = 12
+
+// Judgement is the conclusion from a Observation.
+type Judgement struct {
+	Verdict sitereport.Verdict
+	// Reason is that of the problem and its Event, or "" if there is nothing to report.
+	Reason   string
+	Evidence string
+	// Causes are the faults that fit the evidence, at most three. The likeliest comes first.
+	Causes []finding.Candidate
+	// IsAdvisory says that no workload is known to be harmed.
+	IsAdvisory bool
+	// IsOwn says that the fault is one workload's, and not its whole subnet's.
+	IsOwn bool
+	// Since is when the evidence was first seen, or the zero Time.
+	Since time.Time
+}
+
+// IsHarmful reports whether workloads lose traffic.
+func (j Judgement) IsHarmful() bool { return j.Reason != "" && !j.IsAdvisory }
+
+// Message returns the evidence with its causes in one line.
+func (j Judgement) Message() string { return j.Explain(finding.Finding{}).Message() }
+
+// Problem returns what an entry stores of the judgement. It is the zero value if there is nothing to report.
+func (j Judgement) Problem() entryproblem.Problem {
+	if j.Reason == "" {
+		return entryproblem.Problem{}
+	}
+	var names []string
+	for _, c := range j.Causes {
+		names = append(names, c.Name)
+	}
+	return entryproblem.Problem{Reason: j.Reason, Message: j.Message(), Observation: j.Evidence, Causes: strings.Join(names, ","), Advisory: j.IsAdvisory, IsOwn: j.IsOwn}
+}
+
+// JudgementIn returns what a problem has stored of a judgement. It fails without causes, or with one of a newer version.
+func JudgementIn(p entryproblem.Problem) (Judgement, bool) {
+	ofOlderDaemon, _, _ := strings.Cut(p.Message, "; cause")
+	j := Judgement{Reason: p.Reason, Evidence: cmp.Or(p.Observation, ofOlderDaemon), Since: p.SilentSince}
+	for name := range strings.SplitSeq(p.Causes, ",") {
+		i := slices.IndexFunc(finding.MeasuredCauses, func(c finding.Candidate) bool { return c.Name == name })
+		if i < 0 {
+			return Judgement{}, false
+		}
+		j.Causes = append(j.Causes, finding.MeasuredCauses[i])
+	}
+	return j, true
+}
+
+// Explain gives a finding the judgement's evidence, causes and remedies.
+func (j Judgement) Explain(f finding.Finding) finding.Finding {
+	f.Observations = []finding.Observation{{Text: j.Evidence, Since: j.Since}}
+	f.Causes = nil
+	f.Remedies = nil
+	return finding.WithCauses(f, j.Causes...)
+}
 
 // Judge says what an observation means.
 func Judge(o Observation) Judgement {
@@ -202,4 +360,62 @@ func ExplainMissingLink(uplink string, mtu int) (evidence string, cause finding.
 		return "Open vSwitch has not set up uplink " + uplink, finding.UplinkUnusable
 	}
 	return fmt.Sprintf("uplink %s has no link", uplink), finding.UplinkDown
+}
+
+// judgeSize handles a peer that answers.
+func judgeSize(o Observation) Judgement {
+	fits := o.Passes >= o.MTU && o.Passes > 0
+	switch {
+	case fits && o.LosesPings:
+		return siteReachable("%s answers ARP requests of %d bytes, but no ping, so the way back is not checked", o.peerName(), o.MTU)
+	case fits:
+		return siteReachable("%s answers packets of %d bytes", o.peerName(), o.MTU)
+	case o.Witness.IsValid():
+		return smallPeerNote(fmt.Sprintf("%s answers only packets of up to %d bytes, but another host on the VLAN answers those of %d", o.peerName(), o.Passes, o.MTU), o.peerMTU())
+	case o.exceedsDeviceMTU():
+		return judgeSmallDevice(o)
+	case o.Passes == 0:
+		return siteReachable("%s answers; the MTU is not checked, since it ignores large probes", o.peerName())
+	}
+	return judgeSmallPeer(o)
+}
+
+func (o Observation) exceedsDeviceMTU() bool { return o.DeviceMTU > 0 && o.DeviceMTU < o.MTU }
+
+func judgeSmallDevice(o Observation) Judgement {
+	return largePacketsLost(fmt.Sprintf("the MTU is %d, but only packets of up to %d bytes fit through %s", o.MTU, o.DeviceMTU, o.Device), finding.UplinkMTU)
+}
+
+// judgeSmallPeer handles a peer that answers only smaller packets than the MTU. That is a fact about one host, unless something
+// else shows that the workloads lose packets.
+func judgeSmallPeer(o Observation) Judgement {
+	evidence := fmt.Sprintf("the MTU is %d, but %s answers only packets of up to %d bytes", o.MTU, o.peerName(), o.Passes)
+	hasShrunk := o.PassedBefore > o.Passes
+	if hasShrunk {
+		evidence += ", although it has answered larger ones before"
+	}
+	switch {
+	case hasShrunk && o.IsLimitShared:
+		return largePacketsLost(evidence+", and another host has the same limit", finding.SwitchMTU)
+	case o.IsLimitShared:
+		return largePacketsLost(evidence+", and so does another host", finding.SwitchMTU, o.peerMTU())
+	case o.IsRouted, hasShrunk && o.needsPeer(): // On layer2, all traffic with the site goes through the peer.
+		return largePacketsLost(evidence, finding.SwitchMTU, finding.GatewayMTU)
+	}
+	return smallPeerNote(evidence, o.peerMTU(), finding.SwitchMTU)
+}
+
+func (o Observation) peerMTU() finding.Candidate {
+	if o.PeerRole == RoleGateway {
+		return finding.GatewayMTU
+	}
+	return finding.HostMTU
+}
+
+func largePacketsLost(evidence string, causes ...finding.Candidate) Judgement {
+	return Judgement{Verdict: sitereport.Unreachable, Reason: podevent.LargePacketsLost, Evidence: evidence, Causes: causes}
+}
+
+func smallPeerNote(evidence string, causes ...finding.Candidate) Judgement {
+	return Judgement{Verdict: sitereport.Reachable, Reason: podevent.LargePacketsLost, Evidence: evidence, Causes: causes, IsAdvisory: true}
 }

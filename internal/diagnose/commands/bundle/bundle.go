@@ -8,15 +8,23 @@
 package bundle
 
 import (
+	"archive/tar"
+	"compress/gzip"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/util/sets"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/commands/kubeuser"
 )
 
@@ -106,4 +114,79 @@ func (c *collector) add(ctx context.Context, part Part) {
 		err = fmt.Errorf("no complete answer within %v", c.Timeout)
 	}
 	c.archive.add(part.File, content, err)
+}
+
+// neighbors are parts of the names of those DaemonSets whose images show the versions of OVN-Kubernetes, Kube-OVN, Open
+// vSwitch, Multus and KubeVirt. A tenant can use such a name too, so the list has the namespaces.
+var neighbors = []string{"ovnkube", "kube-ovn", "ovs-", "multus", "virt-handler"}
+
+// readVersions lists the versions of the plugin and of Kubernetes, and the images of the daemons and their neighbors.
+func (c *collector) readVersions(ctx context.Context, kubernetes string, daemons []*corev1.Pod) ([]byte, error) {
+	images := sets.New[string]()
+	for _, pod := range daemons {
+		images.Insert(pod.Labels[kubeuser.AppLabel] + ": " + pod.Spec.Containers[0].Image)
+	}
+	err := c.api.EachOfResource(ctx, resource("apps", "daemonsets", "v1")[0], "", func(set *unstructured.Unstructured) {
+		if !slices.ContainsFunc(neighbors, func(name string) bool { return strings.Contains(set.GetName(), name) }) {
+			return
+		}
+		containers, _, _ := unstructured.NestedSlice(set.Object, "spec", "template", "spec", "containers")
+		for _, container := range containers {
+			fields, _ := container.(map[string]any)
+			images.Insert(fmt.Sprintf("%s/%s: %v", set.GetNamespace(), set.GetName(), fields["image"]))
+		}
+	})
+	return fmt.Appendf(nil, "kubectl plugin: %s\nKubernetes: %s\n%s", c.Version, kubernetes, strings.Join(sets.List(images), "\n")), err
+}
+
+// folder is what the archive unpacks to.
+const folder = "ovn-dhcp-bundle/"
+
+// archive writes a compressed tar file. It is safe for concurrent use.
+type archive struct {
+	mu         sync.Mutex
+	compressor *gzip.Writer
+	files      *tar.Writer
+	// missing has a line for each file that is left out or incomplete.
+	missing []string
+	// err is the first error in writing.
+	err error
+}
+
+func newArchive(w io.Writer) *archive {
+	compressor := gzip.NewWriter(w)
+	return &archive{compressor: compressor, files: tar.NewWriter(compressor)}
+}
+
+// add adds a file with as much as could be read for it, and notes the failure if there was one. It redacts each line, and escapes
+// control characters, since people will print the file, and guests and tenants have chosen parts of it.
+func (a *archive) add(name string, content []byte, failure error) {
+	var text strings.Builder
+	for line := range strings.Lines(string(content)) {
+		text.WriteString(plaintext.Escape(redactLine(name, strings.TrimSuffix(line, "\n"))))
+		text.WriteString("\n")
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if failure != nil {
+		a.missing = append(a.missing, plaintext.Line(name+": "+failure.Error()))
+	}
+	if a.err != nil || text.Len() == 0 {
+		return
+	}
+	header := &tar.Header{Name: folder + name, Size: int64(text.Len()), Mode: 0o600, ModTime: time.Now().Truncate(time.Second)}
+	a.err = a.files.WriteHeader(header)
+	if a.err == nil {
+		_, a.err = io.WriteString(a.files, text.String())
+	}
+}
+
+// close ends the archive with the list of what it lacks, and returns that list.
+func (a *archive) close() ([]string, error) {
+	slices.Sort(a.missing)
+	a.add(MissingFile, []byte(strings.Join(a.missing, "\n")), nil)
+	if a.err != nil {
+		return nil, a.err
+	}
+	return a.missing, errors.Join(a.files.Close(), a.compressor.Close())
 }

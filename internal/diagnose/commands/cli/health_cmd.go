@@ -4,17 +4,41 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
+	"path"
+	"slices"
+	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/sets"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1alpha1"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/policy"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/backoff"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plaintext"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/podend"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/cudn"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/healthrules"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/commands/bundle"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/commands/healthview"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/commands/kubeuser"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/commands/netcheck"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/grants/staticrange"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/status"
 )
 
 // healthPause is the least time between two checks of health --wait.
@@ -119,4 +143,229 @@ func (c *healthCommand) report(h healthview.Result) (err error) {
 	}
 	fmt.Print(healthview.Screen{Health: h.Health, Version: sourceVersion, Now: time.Now(), Width: outputWidth(), Full: c.full}.Text())
 	return err
+}
+
+// healthOptions says what collectHealth reads. The zero value stands for the whole cluster.
+type healthOptions struct {
+	// namespace limits the workloads, NADs and policies, and leaves out the grants.
+	namespace       string
+	daemonNamespace string
+	progress        *progress
+	redacts         bool // as in statusOptions
+}
+
+// collectHealth sums up an installation. What it can't read is part of the result.
+func collectHealth(ctx context.Context, from cluster, o healthOptions) healthview.Result {
+	c := &healthCollector{healthOptions: o, from: from}
+	c.facts.NADs = map[string]nadconfig.Config{}
+	c.facts.NADResources = map[string]corev1.ResourceName{}
+	c.facts.NADsCreated = map[string]time.Time{}
+	c.api, _ = from.(*kubeuser.User)
+	l := newLister(ctx, from, statusOptions{daemonNamespace: o.daemonNamespace, sample: healthSample, redacts: o.redacts})
+	l.ignoresDeletedNADs = true
+	o.progress.set("waiting for the API server")
+	var reading sync.WaitGroup
+	reading.Go(func() { c.readObjects(ctx) })
+	l.begin(c.namespace)
+	policies := c.readPolicies(l)
+	c.readAttachments(l)
+	c.facts.Daemons = l.daemons()
+	if c.facts.Daemons != nil {
+		c.readComponents(ctx, l.health.namespace)
+	}
+	reading.Wait()
+	c.facts.Objects = append(policies, c.facts.Objects...)
+	c.readNADsOfPolicies(l)
+	for _, a := range c.facts.Attachments {
+		if _, isListed := c.facts.NADs[a.NAD]; isListed {
+			continue
+		}
+		nad := l.nad(a.NAD)
+		c.facts.NADs[a.NAD] = nad.Config
+		if !apierrors.IsNotFound(nad.err) {
+			c.miss("NetworkAttachmentDefinition "+a.NAD, nad.err)
+		}
+	}
+	c.facts.Unread = slices.Sorted(slices.Values(append(c.facts.Unread, l.unread...)))
+	return healthview.Result{Health: healthrules.OfCluster(c.facts), LacksDaemons: l.health != nil && l.health.foundNone}
+}
+
+// healthCollector reads the facts about a cluster. Its readers run side by side, and share only facts.Unread.
+type healthCollector struct {
+	healthOptions
+	from  cluster
+	api   *kubeuser.User // nil for a directory
+	facts healthrules.Cluster
+	mu    sync.Mutex // for facts.Unread
+	// hasListedNADs says that facts.NADs has all those of the namespace, or of the cluster.
+	hasListedNADs bool
+}
+
+// miss notes what could not be read, unless err is nil.
+func (c *healthCollector) miss(what string, err error) {
+	if err == nil {
+		return
+	}
+	if apierrors.IsForbidden(err) { // The API server says so only after more text than a line may have room for.
+		err = fmt.Errorf("no permission (%w)", err)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.facts.Unread = append(c.facts.Unread, fmt.Sprintf("%s: %v", what, err))
+}
+
+// readPolicies returns the policies. The lister uses the same list for the findings of the attachments.
+func (c *healthCollector) readPolicies(l *lister) (policies []healthrules.ReportedObject) {
+	if l.policies == nil {
+		return nil
+	}
+	err := l.policies.read(l.ctx, func(object *unstructured.Unstructured, conditions []metav1.Condition) {
+		policies = append(policies, reportedObject(object, conditions))
+	})
+	c.miss("MultiNetworkPolicies", err)
+	return policies
+}
+
+func (c *healthCollector) readAttachments(l *lister) {
+	read := 0
+	c.miss("pods", c.from.EachPod(l.ctx, c.namespace, "", func(pods []corev1.Pod) error {
+		for i := range pods {
+			pod := &pods[i]
+			for _, a := range l.attachments(pod, func(a status.Attachment) bool { return l.isOurs(pod, a) }) {
+				lacksGuest := a.PortSecurity == status.SecurityDisabled
+				c.facts.Attachments = append(c.facts.Attachments, healthrules.ListedAttachment{
+					Workload: resourceOfPod(pod).String(), NAD: podnet.NADName(a.Network), Node: a.Node, Server: a.Server, Works: a.Works(), Findings: a.Findings,
+					Pod: types.NamespacedName{Namespace: pod.Namespace, Name: pod.Name}, IsUnmeasured: a.Reachability == status.ReachabilityUnknown && !lacksGuest,
+				})
+			}
+		}
+		read += len(pods)
+		c.progress.set("read %s", plaintext.Count(read, "pod"))
+		return nil
+	}))
+}
+
+// readObjects reads everything but policies, pods and their owners.
+func (c *healthCollector) readObjects(ctx context.Context) {
+	add := func(object *unstructured.Unstructured, conditions []metav1.Condition) {
+		if c.redacts && object.GetKind() == "NetworkQoS" {
+			conditions = bundle.RedactConditions(conditions)
+		}
+		c.facts.Objects = append(c.facts.Objects, reportedObject(object, conditions))
+	}
+	err := c.from.EachNAD(ctx, c.namespace, func(nad *unstructured.Unstructured) {
+		d := netcheck.DefinitionOf(nad)
+		c.facts.NADs[d.Key()] = d.Read("")
+		c.facts.NADResources[d.Key()] = nadconfig.NamedResource(nad.GetAnnotations())
+		c.facts.NADsCreated[d.Key()] = nad.GetCreationTimestamp().Time
+	})
+	c.miss("NetworkAttachmentDefinitions", err)
+	c.hasListedNADs = err == nil
+	if c.api == nil {
+		c.miss("daemons, policies and grants", errors.New("their state is only in the Kubernetes API"))
+		return
+	}
+	c.miss("NetworkQoS objects", c.api.EachWithConditions(ctx, "NetworkQoS", c.namespace, add))
+	var nodes []*corev1.Node
+	err = c.api.EachNode(ctx, "", func(node *corev1.Node) { nodes = append(nodes, node) })
+	c.miss("nodes", err)
+	if err == nil { // A part of the list would make the other nodes look deleted.
+		c.facts.Nodes = nodes
+	}
+	if c.namespace != "" {
+		return
+	}
+	c.miss("NetworkGrants", c.api.EachWithConditions(ctx, v1alpha1.NetworkGrantKind, "", add))
+	err = c.api.EachClusterNetwork(ctx, func(network *unstructured.Unstructured) { add(network, nil) })
+	if !apierrors.IsNotFound(err) {
+		c.miss("ClusterUserDefinedNetworks", err)
+	}
+}
+
+func (c *healthCollector) readComponents(ctx context.Context, namespace string) {
+	components := map[string]*healthrules.Component{}
+	named := func(app string) *healthrules.Component {
+		if components[app] == nil {
+			components[app] = &healthrules.Component{Name: app, Versions: map[string]int{}}
+		}
+		return components[app]
+	}
+	rollouts, err := c.api.Rollouts(ctx, namespace)
+	c.miss("DaemonSets and Deployments", err)
+	for _, r := range rollouts {
+		component := named(r.App)
+		component.Desired += r.Desired
+		component.IsUpdating = component.IsUpdating || r.IsUpdating
+	}
+	withRollout := sets.KeySet(components)
+	c.miss("the daemons' versions", c.api.EachComponentPod(ctx, namespace, func(pod *corev1.Pod) {
+		if pod.DeletionTimestamp != nil || podend.Completed(pod) {
+			return
+		}
+		c.facts.IsBesideOVNKubernetes = c.facts.IsBesideOVNKubernetes || runsBesideOVNKubernetes(pod)
+		component := named(pod.Labels[kubeuser.AppLabel])
+		component.Versions[imageVersion(pod.Spec.Containers[0].Image)]++
+		if !withRollout.Has(component.Name) {
+			component.Desired++
+		}
+		if isPodReady(pod) {
+			component.Ready++
+		}
+	}))
+	for _, app := range slices.Sorted(maps.Keys(components)) {
+		c.facts.Components = append(c.facts.Components, *components[app])
+	}
+}
+
+// imageVersion returns the tag of an image, or else the beginning of its digest.
+func imageVersion(image string) string {
+	name, digest, _ := strings.Cut(path.Base(image), "@")
+	_, tag, _ := strings.Cut(name, ":")
+	return cmp.Or(tag, fmt.Sprintf("%.19s", digest), "latest")
+}
+
+// reportedObject reads an object with the controller's parser. Of a policy's NADs, it sets only the names.
+func reportedObject(object *unstructured.Unstructured, conditions []metav1.Condition) healthrules.ReportedObject {
+	o := healthrules.ReportedObject{
+		Kind: object.GetKind(), Namespace: object.GetNamespace(), Name: object.GetName(), Generation: object.GetGeneration(), Conditions: conditions,
+	}
+	switch o.Kind {
+	case policyKind:
+		parsed, err := policy.ParsePolicy(object)
+		o.Invalid = err
+		o.Elements = parsed.Elements()
+		for _, name := range parsed.NADs {
+			o.NADs = append(o.NADs, healthrules.NamedNAD{Name: name})
+		}
+	case "NetworkQoS":
+		_, o.Invalid = policy.ParseQoS(object)
+		selectors, _, _ := unstructured.NestedSlice(object.Object, "spec", "networkSelectors")
+		o.HasNetworkSelectors = len(selectors) > 0
+	case cudn.Kind:
+		items, _ := staticrange.ParseAnnotation(object.GetAnnotations()[staticrange.Annotation]) // An item has the error too.
+		o.Invalid = staticrange.Mistakes(items)
+	}
+	return o
+}
+
+// readNADsOfPolicies completes the NADs that the policies name.
+func (c *healthCollector) readNADsOfPolicies(l *lister) {
+	for _, o := range c.facts.Objects {
+		for i, nad := range o.NADs {
+			o.NADs[i] = c.namedNAD(l, nad.Name)
+		}
+	}
+}
+
+// namedNAD asks the API server only for a NAD that the list doesn't cover.
+func (c *healthCollector) namedNAD(l *lister, name string) healthrules.NamedNAD {
+	config, isListed := c.facts.NADs[name]
+	if isListed || c.hasListedNADs && (c.namespace == "" || strings.HasPrefix(name, c.namespace+"/")) {
+		return healthrules.NamedNAD{Name: name, Config: config, IsMissing: !isListed}
+	}
+	nad := l.nad(name)
+	if apierrors.IsNotFound(nad.err) {
+		return healthrules.NamedNAD{Name: name, IsMissing: true}
+	}
+	return healthrules.NamedNAD{Name: name, Config: nad.Config, Unread: nad.err}
 }

@@ -7,12 +7,18 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"io"
 	"os"
+	"strings"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/term"
 	"sigs.k8s.io/yaml"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plaintext"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/commands/netcheck"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/commands/traceview"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/tracerow"
 )
 
 // outputFormat is the value of -o for a command that prints either text or one document. The zero value stands for text.
@@ -67,3 +73,57 @@ func (f outputFormat) encode(result any) ([]byte, error) {
 
 // printJSON prints the result of a command for -o json.
 func printJSON(result any) error { return formatJSON.print(result) }
+
+// gapsIn names the checks of a trace that could not be made. A document usually goes to a program, where nobody would see them.
+func gapsIn(result any) (gaps []string) {
+	switch r := result.(type) {
+	case []traceview.Attachment:
+		for _, t := range r {
+			subject := fmt.Sprintf("pod %s, network %s", t.Pod, t.Network)
+			gaps = withGap(gaps, subject, t.Findings)
+			gaps = withGap(gaps, subject, t.Packets)
+		}
+	case netcheck.Report:
+		gaps = withGap(gaps, "network "+r.Network, rowsOf(r.Findings))
+		for _, n := range r.Nodes {
+			gaps = withGap(gaps, "node "+n.Node, rowsOf(n.Findings))
+		}
+	}
+	return gaps
+}
+
+func withGap(gaps []string, subject string, rows []tracerow.Finding) []string {
+	var places []string
+	for _, row := range rows {
+		if row.Verdict == tracerow.Unknown {
+			places = append(places, row.Place)
+		}
+	}
+	if len(places) == 0 {
+		return gaps
+	}
+	return append(gaps, subject+": not checked: "+strings.Join(places, ", "))
+}
+
+func rowsOf(findings []netcheck.Finding) (rows []tracerow.Finding) {
+	for _, f := range findings {
+		rows = append(rows, f.Finding)
+	}
+	return rows
+}
+
+// printLine prints one short line of plain text, whatever its arguments hold. Use it for every line with text from the
+// cluster, unless one of the packages trace, status and preflight has made that line.
+func printLine(w io.Writer, format string, args ...any) {
+	fmt.Fprintln(w, plaintext.Line(fmt.Sprintf(format, args...)))
+}
+
+// outputWidth returns the length of the longest line of prose to print.
+func outputWidth() int {
+	const narrowest, widest = 80, 160
+	width, _, err := term.GetSize(int(os.Stdout.Fd()))
+	if err != nil || width == 0 {
+		return widest
+	}
+	return min(max(width, narrowest), widest)
+}

@@ -21,3 +21,13 @@ func TestDocumentsAreSafeAndKeepTheirValues(t *testing.T) {
 		}
 	}
 }
+
+func TestDocumentsNameTheirGaps(t *testing.T) {
+	const nad = `{"apiVersion": "k8s.cni.cncf.io/v1", "kind": "NetworkAttachmentDefinition", "metadata": {"namespace": "default", "name": "lan"},
+"spec": {"config": "{\"cniVersion\": \"1.0.0\", \"name\": \"lan\", \"type\": \"ovn-k8s-cni-overlay\", \"topology\": \"localnet\", \"netAttachDefName\": \"default/lan\", \"ipam\": {\"type\": \"dhcp\"}}"}}`
+	dir := writeObjects(t, map[string]string{"web.yaml": podOnLAN, "lan.yaml": nad})
+	flags := " --objects " + dir + " --node-socket " + dir + "/none --controller-socket " + dir + "/none"
+	wantSaid(t, "trace pod/web -o json"+flags, "Warning: pod default/web, network default/lan: not checked: ")
+	wantSaid(t, "trace network lan -o yaml"+flags, ": not checked: ")
+	wantSaid(t, "status -o json --objects "+writeObjects(t, map[string]string{"web.yaml": podOnLAN, "broken.yaml": "{"}), "not read: ")
+}

@@ -5,18 +5,25 @@ package cli
 
 import (
 	"cmp"
+	"context"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 
 	"github.com/go-logr/logr"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
 	_ "k8s.io/client-go/plugin/pkg/client/auth" // This registers a kubeconfig's auth-provider, such as oidc.
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/klog/v2"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/commands/kubeuser"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/source/directory"
 )
 
 // defaultNamespace is the namespace that the manifests install into.
@@ -107,4 +114,70 @@ func (s *sourceFlags) namespace(api *kubeuser.User) string {
 		return s.overrides.Context.Namespace
 	}
 	return cmp.Or(s.overrides.Context.Namespace, api.Namespace)
+}
+
+// cluster gives people access to the objects, by the Kubernetes API with kubectl's rights, or in a directory.
+type cluster interface {
+	GetPod(ctx context.Context, namespace, name string) (*corev1.Pod, error)
+	EachPod(ctx context.Context, namespace, node string, see func([]corev1.Pod) error) error
+	FollowPods(ctx context.Context, namespace, node string, begin func(), changed func(*corev1.Pod)) error
+	NAD(ctx context.Context, namespace, name string) (*unstructured.Unstructured, error)
+	NADConfig(ctx context.Context, namespace, name string) (string, error)
+	NADOwner(ctx context.Context, namespace, name string) *metav1.OwnerReference
+	EachWarning(ctx context.Context, namespace, name string, see func(*corev1.Event)) error
+	EachNAD(ctx context.Context, namespace string, see func(*unstructured.Unstructured)) error
+	EachPolicy(ctx context.Context, namespace string, see func(*unstructured.Unstructured)) error
+	NamespaceLabels(ctx context.Context, name string) (map[string]string, error)
+	EachClusterNetwork(ctx context.Context, see func(*unstructured.Unstructured)) error
+}
+
+// openDirectory opens a directory of objects.
+func openDirectory(path string) (cluster, error) {
+	dir, err := directory.Open(path, slog.New(slog.DiscardHandler))
+	if err != nil {
+		return nil, fmt.Errorf("flag --objects: %w", err)
+	}
+	return directory.User{Dir: dir}, nil
+}
+
+// nadCache is a cluster that reads each NetworkAttachmentDefinition once, so that all checks see the same version.
+type nadCache struct {
+	cluster
+	read map[types.NamespacedName]nadResult
+}
+
+type nadResult struct {
+	nad *unstructured.Unstructured
+	err error
+}
+
+func newNADCache(from cluster) *nadCache {
+	return &nadCache{cluster: from, read: map[types.NamespacedName]nadResult{}}
+}
+
+func (c *nadCache) NAD(ctx context.Context, namespace, name string) (*unstructured.Unstructured, error) {
+	key := types.NamespacedName{Namespace: namespace, Name: name}
+	result, ok := c.read[key]
+	if !ok {
+		result.nad, result.err = c.cluster.NAD(ctx, namespace, name)
+		c.read[key] = result
+	}
+	return result.nad, result.err
+}
+
+func (c *nadCache) NADConfig(ctx context.Context, namespace, name string) (string, error) {
+	nad, err := c.NAD(ctx, namespace, name)
+	if err != nil {
+		return "", err
+	}
+	config, _, err := unstructured.NestedString(nad.Object, "spec", "config")
+	return config, err
+}
+
+func (c *nadCache) NADOwner(ctx context.Context, namespace, name string) *metav1.OwnerReference {
+	nad, err := c.NAD(ctx, namespace, name)
+	if err != nil {
+		return nil
+	}
+	return metav1.GetControllerOf(nad)
 }

@@ -20,11 +20,13 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/podend"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/podnic"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/commands/conncheck"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/commands/traceview"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/status"
 )
 
 // askTimeout is how long a daemon's answer may take, including the way there and back.
@@ -227,4 +229,20 @@ func withoutThoseOfOVNKubernetes(ctx context.Context, from cluster, pod *corev1.
 	}
 	printLine(os.Stderr, "not traced: %s", why)
 	return ours, nil
+}
+
+// addWhatTheAPIKnows completes the trace of a user who may not ask the daemons with what status shows.
+func addWhatTheAPIKnows(ctx context.Context, d daemons, e evidence.Evidence, t *traceview.Attachment) {
+	isForbidden := apierrors.IsForbidden(e.NodeError) || apierrors.IsForbidden(e.ControllerError) // The other may have no pod.
+	if !isForbidden || e.Node != nil || e.Controller != nil {
+		return
+	}
+	t.NotAsked = true
+	l := newLister(ctx, d.api, statusOptions{daemonNamespace: d.namespace})
+	l.begin(e.Namespace)
+	for _, a := range l.attachments(e.Subject, func(a status.Attachment) bool { return a.Network == e.NADKey }) {
+		t.Status = new(a.At(time.Now()))
+		t.Assessment = assess.WithListed(t.Assessment, t.Status.Findings)
+	}
+	t.PoliciesUnread = l.policies.isUnread
 }

@@ -4,22 +4,31 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plugintype"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/cudn"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/podnic"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/droprules"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/siterules"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/commands/kubeuser"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/commands/netcheck"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -106,4 +115,227 @@ func answered[A any](answer []byte, err error) (*A, error) {
 		return nil, fmt.Errorf("read the daemon's answer: %w", err)
 	}
 	return a, nil
+}
+
+// namedResource returns the value of Evidence.NADResource. Another check reports a NAD that can't be read.
+func namedResource(ctx context.Context, from cluster, nadKey string) corev1.ResourceName {
+	namespace, name, _ := strings.Cut(podnet.NADName(nadKey), "/")
+	nad, err := from.NAD(ctx, namespace, name)
+	if err != nil {
+		return ""
+	}
+	return nadconfig.NamedResource(nad.GetAnnotations())
+}
+
+// readPlacement returns the value of Evidence.Placement. It reads nothing for a pod that has a node. api is nil for a directory.
+func readPlacement(ctx context.Context, api *kubeuser.User, pod *corev1.Pod) *evidence.Placement {
+	if api == nil || !assess.AwaitsPlacement(pod) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	p := &evidence.Placement{}
+	p.NodesError = api.EachNode(ctx, "", func(node *corev1.Node) { p.Nodes = append(p.Nodes, node) })
+	if p.NodesError != nil {
+		return p
+	}
+	p.PodsError = api.EachPod(ctx, "", "", func(pods []corev1.Pod) error {
+		for i := range pods {
+			assess.CountRequests(p, &pods[i], pod)
+		}
+		return nil
+	})
+	return p
+}
+
+// completeUplink asks the controller that has a layer2 network's router about its uplink. That may be the one that has answered
+// for node already, since a router may look for its next hop only when the node's survey arrives.
+func (d daemons) completeUplink(ctx context.Context, node string, e evidence.Evidence) {
+	own := e.Controller
+	if own == nil || own.Uplink == nil || own.Uplink.HopMAC != "" {
+		return
+	}
+	for socket := range strings.SplitSeq(d.controllerSocket, ",") {
+		d.controllerSocket = socket
+		c, err := answered[evidence.Controller](d.controller(ctx, cmp.Or(own.Uplink.RouterNode, node), e.Question))
+		if err != nil && own.Uplink.RouterNode == "" {
+			own.Uplink = &evidence.Uplink{Error: err.Error()}
+			return
+		}
+		if err != nil || c.Uplink == nil {
+			continue
+		}
+		if own.Uplink.RouterNode == "" {
+			own.Uplink = c.Uplink
+			return
+		}
+		if c.Zones != nil && c.Zones.Own == own.Uplink.RouterNode {
+			own.Uplink = c.Uplink
+			own.Zones.Faults = sets.List(sets.New(own.Zones.Faults...).Insert(c.Zones.Faults...))
+			return
+		}
+	}
+}
+
+// nodesToCompare is how many other nodes are asked about a gateway that is silent, or answers only small packets.
+const nodesToCompare = 3
+
+// findWorkingNode returns another node on which a host answers what it doesn't answer on the pod's node, or "".
+func findWorkingNode(ctx context.Context, d daemons, e evidence.Evidence) string {
+	if e.Node == nil || e.Node.Reachability == nil || e.PhysicalNetwork == "" {
+		return ""
+	}
+	site := e.Node.Reachability
+	isSmall := site.Reason == podevent.LargePacketsLost && site.Passes > 0
+	if !site.Silent && !isSmall || !site.Peer.Is4() {
+		return ""
+	}
+	limited, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	d.pluginType = e.PluginType
+	all, _ := d.nodesFor(limited, &netcheck.Network{Evidence: e}, nodeFlags{timeout: askTimeout}) // without them, more causes remain
+	own := slices.IndexFunc(all, func(n netcheck.Node) bool { return n.Name == e.Node.Name })
+	nodes := slices.DeleteFunc(slices.Clone(all), func(n netcheck.Node) bool {
+		return n.Name == e.Node.Name || n.Daemon == "" || n.Err != nil || n.ControlPlane
+	})
+	nodes = nodes[:min(len(nodes), nodesToCompare)]
+
+	q := e.Question
+	q.Pod = evidence.NoPod
+	q.StaticOnly = true // so that the nodes send only an ARP probe
+	q.Network = &evidence.NetworkQuestion{Neighbor: site.Peer}
+	if isSmall {
+		q.Network.MTU = site.Passes + siterules.SizeMargin
+	}
+	answers := func(node netcheck.Node) bool {
+		ctx, cancel := context.WithTimeout(ctx, askTimeout)
+		defer cancel()
+		answer, err := d.askNode(ctx, node, q)
+		return err == nil && isAnswered(*q.Network, answer)
+	}
+	working := filterAtOnce(nodes, answers)
+	// The host may have returned since the pod's node has asked it, or only for a moment. So both nodes ask again, in turn.
+	if len(working) > 0 && own >= 0 && site.Silent && !site.Isolated && answers(all[own]) {
+		return ""
+	}
+	if working = filterAtOnce(working, answers); len(working) == 0 {
+		return ""
+	}
+	return working[0].Name
+}
+
+// filterAtOnce tests all nodes at the same time, and returns those that pass.
+func filterAtOnce(nodes []netcheck.Node, passes func(netcheck.Node) bool) []netcheck.Node {
+	passed := make([]netcheck.Node, len(nodes))
+	var all sync.WaitGroup
+	for i, node := range nodes {
+		all.Go(func() {
+			if passes(node) {
+				passed[i] = node
+			}
+		})
+	}
+	all.Wait()
+	return slices.DeleteFunc(passed, func(n netcheck.Node) bool { return n.Name == "" })
+}
+
+// isAnswered reports whether the neighbor of a question has answered a node, at the question's MTU if it has one.
+func isAnswered(q evidence.NetworkQuestion, node *evidence.Node) bool {
+	if q.MTU == 0 {
+		return node.Network != nil && len(node.Network.Neighbors) > 0
+	}
+	return node.Reachability != nil && node.Reachability.Peer == q.Neighbor && node.Reachability.Passes >= q.MTU
+}
+
+// compareServers asks the few nodes whose answers tell why no DHCP server answers a pod's node. A node that doesn't answer is left
+// out, and more causes remain.
+func compareServers(ctx context.Context, d daemons, e evidence.Evidence) []*evidence.Node {
+	questions := assess.ServerQuestions(e)
+	if len(questions) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	d.pluginType = e.PluginType
+	answers := make([]*evidence.Node, len(questions))
+	var all sync.WaitGroup
+	for i, name := range slices.Sorted(maps.Keys(questions)) {
+		all.Go(func() { answers[i] = d.askNamedNode(ctx, name, e, questions[name]) })
+	}
+	all.Wait()
+	return slices.DeleteFunc(answers, func(n *evidence.Node) bool { return n == nil })
+}
+
+// askNamedNode returns the answer of one node's daemon, or nil. It doesn't list the cluster's nodes.
+func (d daemons) askNamedNode(ctx context.Context, name string, e evidence.Evidence, q evidence.Question) *evidence.Node {
+	if !d.usesSockets() {
+		answer, _ := answered[evidence.Node](d.node(ctx, name, q))
+		return answer
+	}
+	nodes, _ := d.nodesFor(ctx, &netcheck.Network{Evidence: e}, nodeFlags{timeout: askTimeout})
+	i := slices.IndexFunc(nodes, func(n netcheck.Node) bool { return n.Name == name })
+	if i < 0 {
+		return nil
+	}
+	answer, _ := d.askNode(ctx, nodes[i], q)
+	return answer
+}
+
+// collectForRemedies adds the facts that only remedies need. It costs nothing for an attachment that needs no grant.
+func collectForRemedies(ctx context.Context, from cluster, d daemons, e *evidence.Evidence) {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	d.pluginType = e.PluginType
+	var drops []evidence.Drop
+	if e.Node != nil {
+		reviewGrants(ctx, d, *e)
+		drops = slices.Concat(e.Node.Drops, e.Node.WouldDrop)
+	}
+	mayGrant := e.Request != nil || slices.ContainsFunc(drops, func(drop evidence.Drop) bool { return drop.Request != nil })
+	if mayGrant && d.api != nil {
+		// Without the list, the controller and the node's probes still find the nodes on the workload's own VLAN.
+		_ = d.api.EachNode(ctx, "", func(node *corev1.Node) { e.ClusterNodes = append(e.ClusterNodes, node) })
+	}
+	if vm := podnet.VMName(e.Subject); vm != "" && len(drops) > 0 {
+		e.LacksVirtualMachine = d.api == nil || d.api.LacksVirtualMachine(ctx, e.Namespace, vm)
+	}
+	if e.NADOwner == "" && (len(drops) > 0 || e.Node == nil || !e.Node.Address.IsValid()) {
+		e.SiblingNADs = siblingNADs(ctx, from, *e)
+	}
+}
+
+// reviewGrants asks the controller whether it would accept what the grants for dropped frames are for.
+func reviewGrants(ctx context.Context, d daemons, e evidence.Evidence) {
+	for _, drops := range [][]evidence.Drop{e.Node.Drops, e.Node.WouldDrop} {
+		for i, drop := range drops {
+			if drop.Request == nil {
+				continue
+			}
+			q := e.Question
+			q.Request = drop.Request
+			answer, _ := answered[evidence.Controller](d.controller(ctx, e.Subject.Spec.NodeName, q)) // Reviewed says if there is none
+			drops[i] = droprules.Reviewed(drop, answer)
+		}
+	}
+}
+
+// siblingNADs returns the value of Evidence.SiblingNADs, as far as the user may list NADs.
+func siblingNADs(ctx context.Context, from cluster, e evidence.Evidence) map[string]string {
+	own := podnet.NADName(e.NADKey)
+	network := nadconfig.Read(own, e.NADConfig, e.PluginType).Declared
+	if network.Network == "" {
+		return nil
+	}
+	served := e.PluginType
+	if e.Controller != nil && plugintype.Serves(e.Controller.PluginType, served) {
+		served = e.Controller.PluginType
+	}
+	siblings := map[string]string{}
+	_ = from.EachNAD(ctx, "", func(nad *unstructured.Unstructured) {
+		other := netcheck.DefinitionOf(nad)
+		if config := other.Read(served); other.Key() != own && config.Ours && config.Declared.Network == network.Network {
+			siblings[other.Key()] = other.Config
+		}
+	})
+	return siblings
 }

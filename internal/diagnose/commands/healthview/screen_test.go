@@ -140,3 +140,12 @@ func TestHealthPrintsAFindingAsTraceDoes(t *testing.T) {
 		t.Errorf("got:\n%s\nwant at the top:\n%s", screen.Text(), want)
 	}
 }
+
+func TestOfferOfNodeWithoutDaemonIsShown(t *testing.T) {
+	var s Screen
+	s.Resources = []healthrules.ResourceHealth{{Name: "lan", OfferedBy: []string{"n1", "n2"}, CannotStartOn: []string{"n2"}}}
+	const want = "Offered:    lan by n1; still offered by n2, where pods can't start: cordon it"
+	if got := s.resources(); len(got) != 1 || got[0] != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

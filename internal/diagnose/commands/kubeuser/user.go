@@ -8,6 +8,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
 	"net/url"
@@ -21,6 +22,8 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/util/resourceversion"
+	"k8s.io/apimachinery/pkg/version"
+	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/kubernetes/scheme"
@@ -288,4 +291,87 @@ func (u *User) PodsNamed(ctx context.Context, namespace, app, node string) ([]st
 		names = append(names, p.Name)
 	}
 	return names, nil
+}
+
+// FollowPods calls begin, and then changed for each pod that EachPod would see. It calls changed again for each of
+// them that changes, and for each on which something is reported after begin was called, or is over. It returns nil
+// when the API server ends that, as it does after a while.
+func (u *User) FollowPods(ctx context.Context, namespace, node string, begin func(), changed func(*corev1.Pod)) error {
+	ctx, cancel := context.WithCancel(ctx) // ends the watches
+	defer cancel()
+	pods, events := u.typed.CoreV1().Pods(namespace), u.typed.CoreV1().Events(namespace)
+	latest, unread := events.List(ctx, metav1.ListOptions{Limit: 1})
+	begin()
+	version := ""
+	if err := eachPage(ctx, u.podsOn(node), pods.List, func(list *corev1.PodList) error {
+		version = list.ResourceVersion
+		for i := range list.Items {
+			changed(&list.Items[i])
+		}
+		return nil
+	}); err != nil {
+		return fmt.Errorf("read pods: %w", err)
+	}
+	options := u.podsOn(node)
+	options.ResourceVersion = version
+	podWatch, err := pods.Watch(ctx, options)
+	if apierrors.IsForbidden(err) { // the API's message doesn't name what is forbidden
+		return fmt.Errorf("the right to watch pods is missing: %w", err)
+	}
+	if err != nil {
+		return fmt.Errorf("watch pods: %w", err)
+	}
+	var reports <-chan watch.Event // none without the rights
+	if unread == nil {
+		onPods := fields.OneTermEqualSelector("involvedObject.kind", "Pod").String()
+		if eventWatch, err := events.Watch(ctx, metav1.ListOptions{ResourceVersion: latest.ResourceVersion, FieldSelector: onPods}); err == nil {
+			reports = eventWatch.ResultChan()
+		}
+	}
+	for {
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case now := <-podWatch.ResultChan():
+			pod, ok := now.Object.(*corev1.Pod)
+			if !ok {
+				return nil
+			}
+			if now.Type != watch.Deleted {
+				changed(pod)
+			}
+		case now := <-reports:
+			event, ok := now.Object.(*corev1.Event)
+			if !ok {
+				return nil
+			}
+			if now.Type == watch.Deleted || !concerns(event) {
+				continue
+			}
+			pod, err := u.GetPod(ctx, event.InvolvedObject.Namespace, event.InvolvedObject.Name)
+			if err == nil && (node == "" || pod.Spec.NodeName == node) {
+				changed(pod)
+			}
+		}
+	}
+}
+
+// ServerVersion returns the version of Kubernetes.
+func (u *User) ServerVersion(ctx context.Context) (string, error) {
+	data, err := u.typed.Discovery().RESTClient().Get().AbsPath("/version").SetHeader("Accept", "application/json").DoRaw(ctx)
+	if err != nil {
+		return "", err
+	}
+	var info version.Info
+	err = json.Unmarshal(data, &info)
+	return info.GitVersion, err
+}
+
+// Log returns the log of a pod's container.
+func (u *User) Log(ctx context.Context, pod *corev1.Pod, options corev1.PodLogOptions) ([]byte, error) {
+	result := u.typed.CoreV1().Pods(pod.Namespace).GetLogs(pod.Name, &options).Do(ctx)
+	if err := result.Error(); err != nil { // Unlike the error of Raw, this one has the server's message.
+		return nil, err
+	}
+	return result.Raw()
 }

@@ -7,7 +7,12 @@ package traceview
 import (
 	"cmp"
 	"fmt"
+	"reflect"
+	"slices"
+	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plaintext"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/tracerow"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/status"
@@ -43,4 +48,157 @@ func (t Attachment) Failure() error {
 		}
 	}
 	return nil
+}
+
+// Text returns the trace for a terminal: the findings, and then the checks.
+func (t Attachment) Text(now time.Time, width int) string {
+	text := findingsText(t.Assessment, now, width) + checkLines(t.folded(t.shown(tracerow.Relevant(t.Findings))), t.Assessment, width)
+	if packets := t.shown(t.Packets); len(packets) > 0 {
+		text += "packets from the pod's interface\n" + checkLines(packets, t.Assessment, width)
+	}
+	if len(t.Needs) > 0 {
+		text += "the physical network must provide\n"
+	}
+	for _, need := range t.Needs {
+		text += plaintext.Wrap("  * ", need, width)
+	}
+	for _, note := range t.Notes {
+		text += plaintext.Wrap("note: ", note, width)
+	}
+	return text + t.unaskedLines(width) + t.summary()
+}
+
+// findingsText returns findings and the heading of the checks below them, or "" if there is no finding.
+func findingsText(findings []finding.Finding, now time.Time, width int) string {
+	if len(findings) == 0 {
+		return ""
+	}
+	return finding.Text(findings, now, width) + "\nchecks\n"
+}
+
+// folded returns the checks of a trace. If it fails, one row counts those that have passed, and the skipped ones are left out.
+// The pod and the network keep their rows, which name the node and the VLAN.
+func (t Attachment) folded(rows []tracerow.Finding) []tracerow.Finding {
+	if t.Failure() == nil {
+		return rows
+	}
+	var kept, passed []tracerow.Finding
+	for _, row := range rows {
+		switch {
+		case row.Verdict == assess.OK && row.Place != finding.PlacePod && row.Place != finding.PlaceNetwork:
+			passed = append(passed, row)
+		case row.Verdict != assess.Skipped:
+			kept = append(kept, row)
+		}
+	}
+	if len(passed) == 0 {
+		return kept
+	}
+	count := passed[0]
+	count.Place = plaintext.Count(len(passed), "more check")
+	count.Evidence = "-o yaml lists all checks"
+	return slices.Insert(kept, min(len(kept), slices.Index(rows, passed[0])), count)
+}
+
+// checkLines returns the results of checks. One that a finding above it has told only names that finding.
+func checkLines(rows []tracerow.Finding, above []finding.Finding, width int) (text string) {
+	for _, row := range rows {
+		if i := slices.IndexFunc(above, func(f finding.Finding) bool { return f.Message() == row.Evidence }); i >= 0 {
+			row.Evidence = "see " + above[i].Reason + " above"
+		}
+		text += plaintext.Wrap(tracerow.Columns(row), row.Evidence, width)
+		if row.Verdict == assess.Unknown && row.Remedy != "" {
+			text += fmt.Sprintln("    what to do:", plaintext.Line(row.Remedy)) // It may end in a command, which must stay on one line.
+		}
+	}
+	return text
+}
+
+// summary returns the line that ends the checks, unless something has failed.
+func (t Attachment) summary() string {
+	isNotAsked := func(row tracerow.Finding) bool {
+		return row.Place == finding.PlaceDaemon && row.Verdict == assess.Unknown
+	}
+	switch {
+	case t.Failure() != nil, t.NotAsked:
+		return ""
+	case slices.ContainsFunc(t.Findings, isNotAsked):
+		return "nothing has failed, but most checks need the daemons, which were not asked\n"
+	}
+	return tracerow.Summary(slices.Concat(t.Findings, t.Packets))
+}
+
+// shown returns the checks that get a line. Without the daemons, one line stands for all that have no result,
+// except for that of the NAD, which needs another right.
+func (t Attachment) shown(rows []tracerow.Finding) []tracerow.Finding {
+	return slices.DeleteFunc(slices.Clone(rows), func(row tracerow.Finding) bool {
+		return t.NotAsked && row.Verdict == assess.Unknown && row.Place != finding.PlaceNetwork
+	})
+}
+
+// unaskedLines returns the lines that take the place of the checks which need the daemons.
+func (t Attachment) unaskedLines(width int) (text string) {
+	if !t.NotAsked {
+		return ""
+	}
+	if a := t.Status; a != nil && a.MAC != "" {
+		recorded := fmt.Sprintf("MAC address %s, reachability: %s", a.MAC, a.Reachability)
+		if a.Audit != nil {
+			recorded += ", audit mode: " + a.Audit.State
+		}
+		text = plaintext.Wrap("last recorded: ", recorded, width)
+	}
+	all := slices.Concat(t.Findings, t.Packets)
+	unchecked := plaintext.Count(len(all)-len(t.shown(all)), "step")
+	if t.PoliciesUnread {
+		unchecked += ", including the policies"
+	}
+	return text + fmt.Sprintf("not checked: %s, for lack of rights such as pods/exec on the daemons\n", unchecked)
+}
+
+// Changes returns the text of what has changed since some earlier traces, or "" if no check has.
+func (t Attachment) Changes(before []Attachment, now time.Time, width int) string {
+	changed := changedFindings(before, t)
+	if len(changed) == 0 {
+		return ""
+	}
+	news := newAdvice(before, t)
+	return findingsText(news, now, width) + checkLines(changed, news, width)
+}
+
+// changedFindings returns an attachment's findings that have a new verdict or remedy, or count further dropped frames.
+// The evidence of other findings has times that change with each check.
+func changedFindings(before []Attachment, now Attachment) []tracerow.Finding {
+	shown := func(t Attachment) []tracerow.Finding {
+		return append(tracerow.Relevant(t.Findings), t.Packets...)
+	}
+	known := shown(earlierTrace(before, now))
+	return slices.DeleteFunc(shown(now), func(f tracerow.Finding) bool {
+		return slices.ContainsFunc(known, func(old tracerow.Finding) bool {
+			if f.Place != finding.PlaceDrops && f.Place != finding.PlaceAudit {
+				old.Evidence = f.Evidence
+			}
+			return old == f
+		})
+	})
+}
+
+// newAdvice returns the part of an attachment's assessment that has a new reason, impact or remedy.
+func newAdvice(before []Attachment, now Attachment) []finding.Finding {
+	known := earlierTrace(before, now).Assessment
+	return slices.DeleteFunc(slices.Clone(now.Assessment), func(f finding.Finding) bool {
+		return slices.ContainsFunc(known, func(old finding.Finding) bool {
+			return old.Reason == f.Reason && old.Impact == f.Impact && reflect.DeepEqual(old.Remedies, f.Remedies)
+		})
+	})
+}
+
+// earlierTrace returns the last trace of the same attachment, or the zero value.
+func earlierTrace(before []Attachment, now Attachment) Attachment {
+	for _, t := range before {
+		if t.Pod == now.Pod && t.Network == now.Network {
+			return t
+		}
+	}
+	return Attachment{}
 }
