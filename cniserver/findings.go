@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/leaserules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/metrics/bynetwork"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/startrules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 )
 
@@ -39,7 +39,7 @@ func (s *Server) listFindings() []finding.Finding {
 	if err := cmp.Or(checkPrivilege(s.missing), s.checkNetnsVisible()); err != nil {
 		all = append(all, assess.OfUnreadyDaemon(s.cfg.NodeName, err))
 	}
-	return append(all, leaserules.OfFailedStarts(s.starts.List())...)
+	return append(all, startrules.OfFailedStarts(s.starts.List())...)
 }
 
 // surveyCurrent visits the live attachments that no newer sandbox has replaced.
@@ -51,8 +51,8 @@ func (s *Server) surveyCurrent(visit func(state.Attachment)) {
 	})
 }
 
-func (s *Server) startsWithoutLease(on state.Segment) []leaserules.FailedStart {
-	return slices.DeleteFunc(s.starts.List(), func(start leaserules.FailedStart) bool {
+func (s *Server) startsWithoutLease(on state.Segment) []startrules.FailedStart {
+	return slices.DeleteFunc(s.starts.List(), func(start startrules.FailedStart) bool {
 		return !start.LacksLease || start.Subject.Segment != bynetwork.SegmentName(on)
 	})
 }

@@ -5,8 +5,8 @@ package controller
 
 import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding/objectrules"
 )
 
 // storeFindings keeps the findings about an object for the metric. Those about a pod are in its entries, where its node counts them.
@@ -17,7 +17,7 @@ func (l *loop) storeFindings(o object.Ref, messages map[string]string) {
 	}
 	var findings []finding.Finding
 	for reason, message := range messages {
-		f := assess.OfObject(l.state.DescribeProblem(o, reason, message))
+		f := objectrules.OfObject(l.state.DescribeProblem(o, reason, message))
 		f.Subject.Segment = "" // It can change without a change of the problem, and would then be out of date.
 		findings = append(findings, f)
 	}

@@ -24,6 +24,8 @@ func TestOnlyPackageAssessConcludes(t *testing.T) {
 			switch {
 			case isWithin(p.name(), "internal/diagnose/assess"):
 				inAssess += len(found)
+			case p.name() == "internal/finding/objectrules":
+				// The controller needs this one rule, and must not import package assess.
 			case len(found) > 0:
 				t.Errorf("%s/%s creates %q: give the facts to package assess, so that all outputs agree", p.name(), name, found)
 			}

@@ -15,7 +15,9 @@ type layer []string
 
 const (
 	assess     = "internal/diagnose/assess/"
-	node       = "cniserver/internal/"
+	core       = "cniserver/internal/core/"
+	guests     = "cniserver/internal/guests/"
+	observers  = "cniserver/internal/observers/"
 	controller = "controller/internal/"
 	derive     = "controller/internal/derive/"
 )
@@ -25,27 +27,29 @@ var layers = []layer{
 	// The base, the contract between the daemons, its readers, and the libraries.
 	{"internal", "api", "models", "deploy", "cniserver/wire"},
 	{"podnet"},
-	{"internal/config", "internal/annotation", "internal/installation", "internal/base/metrics/bynetwork", "internal/records", "internal/diagnose/tracerow"},
-	{assess + "evidence"},
+	{"internal/config", "internal/annotation", "internal/grants", "internal/installation", "internal/base/metrics/bynetwork", "internal/records"},
+	{"internal/daemonapi"},
+	{"internal/finding/objectrules"},
+	{"internal/diagnose/tracerow"},
 	{assess + "propose"},
-	{assess + "siterules", assess + "leaserules", assess + "droprules"},
+	{assess + "siterules", assess + "startrules", assess + "droprules"},
 	{"internal/diagnose/assess"},
 	{assess + "auditrules", assess + "healthrules", assess + "connrules"},
-	{"internal/daemonapi/tracesocket", "dhcp", "vfio", "nbdb", "sbdb", "trace", "status", "networks", "cniserver/watcher", "controller/policy"},
+	{"dhcp", "vfio", "nbdb", "sbdb", "trace", "status", "networks", "cniserver/watcher", "controller/policy"},
 
 	// The node daemon.
-	{node + "cnierr", node + "fault", node + "netdev", node + "takeover", node + "adoption"},
-	{node + "state"},
-	{node + "cniresult", node + "reconcile", node + "sriov", node + "starts", node + "stations"},
-	{node + "drops", node + "podapi", node + "vswitch"},
-	{node + "hostaddr", node + "podif", node + "portlimit"},
-	{node + "links"},
-	{node + "filter", node + "probe"},
-	{node + "dhcpservers", node + "portsync"},
-	{node + "leases"},
-	{node + "guestlease"},
-	{node + "announce", node + "auditing", node + "capturing", node + "ipv6", node + "leasewatch", node + "offering", node + "reachability", node + "static"},
-	{node + "diag", node + "guest"},
+	{core + "cnierr", core + "fault", core + "netdev", guests + "takeover", guests + "adoption"},
+	{core + "state"},
+	{core + "cniresult", core + "reconcile", core + "sriov", observers + "starts", guests + "stations"},
+	{observers + "drops", core + "podapi", core + "vswitch"},
+	{core + "hostaddr", core + "podif", core + "portlimit"},
+	{core + "links"},
+	{core + "filter", core + "probe"},
+	{core + "dhcpservers", core + "portsync"},
+	{core + "leases"},
+	{guests + "guestlease"},
+	{core + "announce", observers + "auditing", observers + "capturing", core + "ipv6", core + "leasewatch", observers + "offering", observers + "reachability", core + "static"},
+	{observers + "diag", guests + "guest"},
 	{"cniserver"},
 
 	// The controller.
@@ -69,6 +73,7 @@ var layers = []layer{
 
 	// The sources of Kubernetes objects, and the commands.
 	{"internal/source", "informersource"},
+	{"internal/diagnose/commands"},
 	{"cmd"},
 }
 

@@ -56,6 +56,16 @@ var prohibitions = []prohibition{
 		reason:         "the controller reaches OVN only through nbdb and sbdb, which tests replace by fakes",
 	},
 	{
+		except: []string{"cmd", "status", "trace", "cniserver", "internal/diagnose"},
+		banned: []string{module + "internal/diagnose"},
+		reason: "the diagnosis only explains, so the controller and the libraries can be read and used without it",
+	},
+	{
+		folders: []string{"cniserver/watcher", "cniserver/wire"},
+		banned:  []string{module + "internal/diagnose"},
+		reason:  "these libraries can be used without the node daemon and its diagnosis",
+	},
+	{
 		folders: []string{"internal/diagnose/assess", "trace", "status"},
 		banned:  []string{module + "dhcp", module + "vfio", libovsdb},
 		reason:  "a diagnosis judges only what the daemons and the API report, so that it can run anywhere",
@@ -66,12 +76,12 @@ var prohibitions = []prohibition{
 		reason:  "the shim starts for every CNI call, so it has to stay small",
 	},
 	{
-		folders: []string{"cmd"},
+		folders: []string{"cmd", "internal/diagnose/commands"},
 		banned:  []string{libovsdb + "/client"},
 		reason:  "the commands use the connection in internal/ovsdb, and libovsdb's client is only for programs that embed the controller",
 	},
 	{
-		folders: []string{"cmd"},
+		folders: []string{"cmd", "internal/diagnose/commands"},
 		banned:  []string{"testing"},
 		reason:  "the support for tests must not be shipped",
 	},

@@ -39,7 +39,7 @@ func TestOnlyPackageProbeAsksQuestions(t *testing.T) {
 		for _, name := range p.GoFiles {
 			found := questionsIn(t, filepath.Join(p.Dir, name), nil)
 			switch {
-			case p.name() == node+"probe":
+			case p.name() == core+"probe":
 				inProbe = append(inProbe, found...)
 			case len(found) > 0:
 				t.Errorf("%s/%s uses %q: questions belong in package probe, which paces them and checks their addresses", p.name(), name, found)

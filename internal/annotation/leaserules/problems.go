@@ -1,7 +1,7 @@
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package leaserules decides which problems a node records for its DHCP clients, and for the workloads that can't start.
+// Package leaserules decides which problems a node records for its DHCP clients.
 package leaserules
 
 import (

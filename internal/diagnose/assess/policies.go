@@ -9,7 +9,9 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding/objectrules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // policyEffect names the policies that isolate a pod in one direction, and those that have rules for it.
@@ -111,4 +113,32 @@ func (a *attachment) policyIsolation() Result {
 		return ok("none is in force for the pod")
 	}
 	return ok("none selects the pod")
+}
+
+// objectResults returns a warning for each problem of a policy or grant that may be meant for the attachment.
+func (a *attachment) objectResults() (results []Result) {
+	if a.Controller == nil {
+		return nil
+	}
+	for _, p := range a.Controller.ObjectProblems {
+		r := Result{Place: string(p.SubjectKind()), Verdict: Warning, Finding: objectrules.OfObject(p)}
+		if lacksNetwork(p) {
+			r.Remedies[0].Text = "if the policy is meant for this network, name " + podnet.NADName(a.NADKey) + " in its annotation " + objectrules.PolicyFor
+		}
+		if closed := directionsClosedBy(p, a.Controller.Policies); len(closed) > 0 {
+			r = r.withImpact(finding.Outage).alsoSeen("it selects this pod, and no other policy allows any %s", strings.Join(closed, " or "))
+		}
+		results = append(results, r)
+	}
+	return results
+}
+
+// isAboutObject reports whether a result is one of objectResults, and so no consequence of another.
+func (r Result) isAboutObject() bool {
+	return r.Subject.Kind == finding.Policy || r.Subject.Kind == finding.Grant
+}
+
+// lacksNetwork reports whether a policy's problem is that it names no usable NAD.
+func lacksNetwork(p evidence.ObjectProblem) bool {
+	return p.Reason == podevent.NetworkUnusable || p.Reason == podevent.InvalidPolicy && p.Network == ""
 }

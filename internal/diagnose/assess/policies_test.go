@@ -4,6 +4,7 @@
 package assess
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -11,6 +12,8 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/tracerow"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
 func TestUndeclaredPortIsNamed(t *testing.T) {
@@ -55,6 +58,30 @@ func TestUnreportedPolicyBlocksOnlyWithController(t *testing.T) {
 		}
 		if got := s.blockingPolicies(&corev1.Pod{}); (len(got) > 0) != isReady {
 			t.Errorf("the controller is ready: %v; got %+v", isReady, got)
+		}
+	}
+}
+
+func TestTraceNamesPolicyThatIsNotInForce(t *testing.T) {
+	e := healthy()
+	e.Controller.ObjectProblems = []evidence.ObjectProblem{{Kind: "MultiNetworkPolicy", Namespace: "default", Name: "deny", Reason: podevent.NetworkUnusable, Network: "default/lna"}}
+	results := Trace(now, *e)
+	want := finding.Subject{Kind: finding.Policy, Namespace: "default", Name: "deny", Network: "default/lna"}
+	if !slices.ContainsFunc(results, func(r Result) bool { return r.Subject == want && r.Verdict == Warning && r.Impact == finding.AtRisk }) {
+		t.Errorf("no result says that the policy is at risk: %+v", results)
+	}
+	if slices.ContainsFunc(results, func(r Result) bool { return r.Message() == "none selects the pod" }) {
+		t.Error("a result says that no policy selects the pod")
+	}
+}
+
+func TestDefaultDenyIsOnlyAdvice(t *testing.T) {
+	for _, directions := range [][]string{{"Ingress"}, {"Egress"}, {"Ingress", "Egress"}} {
+		e := healthy()
+		e.Controller.Policies = []evidence.Policy{{Name: "default/deny", Isolates: directions}}
+		found := slices.DeleteFunc(Trace(now, *e), func(r Result) bool { return r.Verdict != Failed && r.Verdict != Warning })
+		if len(found) != 1 || found[0].Impact != finding.Advice {
+			t.Errorf("%v: got %+v, want one piece of advice", directions, found)
 		}
 	}
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/siterules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding/objectrules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -238,7 +239,7 @@ func (s Surroundings) blockingPolicies(pod *corev1.Pod) (findings []finding.Find
 		if len(closed) == 0 {
 			continue
 		}
-		r := Result{Finding: OfObject(p)}.withImpact(finding.Outage)
+		r := Result{Finding: objectrules.OfObject(p)}.withImpact(finding.Outage)
 		r = r.alsoSeen("it selects pod %s, and no other policy allows any %s", pod.Name, strings.Join(closed, " or "))
 		findings = append(findings, r.Finding)
 	}

@@ -17,10 +17,10 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/lru"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/leaserules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/podend"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/startrules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -49,7 +49,7 @@ type Failure struct {
 	Finding finding.Finding
 	// IsWaiting says that the ADD is still under way.
 	IsWaiting bool
-	// InvalidRequest is as in leaserules.FailedStart.
+	// InvalidRequest is as in startrules.FailedStart.
 	InvalidRequest bool
 	// Exchange is nil unless the ADD has asked for a lease in vain.
 	Exchange *evidence.Exchange
@@ -62,7 +62,7 @@ func (a Add) pod() types.NamespacedName {
 // failure is the last failed ADD of a pod.
 type failure struct {
 	add   Add
-	facts leaserules.FailedStart
+	facts startrules.FailedStart
 	// reported is the failure for which Failed has last asked for an Event, at reportedAt.
 	reported   Failure
 	reportedAt time.Time
@@ -95,7 +95,7 @@ func (t *Tracker) Failed(add Add, how Failure) (since time.Time, isNews bool) {
 	defer t.mu.Unlock()
 	f, ok := t.failures[add.pod()]
 	if !ok || f.add.UID != add.UID || f.add.Subject != add.Subject {
-		f = failure{facts: leaserules.FailedStart{Subject: add.Subject, Since: now}}
+		f = failure{facts: startrules.FailedStart{Subject: add.Subject, Since: now}}
 	}
 	if how.IsWaiting && !f.reportedAt.IsZero() && !f.reported.IsWaiting {
 		return f.facts.Since, false
@@ -143,8 +143,8 @@ func (t *Tracker) Succeeded(add Add) {
 func (t *Tracker) Leased(workload finding.Subject) { t.worked.Add(networkOf(workload), nil) }
 
 // List returns the workloads whose last ADD has failed.
-func (t *Tracker) List() []leaserules.FailedStart {
-	var starts []leaserules.FailedStart
+func (t *Tracker) List() []startrules.FailedStart {
+	var starts []startrules.FailedStart
 	for _, f := range t.olderThan(0) {
 		_, f.facts.NetworkHasWorked = t.worked.Get(networkOf(f.add.Subject))
 		starts = append(starts, f.facts)

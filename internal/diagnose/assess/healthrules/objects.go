@@ -16,8 +16,8 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1alpha1"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding/objectrules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/policyquery"
 )
@@ -192,5 +192,5 @@ func (o ReportedObject) findingOf(reason, message string) finding.Finding {
 	if o.Kind == nadKind {
 		p.Network = o.Namespace + "/" + o.Name
 	}
-	return assess.OfObject(p)
+	return objectrules.OfObject(p)
 }

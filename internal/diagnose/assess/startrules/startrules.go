@@ -1,7 +1,8 @@
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package leaserules
+// Package startrules decides which findings a node counts for the workloads that can't start.
+package startrules
 
 import (
 	"net/netip"
