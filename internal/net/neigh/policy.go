@@ -90,8 +90,8 @@ var (
 	// Neighbor is for Query.Resolve.
 	Neighbor = Policy{Tries: ResolveTries, ARPWait: ReplyWait, NDWait: ReplyWait}
 
-	// Witness is for a host whose reply shows that the node is not cut off.
-	Witness = Policy{Tries: ResolveTries, ARPWait: ReplyWait, NDWait: ReplyWait, SkipsNoTry: true}
+	// Gateway is for a gateway whose reply shows that the node is not cut off.
+	Gateway = Policy{Tries: ResolveTries, ARPWait: ReplyWait, NDWait: ReplyWait, SkipsNoTry: true}
 
 	// Standby is for a host that has answered a moment ago. Its silence only leads to further questions.
 	Standby = Policy{Tries: 3, ARPWait: 150 * time.Millisecond, NDWait: 150 * time.Millisecond, SkipsNoTry: true}

@@ -193,7 +193,7 @@ func (n *Announcer) withoutMoved(ctx context.Context, a state.Attachment, due []
 // on a device with another MAC address.
 func (n *Announcer) isStillTrue(ctx context.Context, a state.Attachment, next announcement) probe.Answer {
 	switch {
-	case next.needsProbe && n.prober.AskForRivalUnheard(ctx, a, next.mac, next.Addr()).Answer == probe.Yes:
+	case next.needsProbe && n.prober.AskForRivalOnUplinks(ctx, a, next.mac, next.Addr()).Answer == probe.Yes:
 		return probe.No
 	case a.IsAudited():
 		return n.prober.AskPairing(ctx, a, next.mac, next.Prefix)

@@ -123,8 +123,9 @@ func (t *Turns) DelayFor(ctx context.Context, key, group string, isUrgent bool) 
 	return t.byKey[key].at.Sub(now)
 }
 
-// insert takes the first turn that is free, or whose group has more earlier turns than the newcomer's. Those who thus move back
-// learn of it at their next call.
+// insert gives an attachment a turn. It goes through the coming turns, and counts how many each group has had so far. It stops at
+// the first one that is free, or whose holder's group has had more than the attachment's group. In the second case the holder and
+// those right behind it move back by one turn each. They aren't told, but DelayFor returns a further delay when they call it again.
 func (t *Turns) insert(next turn, now time.Time, gap time.Duration) {
 	holders := map[time.Duration]turn{}
 	for _, holder := range t.byKey {

@@ -27,8 +27,8 @@ import (
 // they are paced as measurements.
 
 const (
-	// leisurelyAtOnce lets one question send while others wait for replies.
-	leisurelyAtOnce = 3
+	// backgroundAtOnce lets one question send while others wait for replies.
+	backgroundAtOnce = 3
 	// auditValidity leaves an administrator time to read the proposed grants.
 	auditValidity = 10 * time.Minute
 )
@@ -59,18 +59,18 @@ func (p *Prober) takeAudit(asked auditedAddress) bool {
 	return time.Since(p.foundFree[asked]) <= auditValidity
 }
 
-// AskAtLeisure is AskNetwork for the adoption of such an address. An audit only shortens the question, because a host may have
+// AskInBackground is AskNetwork for the adoption of such an address. An audit only shortens the question, because a host may have
 // been switched on since. Few of these questions run at once, and one that has become urgent meanwhile holds up no other.
-func (p *Prober) AskAtLeisure(ctx context.Context, q NetworkQuestion, isUrgent func() bool) Presence {
-	if err := p.unhurried.Acquire(ctx, 1); err != nil {
+func (p *Prober) AskInBackground(ctx context.Context, q NetworkQuestion, isUrgent func() bool) Presence {
+	if err := p.background.Acquire(ctx, 1); err != nil {
 		return presenceOf(nil, err)
 	}
 	q.wasFree = p.takeAudit(auditedAddress{q.NIC.Key(), q.Addr})
 	if isUrgent() {
-		p.unhurried.Release(1)
+		p.background.Release(1)
 		return p.AskNetwork(ctx, q)
 	}
-	defer p.unhurried.Release(1)
+	defer p.background.Release(1)
 	return p.AskNetwork(framebudget.Background(framebudget.Paced(ctx)), q)
 }
 
@@ -83,12 +83,12 @@ func AwaitReplyTurn(ctx context.Context, a state.Attachment) error {
 	return framebudget.WaitForCap(a.WithFrameBudget(ctx))
 }
 
-// HasBacklog reports whether a further call of AskAtLeisure would have to wait.
+// HasBacklog reports whether a further call of AskInBackground would have to wait.
 func (p *Prober) HasBacklog() bool {
-	if !p.unhurried.TryAcquire(1) {
+	if !p.background.TryAcquire(1) {
 		return true
 	}
-	p.unhurried.Release(1)
+	p.background.Release(1)
 	return false
 }
 

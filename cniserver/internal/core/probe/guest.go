@@ -30,15 +30,15 @@ type Path struct {
 // To returns the direct path to an attachment's guest.
 func To(a state.Attachment) Path { return Path{Interface: a.HostIfName, clientOf: a.DHCPClientOf} }
 
-// GuestQuestion asks whether a guest still has some addresses. They and the witnesses must be of one family.
+// GuestQuestion asks whether a guest still has some addresses. They and KnownAddrs must be of one family.
 type GuestQuestion struct {
 	Path  Path
 	Addrs []netip.Addr
-	// Witnesses are addresses whose reply shows that the guest runs. A reply for one of Addrs shows that too.
-	Witnesses []netip.Addr
-	// WitnessInterface is set if the witnesses are on another NIC of the guest.
-	WitnessInterface string
-	// Runs says that the guest has just sent a frame, and so needs no witness.
+	// KnownAddrs are addresses that the guest is known to have. A reply for one of them, or of Addrs, shows that the guest runs.
+	KnownAddrs []netip.Addr
+	// KnownInterface is set if KnownAddrs are on another NIC of the guest.
+	KnownInterface string
+	// Runs says that the guest has just sent a frame, and so KnownAddrs need not reply.
 	Runs   bool
 	Policy neigh.Policy
 }
@@ -52,18 +52,18 @@ func (a Answers) set(addrs []netip.Addr, answer Answer) {
 	}
 }
 
-// AskGuest answers No for the addresses for which a guest is silent in each round, while a witness replies after each. After an
-// error, all answers are Unknown.
+// AskGuest answers No for the addresses for which a guest is silent in each round, while a known address replies after each.
+// After an error, all answers are Unknown.
 func (p *Prober) AskGuest(ctx context.Context, q GuestQuestion) (Answers, error) {
 	if q.canAskInOrder() {
 		return p.askInOrder(ctx, q)
 	}
 	answers := Answers{}
 	silent := q.Addrs
-	witnesses := q.Witnesses
-	witnessPath := Path{Interface: q.Path.Interface, clientOf: q.Path.clientOf}
-	if q.WitnessInterface != "" {
-		witnessPath = Path{Interface: q.WitnessInterface}
+	known := q.KnownAddrs
+	knownPath := Path{Interface: q.Path.Interface, clientOf: q.Path.clientOf}
+	if q.KnownInterface != "" {
+		knownPath = Path{Interface: q.KnownInterface}
 	}
 	for range q.Policy.Rounds {
 		replied, err := p.findReplying(ctx, q.Path, silent, q.Policy)
@@ -76,14 +76,14 @@ func (p *Prober) AskGuest(ctx context.Context, q GuestQuestion) (Answers, error)
 			continue
 		}
 		if len(replied) > 0 {
-			witnesses = replied
-			witnessPath = q.Path
+			known = replied
+			knownPath = q.Path
 		}
-		witnesses, err = p.findReplying(ctx, witnessPath, witnesses, q.Policy)
+		known, err = p.findReplying(ctx, knownPath, known, q.Policy)
 		if err != nil {
 			return nil, err
 		}
-		if len(witnesses) == 0 {
+		if len(known) == 0 {
 			return answers, nil
 		}
 	}
@@ -114,14 +114,14 @@ func (p *Prober) findReplying(ctx context.Context, path Path, addrs []netip.Addr
 }
 
 func (q GuestQuestion) canAskInOrder() bool {
-	return q.Policy.InOrder && len(q.Addrs) == 1 && q.Addrs[0].Is4() && len(q.Witnesses) > 0 && q.WitnessInterface == ""
+	return q.Policy.InOrder && len(q.Addrs) == 1 && q.Addrs[0].Is4() && len(q.KnownAddrs) > 0 && q.KnownInterface == ""
 }
 
-// askInOrder asks for the witnesses right after the address, so that no pause can come between the two.
+// askInOrder asks for the known addresses right after the address, so that no pause can come between the two.
 func (p *Prober) askInOrder(ctx context.Context, q GuestQuestion) (Answers, error) {
 	var first netip.Addr
 	err := p.withGuest(q.Path, func(c rawlink.Conn, sender net.HardwareAddr) (err error) {
-		first, err = neigh.ProbeInOrder(ctx, c, sender, slices.Concat(q.Addrs, q.Witnesses), q.Policy)
+		first, err = neigh.ProbeInOrder(ctx, c, sender, slices.Concat(q.Addrs, q.KnownAddrs), q.Policy)
 		return cmp.Or(err, ctx.Err())
 	})
 	addr := q.Addrs[0]

@@ -41,9 +41,9 @@ func (p *Prober) AskForRival(ctx context.Context, a state.Attachment, owner net.
 	return p.askFromNodePort(a.WithFrameBudget(ctx), a.Segment(), podif.HostMAC(a.ContainerID, a.IfName), neigh.Probe{Addr: addr, Owner: owner}, neigh.Adoption)
 }
 
-// AskForRivalUnheard is AskForRival for a leased address, whose client must not hear the probes: see unicastFirstConn. It asks on the
+// AskForRivalOnUplinks is AskForRival for a leased address, whose client must not hear the probes: see unicastFirstConn. It asks on the
 // uplinks, and so finds only hosts outside the node.
-func (p *Prober) AskForRivalUnheard(ctx context.Context, a state.Attachment, owner net.HardwareAddr, addr netip.Addr) Presence {
+func (p *Prober) AskForRivalOnUplinks(ctx context.Context, a state.Attachment, owner net.HardwareAddr, addr netip.Addr) Presence {
 	switch {
 	case a.MayLackPortSecurity():
 		return p.AskForRival(ctx, a, owner, addr)

@@ -30,7 +30,7 @@ type NetworkQuestion struct {
 	MayBeFailover bool
 	// AcceptsProxy says that a switch may answer in the holder's place.
 	AcceptsProxy bool
-	// Gateway is an optional witness. It must reply before and after a silence.
+	// Gateway is optional. If it is set, it must reply before and after a silence, to show that the node is not cut off.
 	Gateway netip.Addr
 	// wasFree says that a whole check for conflicts has recently found no host, so one probe less is enough.
 	wasFree bool
@@ -150,7 +150,7 @@ func (q *inquiry) findHost(ctx context.Context) (net.HardwareAddr, error) {
 // findGateway returns the gateway if it answers by itself, since a leaf that is cut off may still answer for it. If it answers a
 // unicast probe, the holder is asked in that way too. Otherwise the network may drop all probes, as ARP inspection does.
 func (q *inquiry) findGateway(ctx context.Context) (Neighbor, error) {
-	gateway, err := q.locate(ctx, q.Gateway, neigh.Witness)
+	gateway, err := q.locate(ctx, q.Gateway, neigh.Gateway)
 	if gateway.MAC == nil {
 		return gateway, cmp.Or(err, q.cutOffError())
 	}
@@ -165,7 +165,7 @@ func (q *inquiry) findGateway(ctx context.Context) (Neighbor, error) {
 }
 
 func (q *inquiry) checkGateway(ctx context.Context, gateway Neighbor) error {
-	if isThere, err := q.poll(ctx, gateway, neigh.Witness); !isThere {
+	if isThere, err := q.poll(ctx, gateway, neigh.Gateway); !isThere {
 		return cmp.Or(err, q.cutOffError())
 	}
 	return nil

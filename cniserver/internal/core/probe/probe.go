@@ -12,8 +12,9 @@
 // A question must change nothing. So none pairs an IP and a MAC address that the workload hasn't paired itself (pairing.go), and
 // measurements are paced for the whole node (framebudget.WaitToProbe).
 //
-// Silence alone proves nothing, since a guest may be paused and a node may be cut off. So a question can name witnesses, and its
-// answer is [Unknown] if they are silent too. The timings are the policies of package neigh.
+// Silence alone proves nothing, since a guest may be paused and a node may be cut off. So a question can name addresses that
+// are known to reply, such as the gateway's, and its answer is [Unknown] if they are silent too.
+// The timings are the policies of package neigh.
 package probe
 
 import (
@@ -44,8 +45,8 @@ type Prober struct {
 	links links.Opener
 	// standby paces StillAnswers.
 	standby *rate.Limiter
-	// unhurried has the turns of AskAtLeisure.
-	unhurried  *semaphore.Weighted
+	// background has the turns of AskInBackground.
+	background *semaphore.Weighted
 	broadcasts broadcastLog
 
 	mu sync.Mutex
@@ -57,7 +58,7 @@ type Prober struct {
 func New(opener links.Opener) *Prober {
 	return &Prober{
 		links: opener, standby: rate.NewLimiter(standbyRate, 1),
-		unhurried: semaphore.NewWeighted(leisurelyAtOnce), foundFree: map[auditedAddress]time.Time{},
+		background: semaphore.NewWeighted(backgroundAtOnce), foundFree: map[auditedAddress]time.Time{},
 	}
 }
 

@@ -23,7 +23,7 @@ type leafBed struct {
 }
 
 func (b leafBed) findsRival(ctx context.Context) bool {
-	return b.AskForRivalUnheard(ctx, b.nic, b.nic.HardwareAddr(), b.addr).Answer == Yes
+	return b.AskForRivalOnUplinks(ctx, b.nic, b.nic.HardwareAddr(), b.addr).Answer == Yes
 }
 
 // findsRivalBeside has another test of the node broadcast a probe for the address. Each begins after its own delay.
@@ -54,7 +54,7 @@ func (b leafBed) findsHolder(ctx context.Context) bool {
 	return b.AskNetwork(ctx, NetworkQuestion{NIC: b.nic, Addr: b.addr, HasHolder: true}).Answer == Yes
 }
 
-func (b leafBed) findsWitness(ctx context.Context) bool {
+func (b leafBed) findsGateway(ctx context.Context) bool {
 	return b.AskNetwork(ctx, NetworkQuestion{NIC: b.nic, Addr: b.unused, HasHolder: true, Gateway: b.addr}).Answer == No
 }
 
@@ -78,7 +78,7 @@ func TestSlowLeafRevivesNoHost(t *testing.T) {
 		"capture":                   leafBed.findsByCapture,
 		"conflict":                  leafBed.findsConflict,
 		"holder":                    leafBed.findsHolder,
-		"witness":                   leafBed.findsWitness,
+		"gateway":                   leafBed.findsGateway,
 		"neighbor":                  leafBed.findsNeighbor,
 	} {
 		t.Run(name, func(t *testing.T) {

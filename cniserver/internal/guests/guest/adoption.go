@@ -306,7 +306,7 @@ func (g *Tracker) findConflict(ctx context.Context, q probe.NetworkQuestion) pro
 	if !q.NIC.IsAudited() {
 		return g.prober.AskNetwork(ctx, q)
 	}
-	return g.prober.AskAtLeisure(ctx, q, func() bool {
+	return g.prober.AskInBackground(ctx, q, func() bool {
 		now, _ := g.attachments.Get(q.NIC.Key())
 		return !now.IsAudited()
 	})
@@ -343,5 +343,5 @@ func (g *Tracker) identifyHost(ctx context.Context, a state.Attachment, addr net
 
 // replacementQuestion asks whether a guest still has an address, now that it uses another one.
 func replacementQuestion(a state.Attachment, addr, other netip.Addr) probe.GuestQuestion {
-	return probe.GuestQuestion{Path: probe.To(a), Addrs: []netip.Addr{addr}, Witnesses: []netip.Addr{other}, Policy: neigh.GuestAddress}
+	return probe.GuestQuestion{Path: probe.To(a), Addrs: []netip.Addr{addr}, KnownAddrs: []netip.Addr{other}, Policy: neigh.GuestAddress}
 }

@@ -65,7 +65,7 @@ const (
 func (c addressClaim) question(a state.Attachment) probe.GuestQuestion {
 	q := replacementQuestion(a, c.present, c.claimed)
 	if c.kind == newLease {
-		q.Witnesses = nil
+		q.KnownAddrs = nil
 	}
 	return q
 }

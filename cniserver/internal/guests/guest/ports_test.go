@@ -149,7 +149,7 @@ func (f *followed) answer(_ context.Context, q probe.GuestQuestion) (probe.Answe
 	case f.paused:
 	case f.keepsAddress:
 		return probe.Answers{q.Addrs[0]: probe.Yes}, nil
-	case len(q.Witnesses) > 0:
+	case len(q.KnownAddrs) > 0:
 		return probe.Answers{q.Addrs[0]: probe.No}, nil
 	}
 	return nil, nil

@@ -263,7 +263,7 @@ func (g *Tracker) AskServerAsStranger(ctx context.Context, a state.Attachment, s
 
 // FindOtherHost looks for a host outside the VM that has the address of its client with a MAC address.
 func (g *Tracker) FindOtherHost(ctx context.Context, a state.Attachment, mac net.HardwareAddr, addr netip.Addr) probe.Presence {
-	found := g.prober.AskForRivalUnheard(ctx, a, mac, addr)
+	found := g.prober.AskForRivalOnUplinks(ctx, a, mac, addr)
 	isHost := func(mac net.HardwareAddr) bool { return bytes.Equal(mac, found.Host) }
 	isStation := func(s state.Station) bool { return s.Admitted && s.MAC == found.Host.String() }
 	// Linux answers for its addresses on all of its interfaces.

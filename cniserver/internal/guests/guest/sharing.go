@@ -102,7 +102,7 @@ func (g *guestPorts) siblingWith(p *guestPort, addr netip.Addr) (state.Attachmen
 // hasMoved reports whether a guest is silent for an address on one NIC, and answers on another.
 func (g *guestPorts) hasMoved(ctx context.Context, from, to state.Attachment, addr netip.Addr) bool {
 	addrs := []netip.Addr{addr}
-	q := probe.GuestQuestion{Path: probe.To(from), Addrs: addrs, Witnesses: addrs, WitnessInterface: to.HostIfName, Policy: neigh.GuestNIC}
+	q := probe.GuestQuestion{Path: probe.To(from), Addrs: addrs, KnownAddrs: addrs, KnownInterface: to.HostIfName, Policy: neigh.GuestNIC}
 	answers, err := g.askGuest(ctx, q)
 	if err != nil {
 		g.log.Debug("can't ask a guest on which NIC it has an address", "key", to.Key(), "address", addr, "err", err)

@@ -163,7 +163,7 @@ func (g *guestPorts) ownIPv4(a state.Attachment) netip.Addr {
 
 // findSilentStations returns the addresses of the stations that a running guest doesn't answer for.
 func (g *guestPorts) findSilentStations(ctx context.Context, a state.Attachment, asked stations.Probe) []netip.Addr {
-	q := probe.GuestQuestion{Path: probe.To(a), Addrs: asked.Addrs, Witnesses: asked.Witnesses, Runs: asked.GuestRuns, Policy: neigh.GuestStations}
+	q := probe.GuestQuestion{Path: probe.To(a), Addrs: asked.Addrs, KnownAddrs: asked.Witnesses, Runs: asked.GuestRuns, Policy: neigh.GuestStations}
 	answers, err := g.askGuest(ctx, q)
 	if err != nil {
 		g.log.Warn("can't find out whether the DHCP clients behind a guest's NIC still exist", "key", a.Key(), "err", err)

@@ -171,7 +171,7 @@ func (k Checker) askGuestForLease(ctx context.Context, a state.Attachment, c *Ch
 		return guestSilent // No answer would make a difference.
 	}
 	addr := c.lease.Addr.Addr()
-	answers, err := k.AskGuest(ctx, probe.GuestQuestion{Path: probe.To(a), Addrs: []netip.Addr{addr}, Witnesses: c.others, Policy: neigh.GuestStations})
+	answers, err := k.AskGuest(ctx, probe.GuestQuestion{Path: probe.To(a), Addrs: []netip.Addr{addr}, KnownAddrs: c.others, Policy: neigh.GuestStations})
 	if err != nil {
 		k.Log.Debug("can't ask a guest for its leased address", "key", a.Key(), "err", err)
 		return guestUnasked

@@ -298,7 +298,7 @@ func (c *Collector) probeGateway(ctx context.Context, a state.Attachment, lease 
 	}
 	err = errors.Join(err, link.Close())
 	if err != nil {
-		return &evidence.Reply{Error: err.Error(), Unsent: obstacleInPod(err)}
+		return &evidence.Reply{Error: err.Error(), Unsent: unsentCauseInPod(err)}
 	}
 	return &evidence.Reply{From: []netip.Addr{hop}, MAC: mac.String()}
 }

@@ -131,11 +131,11 @@ func pingNextHop(ctx context.Context, a state.Attachment, lease dhcp.Lease, hop 
 
 // unsent returns the result of a request that could not be sent.
 func unsent(err error) *evidence.Reply {
-	return &evidence.Reply{Error: err.Error(), Unsent: cmp.Or(obstacleInPod(err), assess.UnsentOther)}
+	return &evidence.Reply{Error: err.Error(), Unsent: cmp.Or(unsentCauseInPod(err), assess.UnsentOther)}
 }
 
-// obstacleInPod returns the value of Reply.Unsent for an error of the pod's kernel, or "" for any other error.
-func obstacleInPod(err error) string {
+// unsentCauseInPod returns the value of Reply.Unsent for an error of the pod's kernel, or "" for any other error.
+func unsentCauseInPod(err error) string {
 	errno, _ := errors.AsType[syscall.Errno](err)
 	op, isOp := errors.AsType[*net.OpError](err)
 	switch errno {

@@ -142,7 +142,7 @@ func (m *Monitor) DescribeAudited(a state.Attachment) evidence.AuditedPort {
 	m.update(a, func(w *watch) {
 		described.DropPort = m.describePort(p)
 		for _, r := range w.findings {
-			for from := range r.sightings {
+			for from := range r.summaries {
 				if from.addr.IsValid() && p.isBehindRouter(from.addr) {
 					described.OffLink = append(described.OffLink, from.addr)
 				}
@@ -199,11 +199,11 @@ func (h history) storedFinding(reason Reason, room int) audit.Finding {
 	samples := h.reportedSamples(reason)
 	slices.SortFunc(samples, func(a, b sampler.Sample) int {
 		x, y := senderOf(reason, a), senderOf(reason, b)
-		return cmp.Or(r.sightings[x].First.Compare(r.sightings[y].First), x.addr.Compare(y.addr), cmp.Compare(x.mac, y.mac))
+		return cmp.Or(r.summaries[x].First.Compare(r.summaries[y].First), x.addr.Compare(y.addr), cmp.Compare(x.mac, y.mac))
 	})
 	f := audit.Finding{First: storedTime(r.began), Last: storedTime(r.last), Incomplete: r.isIncomplete || len(samples) > room}
 	for _, s := range samples[:min(room, len(samples))] {
-		f.Samples = append(f.Samples, audit.Sample{Frame: audit.Frame(s), Sighting: r.sightings[senderOf(reason, s)]})
+		f.Samples = append(f.Samples, audit.Sample{Frame: audit.Frame(s), Sighting: r.summaries[senderOf(reason, s)]})
 	}
 	return f
 }
@@ -236,7 +236,7 @@ func (m *Monitor) RestoreFinding(a state.Attachment, name string, f audit.Findin
 // addNewer adds what this daemon has seen to a restored record.
 func (r *record) addNewer(p port, reason Reason, newer *record) {
 	for _, s := range newer.samples {
-		r.keep(p, reason, s, newer.sightings[senderOf(reason, s)])
+		r.keep(p, reason, s, newer.summaries[senderOf(reason, s)])
 	}
 	r.frames += newer.frames
 	r.last = newer.last

@@ -28,7 +28,7 @@ func (m *Monitor) dropOf(now time.Time, p port, reason Reason, r *record) eviden
 	return drop
 }
 
-// describePort returns the facts about a port and its surroundings. The caller holds m.mu.
+// describePort returns the facts about a port, its workload and its network. The caller holds m.mu.
 func (m *Monitor) describePort(p port) evidence.DropPort {
 	facts := p.facts()
 	for _, other := range m.cfg.Attachments.OtherInterfaces(p.Attachment) {

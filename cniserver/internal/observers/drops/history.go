@@ -41,8 +41,8 @@ type record struct {
 	claimed netip.Addr
 	// samples differ in their senders. The newest is last.
 	samples []sampler.Sample
-	// sightings has an item for each of the samples.
-	sightings map[sender]audit.Sighting
+	// summaries has an item for each of the samples.
+	summaries map[sender]audit.Sighting
 	// isIncomplete says that the sample of a sender was discarded in audit mode.
 	isIncomplete bool
 	hasEvent     bool
@@ -73,7 +73,7 @@ func (h history) count(now time.Time, reason Reason, frames uint64) {
 	if r.hasEnded(now) && !r.isFinding {
 		r.began = now
 		r.samples = nil
-		r.sightings = nil
+		r.summaries = nil
 	}
 	r.frames += frames
 	r.last = now
@@ -120,17 +120,17 @@ func (h history) addSample(now time.Time, p port, reason Reason, s sampler.Sampl
 // keep makes a sample the newest one. It replaces that of the same sender, or else the oldest one if there are too many.
 func (r *record) keep(p port, reason Reason, s sampler.Sample, seen audit.Sighting) {
 	from := senderOf(reason, s)
-	if r.sightings == nil {
-		r.sightings = map[sender]audit.Sighting{}
+	if r.summaries == nil {
+		r.summaries = map[sender]audit.Sighting{}
 	}
-	r.sightings[from] = r.sightings[from].Merge(seen)
+	r.summaries[from] = r.summaries[from].Merge(seen)
 	r.samples = append(slices.DeleteFunc(r.samples, func(old sampler.Sample) bool { return senderOf(reason, old) == from }), s)
 	limit := maxSamples
 	if p.IsAudited() {
 		limit = maxFindingSamples
 	}
 	for len(r.samples) > limit {
-		delete(r.sightings, senderOf(reason, r.samples[0]))
+		delete(r.summaries, senderOf(reason, r.samples[0]))
 		r.samples = r.samples[1:]
 		r.isIncomplete = p.IsAudited() && passesInAudit(reason)
 	}
@@ -150,7 +150,7 @@ func (h history) pruneAllowed(p port) {
 			if p.stillDrops(reason, s) {
 				return false
 			}
-			delete(r.sightings, senderOf(reason, s))
+			delete(r.summaries, senderOf(reason, s))
 			return true
 		})
 		if wasSampled && len(r.samples) == 0 && !r.isIncomplete {

@@ -19,17 +19,19 @@ import (
 )
 
 const (
-	// comparisons is how often a witness must be answered between two silent tests of the node. Once may be a brief return of the site.
+	// comparisons is how often a reference node must be answered between two silent tests of the node.
+	// Once may be a brief return of the site.
 	comparisons = 2
-	// challengeTimeout is how long a witness has for its test. Both nodes may also have to pause before they write.
+	// challengeTimeout is how long a reference node has for its test. Both nodes may also have to pause before they write.
 	challengeTimeout = 16 * time.Second
-	// silenceInterval is the pause between two polls of a node that waits for a witness.
+	// silenceInterval is the pause between two polls of a node that waits for a reference node.
 	silenceInterval = 4 * time.Second
-	// witnessInterval is how often a node that is cut off reads its witness's Node.
-	witnessInterval = time.Minute
-	// longestSearchPause limits the growing pause between two searches for a witness.
+	// referenceInterval is how often a node that is cut off reads its reference node's Node.
+	referenceInterval = time.Minute
+	// longestSearchPause limits the growing pause between two searches for a reference node.
 	longestSearchPause = 5 * time.Minute
-	// retryAfter is how long a proof that was not replaced isn't challenged again.
+	// retryAfter is how long the node waits before it asks another node for a test again, after that node has left a challenge
+	// unanswered. The wait ends sooner if that node publishes a new proof.
 	retryAfter = 10 * time.Minute
 )
 
@@ -38,31 +40,31 @@ var (
 	errAnswered = errors.New("the site answers again")
 )
 
-// witnessSearch is what a tester remembers about other nodes during one silence.
-type witnessSearch struct {
+// referenceSearch is what a tester remembers about other nodes during one silence.
+type referenceSearch struct {
 	next time.Time
 	// unanswered has the times of the challenges that were in vain.
 	unanswered map[noderesource.Challenge]time.Time
 }
 
-func (s *witnessSearch) isWorthAsking(w witness) bool {
+func (s *referenceSearch) isWorthAsking(w referenceNode) bool {
 	return time.Since(s.unanswered[w.challenge()]) >= retryAfter
 }
 
-// compare keeps, replaces or gives up the witness of a silent node. Nothing changes while the API fails.
+// compare keeps, replaces or gives up the reference node of a silent node. Nothing changes while the API fails.
 func (t *tester) compare(ctx context.Context) {
-	err := t.updateWitness(ctx)
+	err := t.updateReferenceNode(ctx)
 	if err != nil && !errors.Is(err, errNoTurn) && !errors.Is(err, errAnswered) && ctx.Err() == nil {
 		t.cfg.Log.Warn("can't compare the node with others; its network resource stays as it is", "resource", t.name, "err", err)
 	}
 }
 
-func (t *tester) updateWitness(ctx context.Context) error {
+func (t *tester) updateReferenceNode(ctx context.Context) error {
 	old := t.current()
 	isCutOff := old.Withheld == noderesource.CutOff
 	if isCutOff {
-		// The witness need not be answered any more. An outage of the gateway doesn't repair this node.
-		isUsable, err := t.witnesses.isUsable(ctx, old.AnsweredNode, t.name)
+		// The reference node need not be answered any more. An outage of the gateway doesn't repair this node.
+		isUsable, err := t.referenceNodes.isUsable(ctx, old.AnsweredNode, t.name)
 		if err != nil || isUsable {
 			return err
 		}
@@ -84,7 +86,7 @@ func (t *tester) findDifference(ctx context.Context) (isDecided bool, err error)
 	if err := t.awaitTurn(ctx); err != nil {
 		return false, err
 	}
-	candidates, err := t.witnesses.find(ctx, t.name, t.search.isWorthAsking)
+	candidates, err := t.referenceNodes.find(ctx, t.name, t.search.isWorthAsking)
 	if err != nil {
 		return false, err
 	}
@@ -99,8 +101,8 @@ func (t *tester) findDifference(ctx context.Context) (isDecided bool, err error)
 	return false, nil
 }
 
-// compareWith has the witness and the node test the segment in turns. It reports false if the witness fails a test.
-func (t *tester) compareWith(ctx context.Context, w witness) (isDecided bool, err error) {
+// compareWith has the reference node and the node test the segment in turns. It reports false if the reference node fails a test.
+func (t *tester) compareWith(ctx context.Context, w referenceNode) (isDecided bool, err error) {
 	turns := comparisons
 	if t.pace.pause(ctx) > silenceInterval {
 		turns++ // In a large cluster, the first proof may have waited for its write since before the challenge.
@@ -137,14 +139,14 @@ func (t *tester) awaitTurn(ctx context.Context) error {
 }
 
 // challenge has another node test the segment, and returns its new report.
-func (t *tester) challenge(ctx context.Context, old witness) (w witness, hasPassed bool, err error) {
+func (t *tester) challenge(ctx context.Context, old referenceNode) (w referenceNode, hasPassed bool, err error) {
 	t.update(func(r *noderesource.Report) { r.Challenge = old.challenge() })
 	pause := t.pace.pause(ctx)
 	for start := time.Now(); time.Since(start) < challengeTimeout+2*pause; {
-		if err := t.awaitInSilence(ctx, pause, old.Peer); err != nil {
+		if err := t.pauseAndPoll(ctx, pause, old.Peer); err != nil {
 			return w, false, err
 		}
-		w, err = t.witnesses.read(ctx, old.node, t.name, pause)
+		w, err = t.referenceNodes.read(ctx, old.node, t.name, pause)
 		if err != nil || w.Proof != old.Proof {
 			return w, w.Proof != 0, err
 		}
@@ -156,23 +158,24 @@ func (t *tester) challenge(ctx context.Context, old witness) (w witness, hasPass
 	return w, false, nil
 }
 
-// awaitInSilence polls the segment during a long pause. Otherwise a site that returns briefly would seem to answer only the witness.
-func (t *tester) awaitInSilence(ctx context.Context, pause time.Duration, ofWitness noderesource.Peer) error {
+// pauseAndPoll waits for the pause to end, and polls the segment meanwhile. Otherwise a site that returns briefly would seem to
+// answer only the reference node.
+func (t *tester) pauseAndPoll(ctx context.Context, pause time.Duration, referencePeer noderesource.Peer) error {
 	waiting, cancel := context.WithTimeout(ctx, pause)
 	defer cancel()
 	for backoff.Sleep(waiting, silenceInterval) == nil {
-		if t.site.poll(waiting, t.on, hostsOf(ofWitness)) == outcome.Passed && t.test(ctx, ofWitness) == outcome.Passed {
+		if t.site.poll(waiting, t.on, hostsOf(referencePeer)) == outcome.Passed && t.test(ctx, referencePeer) == outcome.Passed {
 			return errAnswered
 		}
 	}
 	return ctx.Err()
 }
 
-// A witness's peer may be the gateway of another rack, where the same VLAN has another subnet. A node that has no peer of its own
+// A reference node's peer may be the gateway of another rack, where the same VLAN has another subnet. A node that has no peer of its own
 // can't tell that from a fault, so it listens for the ARP of any other host, its neighbor. A frame that arrives shows only one
 // direction, so the neighbor has to answer too. That ends the withholding, but is no proof for other nodes.
 
-// sharedSubnetMemory is how long a request for the witness's peer shows that this is also the gateway of the node's rack.
+// sharedSubnetMemory is how long a request for the reference node's peer shows that this is also the gateway of the node's rack.
 const sharedSubnetMemory = 30 * time.Minute
 
 // needsNeighbor reports whether the node should look for one.

@@ -16,12 +16,12 @@
 // Silence alone withholds nothing, because the site's hosts may be down for all nodes. Nor does another node's report, because its
 // daemon may have ended long ago, and idle nodes write no heartbeat. So a node that hears nothing does this:
 //
-//  1. It finds a node that claims to be answered, the witness, and publishes a challenge for it.
-//  2. The witness tests the segment, and replaces its proof if it is answered and has had no silence of its own just before.
-//  3. The node asks the witness's peer, and hears nothing.
+//  1. It finds a node that claims to be answered, the reference node, and publishes a challenge for it.
+//  2. The reference node tests the segment, and replaces its proof if it is answered and has had no silence of its own just before.
+//  3. The node asks the reference node's peer, and hears nothing.
 //  4. Both repeat that. The node is then cut off, unless that peer may be another rack's gateway (see tester.needsNeighbor).
 //
-// That lasts only while the witness is ready and not cut off itself, so the nodes can't all withhold a resource. Each node
+// That lasts only while the reference node is ready and not cut off itself, so the nodes can't all withhold a resource. Each node
 // watches only itself and its challengers, so its cost doesn't grow with the cluster.
 //
 // Proofs and challenges are on one Lease for each node, and the Node changes only with the result. Many programs watch all Nodes,

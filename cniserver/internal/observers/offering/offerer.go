@@ -64,12 +64,12 @@ type Config struct {
 
 // Offerer keeps a Node's resources current.
 type Offerer struct {
-	cfg       Config
-	nads      *nadSet
-	site      *site
-	witnesses *witnesses
-	pace      *pace
-	lease     *leaseWriter
+	cfg            Config
+	nads           *nadSet
+	site           *site
+	referenceNodes *referenceNodes
+	pace           *pace
+	lease          *leaseWriter
 	// node is the daemon's own Node, or nil until that has been read.
 	node atomic.Pointer[corev1.Node]
 	// changed tells the publisher to look again.
@@ -87,7 +87,7 @@ func New(cfg Config) *Offerer {
 	}
 	pace := newPace(cfg.ClusterSize)
 	return &Offerer{
-		cfg: cfg, nads: newNADSet(cfg, changed), site: newSite(cfg), witnesses: &witnesses{cfg: cfg, api: leases},
+		cfg: cfg, nads: newNADSet(cfg, changed), site: newSite(cfg), referenceNodes: &referenceNodes{cfg: cfg, api: leases},
 		pace: pace, lease: newLeaseWriter(cfg, leases, pace), changed: changed,
 	}
 }

@@ -38,7 +38,7 @@ func (p *pace) share(ctx context.Context) time.Duration {
 	return time.Duration(p.nodes(ctx)) * time.Second / clusterRate
 }
 
-// pause returns the least time between two writes of a Lease, and between two reads of a witness's.
+// pause returns the least time between two writes of a Lease, and between two reads of a reference node's.
 func (p *pace) pause(ctx context.Context) time.Duration { return max(writePause, p.share(ctx)) }
 
 // maySearch takes a turn if there is one.

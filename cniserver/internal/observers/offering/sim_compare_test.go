@@ -27,7 +27,7 @@ func TestNodeWithoutVLANNeverOffers(t *testing.T) {
 		b := c.join("b")
 		b.cut()
 		if got := b.await(noderesource.CutOff, time.Minute); got.AnsweredNode != "a" || got.Missed.Addr != c.Gateway.Addr() {
-			t.Errorf("the report is %+v, want the witness a and the gateway", got)
+			t.Errorf("the report is %+v, want the reference node a and the gateway", got)
 		}
 		for _, node := range c.api.takeUsage().written {
 			if node.Name == "b" && len(node.Status.Allocatable) > 0 {
@@ -84,7 +84,7 @@ func TestDeadSiteWithholdsNothing(t *testing.T) {
 	})
 }
 
-func TestStaleReportsDoNotHideWitness(t *testing.T) {
+func TestStaleReportsDoNotHideReferenceNode(t *testing.T) {
 	simulate(t, 3, func(c *simCluster) {
 		var dead []*simNode
 		for i := range pageSize + 2 {
@@ -99,12 +99,12 @@ func TestStaleReportsDoNotHideWitness(t *testing.T) {
 		}
 		b.cut()
 		if got := b.await(noderesource.CutOff, toWithhold+challengeTimeout); got.AnsweredNode != "a" {
-			t.Errorf("the witness is %s, want a", got.AnsweredNode)
+			t.Errorf("the reference node is %s, want a", got.AnsweredNode)
 		}
 	})
 }
 
-func TestCutOffLastsWhileWitnessDoes(t *testing.T) {
+func TestCutOffLastsWhileReferenceNodeDoes(t *testing.T) {
 	simulate(t, 5, func(c *simCluster) {
 		a, b := c.healthyPair()
 		b.cut()
@@ -117,7 +117,7 @@ func TestCutOffLastsWhileWitnessDoes(t *testing.T) {
 		a.edit(func(node *corev1.Node) { node.Status.Conditions = nil })
 		time.Sleep(3 * time.Minute)
 		if got := b.await(noderesource.CutOff, 0); got.AnsweredNode != "third" || !got.Since.Equal(before.Since) {
-			t.Errorf("the report has changed from %+v to %+v, want only the new witness", before, got)
+			t.Errorf("the report has changed from %+v to %+v, want only the new reference node", before, got)
 		}
 		third.edit(func(node *corev1.Node) { node.Status.Conditions = nil })
 		b.await(offered, 3*time.Minute)
@@ -198,7 +198,7 @@ func TestNodeInOtherRackOffers(t *testing.T) {
 		b := c.join("b")
 		host := b.moveToOtherRack(c.NewAddr())
 		if got := b.await(offered, time.Minute+2*toOfferAgain); got.Proof != 0 {
-			t.Errorf("an arbitrary host has made the node a witness: %+v", got)
+			t.Errorf("an arbitrary host has made the node a reference node: %+v", got)
 		}
 		time.Sleep(time.Minute)
 		c.api.takeUsage()

@@ -174,7 +174,7 @@ func TestReplacedGatewayIsPolledDirectly(t *testing.T) {
 	})
 }
 
-// TestFlappingSiteWithdrawsNothing has the site return and fail again while nodes wait for their witnesses.
+// TestFlappingSiteWithdrawsNothing has the site return and fail again while nodes wait for their reference nodes.
 func TestFlappingSiteWithdrawsNothing(t *testing.T) {
 	for _, size := range []int{6, 100} {
 		for _, up := range []time.Duration{3 * time.Second, 8 * time.Second} {

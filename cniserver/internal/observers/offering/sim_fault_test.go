@@ -52,7 +52,7 @@ func TestNewNodeWithFaultNeverOffers(t *testing.T) {
 	})
 }
 
-func TestUnreadyWitnessStillCounts(t *testing.T) {
+func TestUnreadyReferenceNodeStillCounts(t *testing.T) {
 	simulate(t, 2, func(c *simCluster) {
 		a, b := c.healthyPair()
 		b.cut()

@@ -47,7 +47,7 @@ type tester struct {
 	isRecovering bool
 	// peer is who has last answered. The report may have an earlier MAC address.
 	peer noderesource.Peer
-	// neighbor is the host to ask if nobody else answers, and sharedSubnetSeen is when one has last asked for a witness's peer.
+	// neighbor is the host to ask if nobody else answers, and sharedSubnetSeen is when one has last asked for a reference node's peer.
 	neighbor         noderesource.Peer
 	sharedSubnetSeen time.Time
 	// ofWorkloads is what the workloads' measurements said in the previous round.
@@ -55,7 +55,7 @@ type tester struct {
 	// recovered is when the node last stopped being cut off.
 	recovered time.Time
 	relapses  int
-	search    witnessSearch
+	search    referenceSearch
 
 	mu     sync.Mutex
 	report noderesource.Report
@@ -139,7 +139,7 @@ func (t *tester) round(ctx context.Context) time.Duration {
 		t.test(ctx, t.current().Missed)
 		pause *= 2
 	}
-	if t.needsWitness() {
+	if t.needsReferenceNode() {
 		t.compare(ctx)
 	}
 	if t.isUndecided() {
@@ -158,7 +158,7 @@ func (t *tester) isUndecided() bool {
 	return isChange && !t.hasLasted(settleTime)
 }
 
-func (t *tester) needsWitness() bool {
+func (t *tester) needsReferenceNode() bool {
 	if t.current().Withheld != "" {
 		return true
 	}
@@ -200,11 +200,11 @@ func (t *tester) isTestDue() bool {
 	return time.Since(t.tested) >= interval
 }
 
-// test asks the known hosts and a witness's peer, and updates the report with all that needs no comparison.
-func (t *tester) test(ctx context.Context, ofWitness noderesource.Peer) outcome.Result {
+// test asks the known hosts and a reference node's peer, and updates the report with all that needs no comparison.
+func (t *tester) test(ctx context.Context, referencePeer noderesource.Peer) outcome.Result {
 	isChallenged := t.isChallenged() // A proof must not be older than its challenge.
 	_, hop := t.cfg.Workloads.Summary(t.on)
-	a := t.site.test(ctx, t.on, hostsOf(t.peer, ofWitness, peerOf(hop)), t.neighbor)
+	a := t.site.test(ctx, t.on, hostsOf(t.peer, referencePeer, peerOf(hop)), t.neighbor)
 	if ofWorkloads, _ := t.cfg.Workloads.Summary(t.on); ofWorkloads == outcome.Passed {
 		a.result = outcome.Passed // The switch may drop only probes.
 	}
@@ -212,7 +212,7 @@ func (t *tester) test(ctx context.Context, ofWitness noderesource.Peer) outcome.
 	if a.result != t.last {
 		t.last = a.result
 		t.since = t.tested
-		t.search = witnessSearch{}
+		t.search = referenceSearch{}
 	}
 	if a.result == outcome.Failed || t.hasLasted(settleTime) {
 		t.isRecovering = a.result == outcome.Failed
@@ -251,7 +251,7 @@ func (t *tester) onAnswer(a answer, isChallenged bool) {
 	})
 }
 
-func (t *tester) onCutOff(by witness) {
+func (t *tester) onCutOff(by referenceNode) {
 	switch {
 	case t.current().Withheld == noderesource.CutOff:
 	case time.Since(t.recovered) < relapseTime:

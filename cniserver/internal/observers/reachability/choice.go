@@ -86,9 +86,9 @@ func (s *subnet) backgroundOf(w workload) background {
 	if s.last != nil {
 		b.likelySize = s.last.Passes
 	}
-	b.witnesses = slices.DeleteFunc(slices.Clone(s.witnesses), func(addr netip.Addr) bool { return addr == w.nextHop })
-	if s.accepted != nil && s.accepted.Witness.IsValid() && !slices.Contains(b.witnesses, s.accepted.Witness) {
-		b.witnesses = append(b.witnesses, s.accepted.Witness) // hosts that come and go must not displace it
+	b.outsideHosts = slices.DeleteFunc(slices.Clone(s.outsideHosts), func(addr netip.Addr) bool { return addr == w.nextHop })
+	if s.accepted != nil && s.accepted.Witness.IsValid() && !slices.Contains(b.outsideHosts, s.accepted.Witness) {
+		b.outsideHosts = append(b.outsideHosts, s.accepted.Witness) // hosts that come and go must not displace it
 	}
 	others := slices.DeleteFunc(s.senders(), func(other workload) bool {
 		return other.Key() == w.Key() || !other.peer().IsValid() || !other.nextHop.IsValid()

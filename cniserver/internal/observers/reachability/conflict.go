@@ -90,10 +90,10 @@ func (m *Monitor) testConflicts(ctx context.Context, s *subnet) {
 }
 
 // recordHolder notes the result of findOtherHolder. A double is often missed, because the switches deliver to whichever host has
-// sent last. So it is looked for again while its sightings last.
+// sent last. So it is looked for again until its series of outsideUses ends.
 func (m *member) recordHolder(now time.Time, other string) {
 	if other == m.sourceMAC() {
-		m.sightings = sightings{count: sightingsOfDouble, last: now}
+		m.outsideUses = outsideUses{count: usesOfDouble, last: now}
 		other = ""
 	}
 	m.conflict.recordProblem(now, siterules.ConflictProblem(other, m.exclusive.Addr()))
@@ -199,47 +199,47 @@ const (
 	calmTime    = 5 * time.Minute
 )
 
-// Another host has a member's addresses if sightingsOfDouble tests have found them in use outside, with at most sightingGap between
+// Another host has a member's addresses if usesOfDouble tests have found them in use outside, with at most longestUseGap between
 // them. Fewer may be due to a predecessor, or to a reflection whose test has lost its frame.
 const (
-	sightingsOfDouble = 3
-	sightingGap       = 2 * time.Minute
+	usesOfDouble  = 3
+	longestUseGap = 2 * time.Minute
 )
 
-// sightings is a series of tests, before each of which a broadcast with a member's MAC and IP address has arrived from outside.
-type sightings struct {
+// outsideUses is a series of tests, before each of which a broadcast with a member's MAC and IP address has arrived from outside.
+type outsideUses struct {
 	count int
 	last  time.Time
 	// isPending says that such a broadcast has arrived since the last test.
 	isPending bool
 }
 
-func (s sightings) countAt(now time.Time) int {
-	if now.Sub(s.last) > sightingGap {
+func (s outsideUses) countAt(now time.Time) int {
+	if now.Sub(s.last) > longestUseGap {
 		return 0
 	}
 	return s.count
 }
 
 // afterTest returns the series after a test. mayBeOwn says that the sender may be the workload itself, or its successor.
-func (s sightings) afterTest(now time.Time, mayBeOwn bool) sightings {
+func (s outsideUses) afterTest(now time.Time, mayBeOwn bool) outsideUses {
 	switch {
 	case mayBeOwn:
-		return sightings{}
+		return outsideUses{}
 	case s.isPending:
-		return sightings{count: s.countAt(now) + 1, last: now}
+		return outsideUses{count: s.countAt(now) + 1, last: now}
 	}
 	return s
 }
 
 func (m member) hasLiveDouble(now time.Time) bool {
-	return m.sightings.countAt(now) >= sightingsOfDouble
+	return m.outsideUses.countAt(now) >= usesOfDouble
 }
 
 // suspectsDouble reports whether a double is about to be reported, so that a reflection must not be missed.
 func (s *subnet) suspectsDouble(now time.Time) bool {
 	for _, m := range s.members {
-		if m.sightings.countAt(now) > 0 && !m.hasLiveDouble(now) {
+		if m.outsideUses.countAt(now) > 0 && !m.hasLiveDouble(now) {
 			return true
 		}
 	}
@@ -264,7 +264,7 @@ func (m *Monitor) confirmDoubles(ctx context.Context, s *subnet) {
 		mayHaveLeft := mayBeReplaced || m.mayHaveMigrated(ctx, suspect)
 		defends := false
 		m.withMember(s, suspect.workload, func(tested *member) {
-			tested.sightings = tested.sightings.afterTest(time.Now(), mayHaveLeft || time.Since(s.lastReflected) < calmTime)
+			tested.outsideUses = tested.outsideUses.afterTest(time.Now(), mayHaveLeft || time.Since(s.lastReflected) < calmTime)
 			defends = tested.recordDouble(time.Now(), mayBeReplaced)
 		})
 		if defends && m.cfg.Announce != nil {
@@ -274,9 +274,9 @@ func (m *Monitor) confirmDoubles(ctx context.Context, s *subnet) {
 }
 
 // mayHaveMigrated reports whether a guest that was heard from outside again is silent here. The source of a migration may stay
-// attached for minutes, so only the guest can tell. It isn't asked after the first sighting, which every migration causes.
+// attached for minutes, so only the guest can tell. It isn't asked the first time that it is heard, which every migration causes.
 func (m *Monitor) mayHaveMigrated(ctx context.Context, suspect member) bool {
-	if !probe.NeedsConfirmation(suspect.Attachment) || suspect.sightings.countAt(time.Now()) == 0 {
+	if !probe.NeedsConfirmation(suspect.Attachment) || suspect.outsideUses.countAt(time.Now()) == 0 {
 		return false
 	}
 	return m.prober.ConfirmPairing(ctx, suspect.asSource(), suspect.sourcePrefix()) != nil

@@ -36,9 +36,9 @@ type background struct {
 	// likelySize is the largest packet that has passed last time.
 	likelySize int
 	sizes      sizeHistory
-	// neighbors are a few other workloads in the subnet, and witnesses are outside hosts that have talked to any.
-	neighbors []workload
-	witnesses []netip.Addr
+	// neighbors are a few other workloads in the subnet, and outsideHosts are hosts outside of the node that have talked to any.
+	neighbors    []workload
+	outsideHosts []netip.Addr
 	// server is the subnet's DHCP server, and caller a host that keeps asking for a workload. otherSubnet is a workload of another
 	// subnet on the segment. Each may be zero.
 	server, caller netip.Addr
@@ -48,7 +48,7 @@ type background struct {
 // otherHosts returns the hosts to compare with the peer. It has the DHCP server only if the peer has got worse, so that a healthy
 // site with a small or silent gateway costs no further frames.
 func (b background) otherHosts(isWorse bool) (hosts []netip.Addr) {
-	candidates := append(slices.Clone(b.witnesses), b.caller)
+	candidates := append(slices.Clone(b.outsideHosts), b.caller)
 	if isWorse {
 		candidates = append(candidates, b.server)
 	}
@@ -66,8 +66,8 @@ type examination struct {
 	// sender is the key of the workload, or "" if the node has asked by itself.
 	sender string
 	hop    probe.Neighbor
-	// witness is the host of Witness.
-	witness probe.Neighbor
+	// responder is another host outside of the node that answers the workload. The Observation has only its IP address.
+	responder probe.Neighbor
 	// byPing says that the size was measured in both directions.
 	byPing bool
 }
@@ -86,7 +86,7 @@ func (m *Monitor) examine(ctx context.Context, w workload, b background) (e exam
 			e.askSite(ctx, s, b)
 		}
 	})
-	if err != nil || e.Reply == outcome.Passed || e.Reply == outcome.Untested && len(b.witnesses) == 0 {
+	if err != nil || e.Reply == outcome.Passed || e.Reply == outcome.Untested && len(b.outsideHosts) == 0 {
 		return e, err
 	}
 	if e.Reply == outcome.Failed && !b.wasCutOff && !m.maySendFor(ctx, w, b) {
@@ -133,23 +133,23 @@ func (e *examination) askSite(ctx context.Context, s *sender, b background) {
 		e.Reply = outcome.Failed
 		e.IsProxied = true
 		e.HasAnswered = b.hasAnsweredItself
-		e.findWitness(ctx, s, b)
+		e.findResponder(ctx, s, b)
 	}
 	if e.Passes > 0 && e.Passes < e.MTU && !e.IsRouted {
 		e.compareSizes(ctx, s, b)
 	}
 }
 
-func (e *examination) setWitness(host probe.Neighbor) {
-	e.witness = host
+func (e *examination) setResponder(host probe.Neighbor) {
+	e.responder = host
 	e.Witness = host.Addr
 	e.OtherHosts = outcome.Passed
 }
 
-func (e *examination) findWitness(ctx context.Context, s *sender, b background) {
+func (e *examination) findResponder(ctx context.Context, s *sender, b background) {
 	for _, addr := range b.otherHosts(e.HasAnswered) {
 		if host, ok := s.findItself(ctx, quick, addr); ok {
-			e.setWitness(host)
+			e.setResponder(host)
 			return
 		}
 	}
@@ -163,7 +163,7 @@ func (e *examination) compareSizes(ctx context.Context, s *sender, b background)
 			continue
 		}
 		if s.ping(ctx, quick, other, e.MTU) {
-			e.setWitness(other)
+			e.setResponder(other)
 			return
 		}
 		if !e.IsLimitShared && e.Passes < ethernetMTU && !slices.Equal(other.MAC, e.hop.MAC) {
@@ -172,16 +172,16 @@ func (e *examination) compareSizes(ctx context.Context, s *sender, b background)
 	}
 }
 
-func (e examination) witnessStillAnswers(ctx context.Context, s *sender) bool {
+func (e examination) responderStillAnswers(ctx context.Context, s *sender) bool {
 	if e.Passes > 0 {
-		return s.ping(ctx, once, e.witness, e.MTU)
+		return s.ping(ctx, once, e.responder, e.MTU)
 	}
-	return s.Poll(ctx, once, e.witness)
+	return s.Poll(ctx, once, e.responder)
 }
 
 // stillHolds repeats the decisive probes of an examination that has found no outage, and reports whether their results are the same.
 func (e examination) stillHolds(ctx context.Context, s *sender, retriesPing bool) bool {
-	if e.Witness.IsValid() && !e.witnessStillAnswers(ctx, s) {
+	if e.Witness.IsValid() && !e.responderStillAnswers(ctx, s) {
 		return false
 	}
 	switch {
@@ -348,7 +348,7 @@ func (e *examination) addHostTests(tests []*hostTest, packets []probe.ARP, calle
 		case t.from.Key() != e.sender:
 			e.OtherSubnet = t.result
 		case t.result == outcome.Passed:
-			e.setWitness(t.host)
+			e.setResponder(t.host)
 		default:
 			e.OtherHosts = cmp.Or(e.OtherHosts, t.result)
 		}

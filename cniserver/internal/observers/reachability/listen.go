@@ -128,7 +128,7 @@ func (s *subnet) hear(now time.Time, packet probe.ARP, mayBeOwn bool) {
 		case packet.SenderMAC == m.sourceMAC() && (mayBeOwn || !m.source.IsValid()):
 		case packet.SenderMAC == m.sourceMAC():
 			if isAdmittedBroadcast(packet) && packet.Sender == m.source { // Such a packet also starts the test for a reflection.
-				m.sightings.isPending = true
+				m.outsideUses.isPending = true
 			}
 			m.double.raise(now)
 			s.wakeUp()
@@ -157,12 +157,12 @@ func (s *subnet) hearPeerOf(now time.Time, m *member, packet probe.ARP) {
 		s.hasAnswered = s.hasAnswered || packet.IsReply
 		return
 	}
-	s.addWitness(packet.Sender)
+	s.addOutsideHost(packet.Sender)
 }
 
-func (s *subnet) addWitness(host netip.Addr) {
-	others := slices.DeleteFunc(s.witnesses, func(addr netip.Addr) bool { return addr == host })
-	s.witnesses = append([]netip.Addr{host}, others[:min(len(others), maxWitnesses-1)]...)
+func (s *subnet) addOutsideHost(host netip.Addr) {
+	others := slices.DeleteFunc(s.outsideHosts, func(addr netip.Addr) bool { return addr == host })
+	s.outsideHosts = append([]netip.Addr{host}, others[:min(len(others), maxOutsideHosts-1)]...)
 }
 
 // noteCaller remembers a neighbor that asks for a member in vain. Where the peer is silent anyway, nothing else shows an outage.
@@ -190,6 +190,6 @@ func (s *subnet) recallCaller(now time.Time, m *member, caller netip.Addr) {
 	}
 	s.caller = requestRun{from: caller, last: now}
 	s.hasAnswered = s.hasAnswered || caller == s.scope.nextHop // Its requests have shown that it is no placeholder.
-	s.addWitness(caller)
+	s.addOutsideHost(caller)
 	m.askedInVain = s.caller
 }

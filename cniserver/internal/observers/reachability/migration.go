@@ -247,8 +247,8 @@ func (m *Monitor) surveyAsSource(ctx context.Context, a state.Attachment, e podn
 	ctx, cancel := context.WithTimeout(a.WithFrameBudget(ctx), sourceSurveyTimeout)
 	defer cancel()
 	own, hosts := hostsOf(e)
-	peer, witnesses := m.knownHosts(a)
-	hosts = onLink(own, slices.Concat(hosts, []netip.Addr{peer.Addr}, witnesses))
+	peer, outsideHosts := m.knownHosts(a)
+	hosts = onLink(own, slices.Concat(hosts, []netip.Addr{peer.Addr}, outsideHosts))
 	mtu := workloadOf(m.cfg.Ports.Of(a)).mtu
 	questions := questionsAbout(a.Segment(), hosts, min(ethernetMTU, mtu), mtu)
 	if pings, _ := m.lastPings(a.Segment(), own); pings.Passes >= mtu {
@@ -286,7 +286,7 @@ func (m *Monitor) withoutOwnWorkloads(on state.Segment, results sitesurvey.Resul
 }
 
 // knownHosts returns the next hop that has last answered in an attachment's subnet, and other hosts that have talked to its workloads.
-func (m *Monitor) knownHosts(a state.Attachment) (hop probe.Neighbor, witnesses []netip.Addr) {
+func (m *Monitor) knownHosts(a state.Attachment) (hop probe.Neighbor, outsideHosts []netip.Addr) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	s := m.subnetOfMember(a.Segment(), a.Key())
@@ -296,7 +296,7 @@ func (m *Monitor) knownHosts(a state.Attachment) (hop probe.Neighbor, witnesses 
 	if s.accepted != nil {
 		hop = s.accepted.hop
 	}
-	return hop, s.backgroundOf(workload{}).witnesses
+	return hop, s.backgroundOf(workload{}).outsideHosts
 }
 
 // writeTwice changes an entry, and tries once more if that fails. A later attempt would come too late for the ADD that waits.

@@ -245,7 +245,7 @@ func (s *subnet) takeOver(now time.Time, old *subnet, w workload) {
 	if m.hasGateway && m.prefix == w.prefix || old.on != s.on {
 		s.hasAnswered = s.hasAnswered || old.hasAnswered
 	}
-	s.members[w.Key()] = &member{workload: m.workload, isInherited: m.isInherited, double: m.double, defenses: m.defenses, sightings: m.sightings}
+	s.members[w.Key()] = &member{workload: m.workload, isInherited: m.isInherited, double: m.double, defenses: m.defenses, outsideUses: m.outsideUses}
 	if old.on == s.on && m.prefix == w.prefix {
 		s.recallCaller(now, s.members[w.Key()], m.published.Problem.Caller)
 	}
@@ -350,7 +350,7 @@ func (s *subnet) inherit(now time.Time, m *member, report sitereport.Report, pro
 			s.segment.servers.inherit(p.Server, p)
 		case podevent.DuplicateAddress:
 			if p.Causes == finding.MACInUse.Name {
-				m.sightings = sightings{count: sightingsOfDouble, last: now}
+				m.outsideUses = outsideUses{count: usesOfDouble, last: now}
 				continue
 			}
 			m.conflict = suspicion{due: now, hasFailed: true, problem: p}

@@ -167,7 +167,7 @@ func (m *Monitor) Summary(on state.Segment) (outcome.Result, probe.Neighbor) {
 		case e.Reply == outcome.Passed:
 			return outcome.Passed, e.hop
 		case e.Witness.IsValid():
-			return outcome.Passed, e.witness
+			return outcome.Passed, e.responder
 		case e.Reply == outcome.Failed:
 			result = outcome.Failed
 		}

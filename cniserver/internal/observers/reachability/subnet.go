@@ -28,8 +28,8 @@ const (
 	settleTime = 2 * time.Second
 	// quietTime is longer than the pause between the probes of other nodes.
 	quietTime = 35 * time.Second
-	// maxWitnesses is how many outside hosts are remembered.
-	maxWitnesses = 3
+	// maxOutsideHosts is how many outside hosts are remembered.
+	maxOutsideHosts = 3
 )
 
 // withJitter lengthens an interval by up to a second, so that subnets and nodes don't stay in step after a common event.
@@ -79,8 +79,8 @@ type subnet struct {
 	wasCutOff bool
 	// answersStrangers says whether the site answers the probes of a node without workloads.
 	answersStrangers outcome.Result
-	// witnesses are outside hosts that have exchanged ARP with a member, the latest first.
-	witnesses []netip.Addr
+	// outsideHosts are hosts outside of the node that have exchanged ARP with a member, the latest first.
+	outsideHosts []netip.Addr
 	// caller is the last host other than the peer that has asked for a member in vain.
 	caller requestRun
 	// rivalTests is by the address of the DHCP server whose subnet was tested.
@@ -110,8 +110,8 @@ type member struct {
 	double suspicion
 	// defenses counts the recent announcements that double has caused.
 	defenses int
-	// sightings tell a lasting double from a passing one.
-	sightings sightings
+	// outsideUses tells a lasting double from a passing one.
+	outsideUses outsideUses
 	// losesPings says that only ARP is answered for the member, perhaps because of a policy.
 	losesPings bool
 	// lacksRoute says that the member had no route through its gateway when that was last silent.

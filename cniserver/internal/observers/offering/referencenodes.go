@@ -25,17 +25,17 @@ const (
 	maxCandidates = 3
 )
 
-// witness is what another node's Lease says about a resource.
-type witness struct {
+// referenceNode is another node with which a silent node compares itself. It has what that node's Lease says about a resource.
+type referenceNode struct {
 	node string
 	noderesource.Report
 }
 
-func witnessOf(lease *coordinationv1.Lease, name corev1.ResourceName) witness {
-	return witness{node: strings.TrimPrefix(lease.Name, noderesource.LeasePrefix), Report: noderesource.ReportsOf(lease)[name]}
+func referenceNodeOf(lease *coordinationv1.Lease, name corev1.ResourceName) referenceNode {
+	return referenceNode{node: strings.TrimPrefix(lease.Name, noderesource.LeasePrefix), Report: noderesource.ReportsOf(lease)[name]}
 }
 
-func (w witness) challenge() noderesource.Challenge {
+func (w referenceNode) challenge() noderesource.Challenge {
 	return noderesource.Challenge{Node: w.node, Proof: w.Proof}
 }
 
@@ -43,8 +43,8 @@ func isConnected(r noderesource.Report) bool {
 	return r.Withheld == "" || r.Withheld == noderesource.Full
 }
 
-// witnesses reads the Leases and Nodes of other nodes for all testers.
-type witnesses struct {
+// referenceNodes reads the Leases and Nodes of other nodes for all testers.
+type referenceNodes struct {
 	cfg    Config
 	api    Leases
 	leases readings[*coordinationv1.LeaseList]
@@ -52,7 +52,7 @@ type witnesses struct {
 }
 
 // find returns a few ready nodes that claim to be answered. It reads a further page only if the previous one has none.
-func (all *witnesses) find(ctx context.Context, name corev1.ResourceName, isWanted func(witness) bool) (found []witness, err error) {
+func (all *referenceNodes) find(ctx context.Context, name corev1.ResourceName, isWanted func(referenceNode) bool) (found []referenceNode, err error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	options := metav1.ListOptions{LabelSelector: noderesource.AnsweredLabel(name), Limit: pageSize}
@@ -62,7 +62,7 @@ func (all *witnesses) find(ctx context.Context, name corev1.ResourceName, isWant
 			return nil, fmt.Errorf("list Leases: %w", err)
 		}
 		for _, i := range rand.Perm(len(page.Items)) {
-			w := witnessOf(&page.Items[i], name)
+			w := referenceNodeOf(&page.Items[i], name)
 			if len(found) == maxCandidates || w.node == all.cfg.Node || w.Proof == 0 || !isWanted(w) {
 				continue
 			}
@@ -82,16 +82,16 @@ func (all *witnesses) find(ctx context.Context, name corev1.ResourceName, isWant
 }
 
 // read returns what a node's Lease said less than maxAge ago.
-func (all *witnesses) read(ctx context.Context, node string, name corev1.ResourceName, maxAge time.Duration) (witness, error) {
+func (all *referenceNodes) read(ctx context.Context, node string, name corev1.ResourceName, maxAge time.Duration) (referenceNode, error) {
 	list, err := all.leases.get(ctx, all.api.ListLeases, noderesource.LeasePrefix+node, maxAge)
 	if err != nil || len(list.Items) == 0 {
-		return witness{}, err
+		return referenceNode{}, err
 	}
-	return witnessOf(&list.Items[0], name), nil
+	return referenceNodeOf(&list.Items[0], name), nil
 }
 
 // isUsable reports whether a Node is ready, and its connection to the segment doesn't keep it from offering a resource.
-func (all *witnesses) isUsable(ctx context.Context, nodeName string, name corev1.ResourceName) (bool, error) {
+func (all *referenceNodes) isUsable(ctx context.Context, nodeName string, name corev1.ResourceName) (bool, error) {
 	node, err := all.readyNode(ctx, nodeName)
 	if node == nil {
 		return false, err
@@ -101,8 +101,8 @@ func (all *witnesses) isUsable(ctx context.Context, nodeName string, name corev1
 }
 
 // readyNode returns nil if a Node is gone or not ready.
-func (all *witnesses) readyNode(ctx context.Context, name string) (*corev1.Node, error) {
-	list, err := all.nodes.get(ctx, all.cfg.API.ListNodes, name, witnessInterval)
+func (all *referenceNodes) readyNode(ctx context.Context, name string) (*corev1.Node, error) {
+	list, err := all.nodes.get(ctx, all.cfg.API.ListNodes, name, referenceInterval)
 	if err != nil || len(list.Items) == 0 {
 		return nil, err
 	}
@@ -153,6 +153,6 @@ func (all *readings[List]) remember(name string, r reading[List]) {
 	if all.recent == nil {
 		all.recent = map[string]reading[List]{}
 	}
-	maps.DeleteFunc(all.recent, func(_ string, old reading[List]) bool { return time.Since(old.began) > witnessInterval })
+	maps.DeleteFunc(all.recent, func(_ string, old reading[List]) bool { return time.Since(old.began) > referenceInterval })
 	all.recent[name] = r
 }
