@@ -58,7 +58,7 @@ func (a *Attachment) setAudit(record assess.Record) {
 // reconsider lets further findings about the attachment change its state. a may be nil.
 func (a *Audit) reconsider(findings []Finding) {
 	if a != nil {
-		a.State = assess.AuditReadinessAmid(a.State, findings)
+		a.State = assess.CorrectAuditReadiness(a.State, findings)
 	}
 }
 

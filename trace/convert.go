@@ -31,8 +31,8 @@ func (e Evidence) facts() evidence.Evidence {
 	}
 }
 
-func findingOf(row tracerow.Finding) Finding { return convert[Finding](row) }
+func findingOf(row tracerow.Row) Finding { return convert[Finding](row) }
 
-func findingsOf(rows []tracerow.Finding) []Finding { return convert[[]Finding](rows) }
+func findingsOf(rows []tracerow.Row) []Finding { return convert[[]Finding](rows) }
 
-func rowsOf(findings []Finding) []tracerow.Finding { return convert[[]tracerow.Finding](findings) }
+func rowsOf(findings []Finding) []tracerow.Row { return convert[[]tracerow.Row](findings) }

@@ -63,9 +63,9 @@ func TestWithoutConsequences(t *testing.T) {
 }
 
 func TestNoRemedyOnlyRefersElsewhere(t *testing.T) {
-	referral := regexp.MustCompile(`^(see|look up|follow the message|run trace)\b`)
+	refersElsewhere := regexp.MustCompile(`^(see|look up|follow the message|run trace)\b`)
 	for reason, row := range Rows() {
-		if row.Subject != "" && referral.MatchString(row.Step()) {
+		if row.Subject != "" && refersElsewhere.MatchString(row.Step()) {
 			t.Errorf("the remedy of %s doesn't begin with what to do: %s", reason, row.Step())
 		}
 	}

@@ -70,9 +70,9 @@ func (f Finding) describeRemedy(i int) string {
 
 // These clauses end messages in Events and entries, and refer their reader to trace.
 const (
-	ReferralForGrant       = "; trace shows whether it can be granted"
-	ReferralForRemedy      = "; trace shows what to do"
-	ReferralForAlternative = "; if that is not an option, trace shows what to do"
+	SeeTraceForGrant       = "; trace shows whether it can be granted"
+	SeeTraceForRemedy      = "; trace shows what to do"
+	SeeTraceForAlternative = "; if that is not an option, trace shows what to do"
 )
 
 var headings = map[Impact]string{Outage: "OUTAGE", AtRisk: "AT RISK", Advice: "advice"}

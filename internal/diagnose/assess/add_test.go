@@ -154,7 +154,7 @@ func TestPodWithoutAnyAddIsNotStarting(t *testing.T) {
 		e.Node.Add = nil
 		e.Subject.Status = corev1.PodStatus{Phase: corev1.PodPending}
 		change(e.Subject)
-		listed := Around(e.Subject, e.NADKey, Surroundings{LacksEntry: true, Now: now}, nil)
+		listed := OfRelatedObjects(e.Subject, e.NADKey, RelatedObjects{LacksEntry: true, Now: now}, nil)
 		if want == "" {
 			if len(listed) > 0 {
 				t.Errorf("a pod that is starting has %+v", listed)

@@ -12,8 +12,8 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// lookAtAddress checks that nobody but the pod has the address.
-func lookAtAddress(a *attachment) Result {
+// checkAddress checks that nobody but the pod has the address.
+func checkAddress(a *attachment) Result {
 	remedy := "check for lost leases on the DHCP server, a second server, a node's address in the pool, and a guest with a static address"
 	if a.entry.Static != nil || a.isStaticOnly() || a.isAdopted() {
 		remedy = "find out why the other pod has the address; if it is static or a virtual IP, remove the request from one of the two pods (docs/guides/static-addresses.md)"

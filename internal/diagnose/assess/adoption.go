@@ -88,7 +88,7 @@ func (a *attachment) unlessGuestIsStatic(f Result) Result {
 	return f
 }
 
-// adoptionLease is lookAtLease for a VM on a network with adoption. It doesn't apply if the guest has or awaits a lease.
+// adoptionLease is checkLease for a VM on a network with adoption. It doesn't apply if the guest has or awaits a lease.
 func (a *attachment) adoptionLease() (f Result, applies bool) {
 	switch {
 	case a.entry.Adoption == nil || a.add != nil:

@@ -72,7 +72,7 @@ func TestDiagnoseAppliance(t *testing.T) {
 				change(e)
 			}
 			findings := Diagnose(now, *e)
-			i := slices.IndexFunc(findings, func(f tracerow.Finding) bool { return f.Place == test.place })
+			i := slices.IndexFunc(findings, func(f tracerow.Row) bool { return f.Place == test.place })
 			if i < 0 {
 				t.Fatalf("there is no finding at %s:\n%s", test.place, tracerow.Text(findings))
 			}

@@ -25,17 +25,17 @@ const (
 // AuditReadiness returns the readiness of an attachment that is granted audit mode.
 func AuditReadiness(r Record) string { return r.attachment().auditReadiness() }
 
-// AuditReadinessAmid corrects a readiness by the findings of Around. A port that no daemon watches is not known to be ready.
-func AuditReadinessAmid(readiness string, around []finding.Finding) string {
-	if readiness == AuditReady && LacksNodeDaemon(around) {
+// CorrectAuditReadiness corrects a readiness by the findings of OfRelatedObjects. A port that no daemon watches is not known to be ready.
+func CorrectAuditReadiness(readiness string, related []finding.Finding) string {
+	if readiness == AuditReady && LacksNodeDaemon(related) {
 		return AuditWatching
 	}
 	return readiness
 }
 
-// LacksNodeDaemon reports whether the findings of Around say that no daemon serves the node.
-func LacksNodeDaemon(around []finding.Finding) bool {
-	return hasReason(around, podevent.NodeDaemonNotReady) || hasReason(around, podevent.OpenVSwitchUnavailable) || hasReason(around, podevent.OVNControllerUnavailable)
+// LacksNodeDaemon reports whether the findings of OfRelatedObjects say that no daemon serves the node.
+func LacksNodeDaemon(related []finding.Finding) bool {
+	return hasReason(related, podevent.NodeDaemonNotReady) || hasReason(related, podevent.OpenVSwitchUnavailable) || hasReason(related, podevent.OVNControllerUnavailable)
 }
 
 func (a *attachment) auditReadiness() string {

@@ -23,8 +23,8 @@ func (a *attachment) check() (*evidence.Check, Result) {
 	return a.Node.Check, Result{}
 }
 
-// lookAtInterface reports what CHECK has found on the node. It comes before OVN, which can't bind a missing port.
-func lookAtInterface(a *attachment) Result {
+// checkInterface reports what CHECK has found on the node. It comes before OVN, which can't bind a missing port.
+func checkInterface(a *attachment) Result {
 	check, why := a.check()
 	if check == nil {
 		return why
@@ -52,8 +52,8 @@ func lookAtInterface(a *attachment) Result {
 	return ok("the interface and its Open vSwitch port are intact")
 }
 
-// lookAtCheck fails whenever CHECK does. It comes last, since other places know more about the causes.
-func lookAtCheck(a *attachment) Result {
+// checkCNIResult fails whenever CHECK does. It comes last, since other places know more about the causes.
+func checkCNIResult(a *attachment) Result {
 	check, why := a.check()
 	switch {
 	case check == nil:

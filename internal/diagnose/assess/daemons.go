@@ -196,8 +196,8 @@ func (d *Daemons) Trusted(node string, recorded []finding.Finding) []finding.Fin
 	return recorded
 }
 
-// policyObstacles returns the failing dependencies that keep a change of policies or labels from reaching a node's ports.
-func policyObstacles(node, controller dependency.States) dependency.States {
+// faultsDelayingPolicies returns the failing dependencies that keep a change of policies or labels from reaching a node's ports.
+func faultsDelayingPolicies(node, controller dependency.States) dependency.States {
 	return slices.Concat(
 		controller.Only(dependency.APIRead, dependency.Node, dependency.Northbound, dependency.Southbound, dependency.Northd, dependency.Chassis),
 		node.Only(dependency.OVSDatabase, dependency.VSwitchd, dependency.OVNController, dependency.Chassis),
@@ -207,7 +207,7 @@ func policyObstacles(node, controller dependency.States) dependency.States {
 // PolicyDoubt says why policies may not be in force on a node as they are written, or returns "". d may be nil.
 func (d *Daemons) PolicyDoubt(node string) string {
 	for _, p := range d.problems(node) {
-		if p.isOfController || len(policyObstacles(p.failed, nil)) > 0 {
+		if p.isOfController || len(faultsDelayingPolicies(p.failed, nil)) > 0 {
 			return p.Message()
 		}
 	}

@@ -165,8 +165,8 @@ func (d tracedDaemon) suspects(results Results) dependency.States {
 
 func (r Result) mayBeDisturbed() bool { return r.isFinding() && r.Dependency == "" }
 
-// givenDaemons returns a trace in which the daemons' own faults take the place of their consequences.
-func (a *attachment) givenDaemons(results Results) Results {
+// attributeToDaemons returns a trace in which the daemons' own faults take the place of their consequences.
+func (a *attachment) attributeToDaemons(results Results) Results {
 	checked := slices.Clone(results)
 	for _, d := range []tracedDaemon{a.nodeDaemon(), a.controller()} {
 		failed := d.suspects(checked)
@@ -187,7 +187,7 @@ func (a *attachment) givenDaemons(results Results) Results {
 	if a.Node == nil && results.at(finding.PlaceDaemon).hasFailed() {
 		results.withoutNodeReports()
 	}
-	if failed := policyObstacles(a.nodeDaemon().dependencies, a.controller().dependencies); len(failed) > 0 {
+	if failed := faultsDelayingPolicies(a.nodeDaemon().dependencies, a.controller().dependencies); len(failed) > 0 {
 		results.at(placePolicies).setUnknown("they may not be in force while " + string(failed[0].Name) + " fails")
 	}
 	return results

@@ -92,7 +92,7 @@ func TestFailsExactlyIfBroken(t *testing.T) {
 			if place != test.place {
 				t.Errorf("it stops at %q, want %q:\n%s", place, test.place, tracerow.Text(findings))
 			}
-			if test.place == "" && slices.ContainsFunc(findings, func(f tracerow.Finding) bool { return f.Verdict == Pending }) {
+			if test.place == "" && slices.ContainsFunc(findings, func(f tracerow.Row) bool { return f.Verdict == Pending }) {
 				t.Errorf("a check of a working attachment is pending:\n%s", tracerow.Text(findings))
 			}
 		})
@@ -106,7 +106,7 @@ func TestUnfinishedTestOfTheSiteIsReported(t *testing.T) {
 	e.Node.Servers.Servers = nil
 	e.Node.SiteUntested = "context deadline exceeded"
 	findings := Diagnose(now, *e)
-	reported := slices.ContainsFunc(findings, func(f tracerow.Finding) bool {
+	reported := slices.ContainsFunc(findings, func(f tracerow.Row) bool {
 		return f.Place == finding.PlaceGateway && f.Verdict == Unknown && strings.Contains(f.Evidence, e.Node.SiteUntested)
 	})
 	if !reported {

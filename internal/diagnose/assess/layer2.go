@@ -43,11 +43,11 @@ func (layer2) onNode() []place { return nil }
 
 func (l layer2) toServer() []place {
 	return []place{
-		{finding.PlaceGatewayNode, l.lookAtGatewayNode},
-		{finding.PlaceMapping, l.lookAtMapping},
-		{finding.PlaceHop, l.lookAtNextHop},
-		{finding.PlaceServer, lookAtServers},
-		{finding.PlaceScope, l.lookAtScope},
+		{finding.PlaceGatewayNode, l.checkGatewayNode},
+		{finding.PlaceMapping, l.checkMapping},
+		{finding.PlaceHop, l.checkNextHop},
+		{finding.PlaceServer, checkServers},
+		{finding.PlaceScope, l.checkScope},
 	}
 }
 
@@ -84,7 +84,7 @@ func uplinkOf(a *attachment) (*evidence.Uplink, Result) {
 	return a.Controller.Uplink, Result{}
 }
 
-func (l layer2) lookAtGatewayNode(a *attachment) Result {
+func (l layer2) checkGatewayNode(a *attachment) Result {
 	uplink, why := uplinkOf(a)
 	if uplink == nil {
 		return why
@@ -117,8 +117,8 @@ func (l layer2) gatewayNode(a *attachment, uplink *evidence.Uplink) Result {
 	return ok("%s", text)
 }
 
-// lookAtMapping looks at the gateway nodes alone. OVN lets one become active even if it lacks the mapping.
-func (l layer2) lookAtMapping(a *attachment) Result {
+// checkMapping covers only the gateway nodes. OVN lets one become active even if it lacks the mapping.
+func (l layer2) checkMapping(a *attachment) Result {
 	uplink, why := uplinkOf(a)
 	if uplink == nil {
 		return why
@@ -143,8 +143,8 @@ func (l layer2) lookAtMapping(a *attachment) Result {
 	return ok("each gateway node has one for physical network %s", name)
 }
 
-// lookAtNextHop goes by the router's ARP cache. An entry may be old, and a missing one counts only after a request.
-func (l layer2) lookAtNextHop(a *attachment) Result {
+// checkNextHop goes by the router's ARP cache. An entry may be old, and a missing one counts only after a request.
+func (l layer2) checkNextHop(a *attachment) Result {
 	uplink, why := uplinkOf(a)
 	hop := l.router.FirstHop()
 	switch {
@@ -191,8 +191,8 @@ func (l layer2) answer(a *attachment) (s evidence.Server, answers bool) {
 	return servers[i], true
 }
 
-// lookAtScope compares the pod's lease and the offer to the node with the network's subnet and router.
-func (l layer2) lookAtScope(a *attachment) Result {
+// checkScope compares the pod's lease and the offer to the node with the network's subnet and router.
+func (l layer2) checkScope(a *attachment) Result {
 	if a.isStatic() || a.isAdopted() {
 		return ok("none is needed")
 	}
@@ -295,7 +295,7 @@ func (l layer2) packets(a *attachment) []Packet {
 		toSite = toRouter
 	}
 	hop, _ := a.askedHop()
-	if hop != router { // the lease names another, which lookAtScope reports
+	if hop != router { // the lease names another, which checkScope reports
 		arp, echo = nil, nil
 	}
 

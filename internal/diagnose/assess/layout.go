@@ -66,9 +66,9 @@ func (l localnet) moved(conf *podnet.NetConf, n *evidence.Node) string {
 	return describeMove(n, l.describe(conf))
 }
 
-func (localnet) onNode() []place { return []place{{finding.PlaceMapping, lookAtMapping}} }
+func (localnet) onNode() []place { return []place{{finding.PlaceMapping, checkMapping}} }
 
-func (localnet) toServer() []place { return []place{{finding.PlaceServer, lookAtServers}} }
+func (localnet) toServer() []place { return []place{{finding.PlaceServer, checkServers}} }
 
 func (localnet) hints() hints {
 	return hints{

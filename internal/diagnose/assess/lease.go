@@ -47,8 +47,8 @@ func (a *attachment) onStoredLease() bool {
 	return a.Node != nil && a.Node.Lease != nil && a.Node.Lease.Stored
 }
 
-// lookAtLease looks at the result of the pod's own requests. It starts from the findings that status has.
-func lookAtLease(a *attachment) Result {
+// checkLease judges the result of the pod's own requests. It starts from the findings that status has.
+func checkLease(a *attachment) Result {
 	if a.Node != nil && a.Node.RenewalError != "" {
 		return failed(podevent.RenewalNotSent, "%s", a.Node.RenewalError).advise(finding.RowOf(podevent.RenewalNotSent).Step())
 	}
@@ -187,7 +187,7 @@ func (a *attachment) requestAdvice() string {
 	return forAddresses + "; " + forPrivileges
 }
 
-// staticLease is lookAtLease for an attachment that isStatic.
+// staticLease is checkLease for an attachment that isStatic.
 func (a *attachment) staticLease() Result {
 	switch {
 	case a.stuckAt(evidence.StepAwaitGrant):
@@ -212,7 +212,7 @@ func (a *attachment) isStaticOnly() bool {
 	return a.entry.DHCP.StaticOnly || a.conf != nil && a.conf.DHCP.StaticOnly()
 }
 
-// chosenLease is lookAtLease for an attachment that isStaticOnly and has requested no static address.
+// chosenLease is checkLease for an attachment that isStaticOnly and has requested no static address.
 func (a *attachment) chosenLease() Result {
 	const request = "request a static address with the annotation " + selection.StaticAnnotation + " (docs/guides/static-addresses.md)"
 	wasLeased := a.entry.DHCP.State != "" && !a.entry.DHCP.StaticOnly
@@ -259,7 +259,7 @@ func (a *attachment) address() netip.Addr {
 
 const checkIPv6Source = "check that a router on the network advertises a prefix for SLAAC, or that a DHCPv6 server answers, and that the node's switch port has the VLAN (docs/guides/ipv6.md)"
 
-// ipv6Lease is lookAtLease for an attachment that isIPv6Only.
+// ipv6Lease is checkLease for an attachment that isIPv6Only.
 func (a *attachment) ipv6Lease() Result {
 	switch {
 	case a.stuckAt(evidence.StepAcquireIPv6):

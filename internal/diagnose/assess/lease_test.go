@@ -195,7 +195,7 @@ func TestDiagnoseIPv6Only(t *testing.T) {
 		e.Node.Address, e.Node.Servers = netip.Prefix{}, evidence.Servers{}
 		e.Controller.Port.Addresses = []string{"7e:c9:bb:84:00:55 2001:db8::5"}
 		test.change(e)
-		var stop tracerow.Finding
+		var stop tracerow.Row
 		if f := tracerow.Stop(Diagnose(now, *e)); f != nil {
 			stop = *f
 		}
@@ -216,7 +216,7 @@ func TestIPv4TurnedOffUnderStaticPod(t *testing.T) {
 		e.Node.Gateway.Error = "no reply"
 		e.Controller.Port.Addresses = []string{"7e:c9:bb:84:00:55 2001:db8::5"}
 		findings := Diagnose(now, *e)
-		var stop tracerow.Finding
+		var stop tracerow.Row
 		if f := tracerow.Stop(findings); f != nil {
 			stop = *f
 		}

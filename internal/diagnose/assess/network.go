@@ -20,7 +20,7 @@ func ChangeNetwork(e evidence.Evidence, setting string) string {
 }
 
 // CheckAt runs one row of Diagnose's table, if that needs no pod. node is the name that the daemon should have.
-func CheckAt(e evidence.Evidence, placeName, node string) tracerow.Finding {
+func CheckAt(e evidence.Evidence, placeName, node string) tracerow.Row {
 	return checkAt(e, placeName, node).Row()
 }
 
@@ -29,7 +29,7 @@ func checkAt(e evidence.Evidence, placeName, node string) Result {
 	a.conf = nadconfig.Read(podnet.NADName(e.NADKey), e.NADConfig, e.PluginType).Conf
 	for _, p := range places(a.layout) {
 		if p.name == placeName && slices.Contains(placesWithoutPod, placeName) {
-			f := p.look(a)
+			f := p.check(a)
 			f.Place = p.name
 			return f
 		}
@@ -38,14 +38,14 @@ func checkAt(e evidence.Evidence, placeName, node string) Result {
 }
 
 // CheckGatewayNodes checks that a gateway node has the uplink of a layer2 network. Other networks pass.
-func CheckGatewayNodes(e evidence.Evidence) tracerow.Finding { return checkGatewayNodes(e).Row() }
+func CheckGatewayNodes(e evidence.Evidence) tracerow.Row { return checkGatewayNodes(e).Row() }
 
 func checkGatewayNodes(e evidence.Evidence) Result {
 	l, isLayer2 := layoutOf(&e).(layer2)
 	if !isLayer2 {
 		return ok("the network needs none")
 	}
-	return l.lookAtGatewayNode(&attachment{Evidence: &e})
+	return l.checkGatewayNode(&attachment{Evidence: &e})
 }
 
 // OfferMismatch says how a server's offer contradicts the subnet or router of a layer2 network; "" if it doesn't.
@@ -58,6 +58,6 @@ func OfferMismatch(e evidence.Evidence, s evidence.Server) string {
 }
 
 // CheckPortUsage compares the number of ports with the limit.
-func CheckPortUsage(u evidence.PortUsage) tracerow.Finding {
-	return lookAtPortLimit(&attachment{Evidence: &evidence.Evidence{Node: &evidence.Node{Ports: &u}}}).Row()
+func CheckPortUsage(u evidence.PortUsage) tracerow.Row {
+	return checkPortLimit(&attachment{Evidence: &evidence.Evidence{Node: &evidence.Node{Ports: &u}}}).Row()
 }

@@ -92,7 +92,7 @@ func (n networkNode) isStandby() bool {
 }
 
 func (n networkNode) checkDaemon() Result {
-	daemon := lookAtDaemon(n.pod)
+	daemon := checkDaemon(n.pod)
 	failing := n.pod.nodeDaemon().dependencies.Failing()
 	missing := failed(podevent.NodeDaemonNotReady, "the node has no pod of the node daemon").
 		advise("check the nodeSelector and tolerations of its DaemonSet").withImpact(finding.Outage)
@@ -108,7 +108,7 @@ func (n networkNode) checkDaemon() Result {
 	case daemon.Verdict != OK:
 		return daemon
 	case n.Answer.VSwitchError != "":
-		return lookAtVSwitch(n.pod)
+		return checkVSwitch(n.pod)
 	case n.Answer.PluginError != "":
 		return warning(podevent.PluginNotInstalled, "the CNI plugin is not in the daemon's --cni-bin-dir: %s", n.Answer.PluginError).advise(installPlugin)
 	}
@@ -120,11 +120,11 @@ func (n networkNode) checkMapping() NetworkCheck {
 	case n.needsNoVLAN():
 		return notGatewayNode()
 	case n.Answer.MappingError != "":
-		return lookAtMapping(n.pod).advise("leave the node out with --selector, if it isn't meant to have the network").showing("none")
+		return checkMapping(n.pod).advise("leave the node out with --selector, if it isn't meant to have the network").showing("none")
 	case n.Answer.Bridge == "":
 		return olderDaemon()
 	}
-	return lookAtMapping(n.pod).showing(n.Answer.Bridge)
+	return checkMapping(n.pod).showing(n.Answer.Bridge)
 }
 
 // checkSite checks that the site answers by unicast to a workload's MAC address, and at the network's MTU.
@@ -132,8 +132,8 @@ func (n networkNode) checkSite() NetworkCheck {
 	if n.Answer.MappingError != "" {
 		return noMapping()
 	}
-	r := n.pod.placed(finding.PlaceGateway, lookAtGateway(n.pod).showing("")).Result
-	if mtu := n.pod.placed(finding.PlaceMTU, lookAtMTU(n.pod).showing("")); r.Verdict == OK && mtu.Verdict != OK {
+	r := n.pod.placed(finding.PlaceGateway, checkGateway(n.pod).showing("")).Result
+	if mtu := n.pod.placed(finding.PlaceMTU, checkMTU(n.pod).showing("")); r.Verdict == OK && mtu.Verdict != OK {
 		r = mtu.Result
 	}
 	switch site := n.site(); {
@@ -154,11 +154,11 @@ func (n networkNode) checkPorts() NetworkCheck {
 	case usage == nil && n.Answer.Network == nil:
 		return olderDaemon()
 	case usage == nil:
-		return lookAtPortLimit(n.pod).showing("")
+		return checkPortLimit(n.pod).showing("")
 	case usage.Limit == 0:
-		return lookAtPortLimit(n.pod).showing(fmt.Sprint(usage.Count))
+		return checkPortLimit(n.pod).showing(fmt.Sprint(usage.Count))
 	default:
-		return lookAtPortLimit(n.pod).showing(fmt.Sprintf("%d/%d", usage.Count, usage.Limit))
+		return checkPortLimit(n.pod).showing(fmt.Sprintf("%d/%d", usage.Count, usage.Limit))
 	}
 }
 
@@ -315,8 +315,8 @@ func (n networkNode) checkOffers() Result {
 	if r.Verdict != OK {
 		return n.network.weigh(r)
 	}
-	if l, isLayer2 := n.pod.layout.(layer2); isLayer2 && l.lookAtScope(n.pod).hasFailed() {
-		return l.lookAtScope(n.pod)
+	if l, isLayer2 := n.pod.layout.(layer2); isLayer2 && l.checkScope(n.pod).hasFailed() {
+		return l.checkScope(n.pod)
 	}
 	if offers := offersOf(n.servers()); !sharesServerOrSubnet(offers, n.network.usual) {
 		const remedy = "unless each rack has its own routed subnet, check that the node's switch port is on the same VLAN as those of the other nodes"

@@ -312,7 +312,7 @@ func compareNodes(now time.Time, network *NetworkFacts, nodes []CheckedNode) *co
 
 func (c *comparedNetwork) checkWhole(nodes []CheckedNode) []NetworkCheck {
 	a := c.whole
-	checks := []NetworkCheck{a.placed(finding.PlaceNetwork, lookAtNetwork(a).showing("")), a.placed(finding.PlaceController, c.checkController().showing(""))}
+	checks := []NetworkCheck{a.placed(finding.PlaceNetwork, checkNetwork(a).showing("")), a.placed(finding.PlaceController, c.checkController().showing(""))}
 	failed := a.controller().dependencies.Failing()
 	if c.Controller != nil && len(c.Controller.NADProblems) > 0 && disturbs(failed, finding.PlaceNetwork) {
 		checks[0].setUnknown("the controller can't judge it now")
@@ -334,17 +334,17 @@ func (c *comparedNetwork) checkController() Result {
 	case len(daemon.dependencies.Failing()) > 0:
 		return daemon.failure(daemon.dependencies.Failing())
 	case answer == nil && !c.Daemons.HasZones && !c.Daemons.MayControl(""):
-		return lookAtController(c.whole)
+		return checkController(c.whole)
 	case answer == nil:
 		return unknown("it does not answer, so whether it accepts the network is not known: %v", c.ControllerError)
 	case answer.NorthboundError != "":
-		r := lookAtNorthbound(c.whole)
+		r := checkNorthbound(c.whole)
 		r.Observations[0].Text = finding.PlaceNorthbound + ": " + r.Observations[0].Text
 		return r
 	case answer.Busy:
 		return unknown("it is busy, so whether it accepts the network is not known")
 	}
-	return lookAtController(c.whole)
+	return checkController(c.whole)
 }
 
 // placed completes the result of a check at a place. Without a pod, its subject is never a workload.

@@ -23,7 +23,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-func lookAtPod(a *attachment) Result {
+func checkPod(a *attachment) Result {
 	switch pod := a.Subject; {
 	case pod == nil:
 		return failed(podevent.PodNotRunning, "pod %s/%s does not exist", a.Namespace, a.Pod).advise("check the name, and the namespace (-n)")
@@ -40,7 +40,7 @@ func lookAtPod(a *attachment) Result {
 	return ok("on node %s", a.Subject.Spec.NodeName)
 }
 
-func lookAtNetwork(a *attachment) Result {
+func checkNetwork(a *attachment) Result {
 	nad := podnet.NADName(a.NADKey)
 	if apierrors.IsForbidden(a.NADError) {
 		return unknown("%v", a.NADError)
@@ -108,7 +108,7 @@ func (a *attachment) isUnselected() bool {
 	return len(selections) > 0
 }
 
-func lookAtDaemon(a *attachment) Result {
+func checkDaemon(a *attachment) Result {
 	const otherNode = "the daemon that answers is that of node %s, and not that of %s"
 	switch node := a.node; {
 	case apierrors.IsForbidden(a.NodeError):
@@ -129,7 +129,7 @@ func lookAtDaemon(a *attachment) Result {
 
 const notAsked = "no information from the node's daemon"
 
-func lookAtVSwitch(a *attachment) Result {
+func checkVSwitch(a *attachment) Result {
 	switch {
 	case a.Node == nil:
 		return unknown(notAsked)
@@ -140,7 +140,7 @@ func lookAtVSwitch(a *attachment) Result {
 	return a.withPolicyFault(ok("runs"), conntrackAbort)
 }
 
-func lookAtMapping(a *attachment) Result {
+func checkMapping(a *attachment) Result {
 	switch {
 	case a.Node == nil:
 		return unknown(notAsked)
@@ -156,7 +156,7 @@ func lookAtMapping(a *attachment) Result {
 
 const installPlugin = "restart the node daemon's pod, which installs the plugin; check that the chart's paths.cniBin is where the container runtime looks for plugins. Without Kubernetes, run ovn-dhcp-ipam install, with the daemon's --cni-bin-dir"
 
-func lookAtCall(a *attachment) Result {
+func checkCall(a *attachment) Result {
 	missing := slices.IndexFunc(a.Events, func(e string) bool { return podevent.ParseProblem(e).SaysPluginIsMissing(a.PluginType) })
 	never, isNeverAttached := a.neverAttached(a.now)
 	switch {
@@ -294,10 +294,10 @@ func (a *attachment) nodeFaultPlaces() (faults []place) {
 		return nil
 	}
 	if a.Node.FilterError != "" {
-		faults = append(faults, place{finding.PlaceFilters, lookAtFilterError})
+		faults = append(faults, place{finding.PlaceFilters, checkFilterError})
 	}
 	if a.Node.Unpoliced && a.hasEgressLimit() {
-		faults = append(faults, place{finding.PlaceBandwidth, lookAtUnenforcedLimit})
+		faults = append(faults, place{finding.PlaceBandwidth, checkUnenforcedLimit})
 	}
 	return faults
 }
@@ -310,12 +310,12 @@ func (a *attachment) hasEgressLimit() bool {
 	return err == nil && limits.Egress > 0
 }
 
-func lookAtUnenforcedLimit(a *attachment) Result {
+func checkUnenforcedLimit(a *attachment) Result {
 	return warning(podevent.BandwidthNotEnforced, "%s is not enforced: the node's interface has no policing filter, because the kernel rejected it or the pod was annotated after it started", podnet.EgressBandwidthAnnotation).
 		advise("check that the node has Open vSwitch's kernel datapath and the modules sch_ingress, cls_matchall, cls_basic and act_police (search ovs-vswitchd's log for \"policing\"); then " + a.recreate())
 }
 
-func lookAtBottleneck(a *attachment) Result { return a.judgeBottleneck(*a.Node.Bottleneck) }
+func checkBottleneck(a *attachment) Result { return a.judgeBottleneck(*a.Node.Bottleneck) }
 
 func (a *attachment) judgeBottleneck(b evidence.Bottleneck) Result {
 	fits := b.Device.MTU - b.Overhead
@@ -329,7 +329,7 @@ func (a *attachment) judgeBottleneck(b evidence.Bottleneck) Result {
 	return failed(podevent.LargePacketsLost, "the %s has MTU %d, but packets above %d bytes can't leave the node, because %s has MTU %d", owner, b.MTU, fits, b.Device.Name, b.Device.MTU).advise(remedy)
 }
 
-func lookAtFilterError(a *attachment) Result {
+func checkFilterError(a *attachment) Result {
 	return failed(podevent.FiltersNotInstalled, "the interface lacks some of the node's filters: %s", a.Node.FilterError).
 		advise("recreate the pod without hostUsers: false, if it has that; otherwise give the node Linux 5.16 or later with the modules nf_tables, nft_limit, nft_dup_netdev and nft_fwd_netdev (docs/operations/security.md#the-nodes-filters)")
 }

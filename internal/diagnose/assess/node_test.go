@@ -25,7 +25,7 @@ func TestUnenforcedEgressLimit(t *testing.T) {
 		e.Subject.Annotations[test.annotation] = "1M"
 		e.Node.Unpoliced = test.unpoliced
 		findings := Diagnose(now, *e)
-		warns := slices.ContainsFunc(findings, func(f tracerow.Finding) bool {
+		warns := slices.ContainsFunc(findings, func(f tracerow.Row) bool {
 			return f.Place == "bandwidth" && f.Verdict == Warning && strings.Contains(f.Remedy, "act_police")
 		})
 		if warns != test.warns || tracerow.Stop(findings) != nil {

@@ -21,7 +21,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-func lookAtController(a *attachment) Result {
+func checkController(a *attachment) Result {
 	const remedy = "check that \"ovn-dhcp-ipam controller\" is running; its log says why it stopped"
 	switch {
 	case apierrors.IsForbidden(a.ControllerError):
@@ -38,7 +38,7 @@ func lookAtController(a *attachment) Result {
 
 const controllerNotAsked = "no information from the controller"
 
-func lookAtNorthbound(a *attachment) Result {
+func checkNorthbound(a *attachment) Result {
 	switch {
 	case a.Controller == nil:
 		return unknown(controllerNotAsked)
@@ -51,7 +51,7 @@ func lookAtNorthbound(a *attachment) Result {
 	return a.withPolicyFault(ok("the controller is connected to it"), lostPortGroup)
 }
 
-func lookAtSouthbound(a *attachment) Result {
+func checkSouthbound(a *attachment) Result {
 	switch {
 	case a.Controller == nil:
 		return unknown(controllerNotAsked)
@@ -126,7 +126,7 @@ func (a *attachment) wasPortRefused() bool {
 	return isWaitingForPort && quotesProblems(a.add) && a.add.Reason != podevent.PortNotBound
 }
 
-func lookAtPort(a *attachment) Result {
+func checkPort(a *attachment) Result {
 	name := a.portName()
 	switch {
 	case len(a.portRefusals()) > 0:
@@ -152,7 +152,7 @@ func lookAtPort(a *attachment) Result {
 	return pending("%s is created when the container runtime calls the CNI plugin", name)
 }
 
-func lookAtBinding(a *attachment) Result {
+func checkBinding(a *attachment) Result {
 	remedy := fmt.Sprintf("check ovn-controller on node %s: that it is running, its log, and that its system-id is the node's name or that in the node's annotation k8s.ovn.org/node-chassis-id", a.Subject.Spec.NodeName)
 	check, _ := a.check()
 	if check == nil && a.address().IsValid() {
@@ -188,7 +188,7 @@ func lookAtBinding(a *attachment) Result {
 
 const portBehindRemedy = "see the controller's log, and the pod's Events"
 
-func lookAtPortSecurity(a *attachment) Result {
+func checkPortSecurity(a *attachment) Result {
 	switch c := a.Controller; {
 	case c != nil && c.Port != nil && c.Port.Disabled:
 		return skipped("the port's addresses are checked when the guest has migrated to this pod")
@@ -199,12 +199,12 @@ func lookAtPortSecurity(a *attachment) Result {
 	case !listsAddress(c.Port.Addresses, a.address()):
 		return failed(podevent.PortOutOfDate, "the annotation has %s, but the port still has %q", a.address(), c.Port.Addresses).advise(portBehindRemedy)
 	default:
-		return a.lookAtFurtherAddresses(c.Port)
+		return a.checkFurtherAddresses(c.Port)
 	}
 }
 
-// lookAtFurtherAddresses is the finding about a port that has its first address.
-func (a *attachment) lookAtFurtherAddresses(port *evidence.Port) Result {
+// checkFurtherAddresses is the finding about a port that has its first address.
+func (a *attachment) checkFurtherAddresses(port *evidence.Port) Result {
 	missing := a.missingAddresses(port)
 	isOlderNode := a.Node != nil && !a.nodeReportsDrops()
 	droppedMAC := a.lastEventAboutMAC(podevent.ForeignMACDropped, podevent.VirtualMACDropped)

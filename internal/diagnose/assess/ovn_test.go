@@ -26,7 +26,7 @@ func TestPortLacksAnAddressOfAnySource(t *testing.T) {
 		e.Subject.Annotations[podnet.Annotation] = entry
 		e.Controller.Port.PortSecurity = strings.Split(strings.Replace(security, missing, "", 1), ",")
 		findings := Diagnose(now, *e)
-		f := findings[slices.IndexFunc(findings, func(f tracerow.Finding) bool { return f.Place == "port security" })]
+		f := findings[slices.IndexFunc(findings, func(f tracerow.Row) bool { return f.Place == "port security" })]
 		if f.Verdict != want || !strings.Contains(f.Evidence, missing) {
 			t.Errorf("without %q: got %s (%s), want %s", missing, f.Verdict, f.Evidence, want)
 		}
@@ -62,7 +62,7 @@ func TestFaultOfUserspaceDatapath(t *testing.T) {
 		e := healthy()
 		e.Node.UserspaceOVSVersion = version
 		e.Controller.Policies = []evidence.Policy{{Name: "default/p"}}
-		got := slices.ContainsFunc(Diagnose(now, *e), func(f tracerow.Finding) bool { return strings.Contains(f.Evidence, version+" can abort") })
+		got := slices.ContainsFunc(Diagnose(now, *e), func(f tracerow.Row) bool { return strings.Contains(f.Evidence, version+" can abort") })
 		if got != want {
 			t.Errorf("whether version %q is named is %v, want %v", version, got, want)
 		}

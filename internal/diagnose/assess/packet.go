@@ -75,7 +75,7 @@ func Packets(e evidence.Evidence) []Packet {
 	}
 	a := &attachment{Evidence: &e, layout: layoutOf(&e)}
 	a.entry, _, _ = podnet.AnnotationKeyOf(e.Subject).Entry(e.Subject, e.NADKey) // one that can't be read has no address
-	if lookAtNetwork(a); a.conf == nil || !a.ipv4().IsValid() {
+	if checkNetwork(a); a.conf == nil || !a.ipv4().IsValid() {
 		return nil
 	}
 	packets := a.layout.packets(a)
@@ -181,7 +181,7 @@ func (a *attachment) nextHop() netip.Addr {
 }
 
 // Finding returns what has become of the packet.
-func (p Packet) Finding() tracerow.Finding { return CheckPacket(p).Row() }
+func (p Packet) Finding() tracerow.Row { return CheckPacket(p).Row() }
 
 // CheckPacket says what has become of a packet.
 func CheckPacket(p Packet) Result {

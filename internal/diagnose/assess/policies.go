@@ -65,9 +65,9 @@ func describeUndeclaredPorts(c *evidence.Controller) string {
 	return strings.Join(undeclared, ", ")
 }
 
-// lookAtPolicies says what the policies let pass. That is only advice, even if it is nothing, since it is their job. A policy
+// checkPolicies says what the policies let pass. That is only advice, even if it is nothing, since it is their job. A policy
 // with a mistake has a result of its own.
-func lookAtPolicies(a *attachment) Result {
+func checkPolicies(a *attachment) Result {
 	if a.Controller == nil || a.Controller.Busy {
 		return unknown("no information from the controller")
 	}

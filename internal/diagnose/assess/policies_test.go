@@ -51,7 +51,7 @@ func TestUndeclaredPortHidesNoClosedDirection(t *testing.T) {
 
 func TestUnreportedPolicyBlocksOnlyWithController(t *testing.T) {
 	for _, isReady := range []bool{true, false} {
-		s := Surroundings{
+		s := RelatedObjects{
 			Daemons:            &Daemons{Controllers: map[string][]DaemonPod{"": {{IsReady: isReady}}}},
 			Policies:           []evidence.Policy{{Name: "a/p", Isolates: []string{"Ingress"}}},
 			UnreportedPolicies: []evidence.ObjectProblem{{Kind: "MultiNetworkPolicy", Namespace: "a", Name: "p", Reason: "InvalidPolicy"}},

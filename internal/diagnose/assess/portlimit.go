@@ -25,7 +25,7 @@ func OfPortUsage(node, segment string, u *evidence.PortUsage) (findings []findin
 
 const movePods = "move pods on this VLAN or overlay to other nodes; docs/reference/limits.md explains the limit and the node daemon's --max-ports"
 
-func lookAtPortLimit(a *attachment) Result {
+func checkPortLimit(a *attachment) Result {
 	switch {
 	case a.Node == nil:
 		return unknown(notAsked)

@@ -22,7 +22,7 @@ func TestPortLimit(t *testing.T) {
 		{Count: 211, Limit: 211, Enforced: true}: Warning,
 		{Count: 212, Limit: 211, Enforced: true}: Failed,
 	} {
-		got := lookAtPortLimit(&attachment{Evidence: &evidence.Evidence{Node: &evidence.Node{Ports: usage}}}).Row()
+		got := checkPortLimit(&attachment{Evidence: &evidence.Evidence{Node: &evidence.Node{Ports: usage}}}).Row()
 		if got.Verdict != want {
 			t.Errorf("%+v: got %+v, want %s", usage, got, want)
 		}
@@ -35,7 +35,7 @@ func TestPortLimit(t *testing.T) {
 func TestSmallBacklogAddsToPortLimit(t *testing.T) {
 	for count, want := range map[int]Verdict{100: Warning, 211: Warning, 212: Failed} {
 		usage := &evidence.PortUsage{Count: count, Limit: 211, Enforced: true, Backlog: &evidence.SmallBacklog{Ports: count, Value: 1000, Recommended: 16384}}
-		got := lookAtPortLimit(&attachment{Evidence: &evidence.Evidence{Node: &evidence.Node{Ports: usage}}}).Row()
+		got := checkPortLimit(&attachment{Evidence: &evidence.Evidence{Node: &evidence.Node{Ports: usage}}}).Row()
 		namesBoth := strings.Contains(got.Evidence, "of 211 ports") && strings.Contains(got.Evidence, "net.core.netdev_max_backlog is 1000")
 		if got.Verdict != want || !namesBoth || !strings.Contains(got.Remedy, "net.core.netdev_max_backlog=16384") {
 			t.Errorf("%d ports: got %+v, want %s with both problems and the value to set", count, got, want)

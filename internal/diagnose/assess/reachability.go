@@ -29,8 +29,8 @@ func siteResult(verdict Verdict, j siterules.Judgement) Result {
 	return r
 }
 
-// lookAtGateway checks that the attachment's traffic gets to the site.
-func lookAtGateway(a *attachment) Result {
+// checkGateway checks that the attachment's traffic gets to the site.
+func checkGateway(a *attachment) Result {
 	j := a.measured()
 	switch {
 	case a.Node == nil:
@@ -108,14 +108,14 @@ func (a *attachment) answeringHost() Result {
 	return ok("answers the node")
 }
 
-// lookAtMTU checks that packets of full size pass.
-func lookAtMTU(a *attachment) Result {
+// checkMTU checks that packets of full size pass.
+func checkMTU(a *attachment) Result {
 	j := a.measured()
 	switch {
 	case a.Node == nil:
 		return unknown(notAsked)
 	case a.Node.Bottleneck != nil:
-		return lookAtBottleneck(a)
+		return checkBottleneck(a)
 	case j.Reason == podevent.LargePacketsLost && j.Verdict == sitereport.Reachable:
 		return siteResult(Warning, j)
 	case j.Reason == podevent.LargePacketsLost:
@@ -206,7 +206,7 @@ func (a *attachment) measured() (j siterules.Judgement) {
 	return j
 }
 
-// gatewayOfOlderNode is lookAtGateway for the daemons up to v0.5.0, which send single requests and compare nothing.
+// gatewayOfOlderNode is checkGateway for the daemons up to v0.5.0, which send single requests and compare nothing.
 func (a *attachment) gatewayOfOlderNode() Result {
 	switch {
 	case a.Subject == nil:
@@ -258,7 +258,7 @@ func (a *attachment) guestIsElsewhere() bool {
 	if c := a.Controller; c != nil && c.Port != nil {
 		return c.Port.Disabled
 	}
-	networks, _ := podnet.AnnotationKeyOf(a.Subject).Networks(a.Subject) // lookAtCall reports an unreadable annotation
+	networks, _ := podnet.AnnotationKeyOf(a.Subject).Networks(a.Subject) // checkCall reports an unreadable annotation
 	return podnet.VMName(a.Subject) != "" && podnet.LauncherOf(a.Subject, networks).Awaited()
 }
 

@@ -50,7 +50,7 @@ func TestTraceNarrowsDownASilentGateway(t *testing.T) {
 			e.Node.Servers = evidence.Servers{}
 		}
 		a := attachmentOf(now, *e)
-		r := lookAtGateway(a)
+		r := checkGateway(a)
 		if !slices.Equal(a.measured().Causes, c.causes) || len(r.Causes) != len(c.causes) {
 			t.Errorf("%s: got %s: %s", name, r.Message(), r.Advice())
 		}

@@ -166,8 +166,8 @@ func CutsOff(f finding.Finding) bool {
 	return f.Impact == finding.Outage && finding.RowOf(f.Reason).Has(finding.CutsOff)
 }
 
-// Surroundings is what the API says about an attachment's NAD and daemons.
-type Surroundings struct {
+// RelatedObjects is what the API says about an attachment's NAD, daemons and policies.
+type RelatedObjects struct {
 	// LacksNAD says that the NAD doesn't exist, which keeps the pod from getting a sandbox.
 	LacksNAD bool
 	// NADRefusal says why the NAD is rejected for new attachments.
@@ -190,8 +190,8 @@ type Surroundings struct {
 	Placement *evidence.Placement
 }
 
-// Around returns the findings that an attachment's surroundings add to those that are Recorded.
-func Around(pod *corev1.Pod, nadKey string, s Surroundings, recorded []finding.Finding) (findings []finding.Finding) {
+// OfRelatedObjects returns the findings that an attachment's NAD, daemons and policies add to those that are Recorded.
+func OfRelatedObjects(pod *corev1.Pod, nadKey string, s RelatedObjects, recorded []finding.Finding) (findings []finding.Finding) {
 	read := sync.OnceValue(func() *attachment { // Most attachments never need their entry parsed again.
 		e, _, _ := podnet.AnnotationKeyOf(pod).Entry(pod, nadKey) // Recorded reports an unreadable one.
 		return Record{Pod: pod, NADKey: nadKey, Entry: e}.attachment()
@@ -229,7 +229,7 @@ func Around(pod *corev1.Pod, nadKey string, s Surroundings, recorded []finding.F
 }
 
 // blockingPolicies returns a finding for each invalid policy that leaves a pod without traffic in some direction.
-func (s Surroundings) blockingPolicies(pod *corev1.Pod) (findings []finding.Finding) {
+func (s RelatedObjects) blockingPolicies(pod *corev1.Pod) (findings []finding.Finding) {
 	invalid := s.InvalidPolicies
 	if s.Daemons.MayControl(pod.Spec.NodeName) { // Otherwise OVN may not have them yet.
 		invalid = slices.Concat(invalid, s.UnreportedPolicies)

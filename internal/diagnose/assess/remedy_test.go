@@ -93,7 +93,7 @@ func TestOnlyPlainNamesGoIntoCommands(t *testing.T) {
 			"a NAD's owner":      propose.NetworkPatches(evidence.Evidence{NADOwner: name}, map[string]any{"learn": "auto"}) != nil,
 			"a physical network": strings.Contains(a.mapBridge("node1", name), name+":BRIDGE"),
 			"an entry's key":     strings.Contains(a.unconfirmed("silence").Advice(), name),
-			"a selected NAD":     strings.Contains(ObstacleOf("resource", name, noderesource.CutOff).remedy, name),
+			"a selected NAD":     strings.Contains(NotOffered("resource", name, noderesource.CutOff).remedy, name),
 		} {
 			if isUsed != isPlain {
 				t.Errorf("%.20q as the name of %s: used in a command: %v, want %v", name, place, isUsed, isPlain)

@@ -36,12 +36,12 @@ type Result struct {
 type Results []Result
 
 // Row returns the result in its released form.
-func (r Result) Row() tracerow.Finding {
-	return tracerow.Finding{Place: r.Place, Verdict: r.Verdict, Evidence: r.Message(), Remedy: r.Advice()}
+func (r Result) Row() tracerow.Row {
+	return tracerow.Row{Place: r.Place, Verdict: r.Verdict, Evidence: r.Message(), Remedy: r.Advice()}
 }
 
 // Rows returns the results in their released form.
-func (all Results) Rows() (rows []tracerow.Finding) {
+func (all Results) Rows() (rows []tracerow.Row) {
 	for _, r := range all {
 		rows = append(rows, r.Row())
 	}

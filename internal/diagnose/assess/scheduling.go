@@ -99,18 +99,18 @@ func keepsAway(taint corev1.Taint, pod *corev1.Pod) bool {
 }
 
 // shortage returns why a node can't give a pod one of its resources.
-func (a *attachment) shortage(requests map[corev1.ResourceName]int64, node *corev1.Node) (o obstacle, isShort bool) {
+func (a *attachment) shortage(requests map[corev1.ResourceName]int64, node *corev1.Node) (o unfitReason, isShort bool) {
 	nadOf := map[corev1.ResourceName]string{a.NADResource: podnet.NADName(a.NADKey)}
 	for _, name := range slices.Sorted(maps.Keys(requests)) {
 		offer := noderesource.OfferOf(node, name)
 		if why := WhyNotOffered(offer); why != "" {
-			return ObstacleOf(name, nadOf[name], why), true
+			return NotOffered(name, nadOf[name], why), true
 		}
 		if offer.Quantity-a.Placement.Taken[node.Name][name] < requests[name] {
-			return obstacle{fmt.Sprintf("too little of %s is left for the pod, which requests %d", name, requests[name]), freePorts}, true
+			return unfitReason{fmt.Sprintf("too little of %s is left for the pod, which requests %d", name, requests[name]), freePorts}, true
 		}
 	}
-	return obstacle{}, false
+	return unfitReason{}, false
 }
 
 // lacksOnlyTest reports whether a node has all that a pod requests, apart from the resources that it is still testing.
@@ -145,12 +145,12 @@ func (a *attachment) unscheduled() Result {
 	if p.NodesError != nil {
 		return r.alsoSeen("it requests a network's resource, but the nodes' offers were not read: %v", p.NodesError)
 	}
-	var short, excluded Obstacles
+	var short, excluded UnfitNodes
 	var free []string
 	awaitsTest := false
 	for _, node := range p.Nodes {
 		if why := exclusion(p, a.Subject, node); why != "" {
-			excluded.Add(obstacle{text: why}, node.Name)
+			excluded.Add(unfitReason{text: why}, node.Name)
 		} else if o, isShort := a.shortage(requests, node); isShort {
 			short.Add(o, node.Name)
 			awaitsTest = awaitsTest || lacksOnlyTest(p, requests, node)
@@ -207,12 +207,12 @@ func (a *attachment) withSchedulingPlace(all []place) []place {
 		return all
 	}
 	network := slices.IndexFunc(all, func(p place) bool { return p.name == finding.PlaceNetwork })
-	return slices.Insert(all, network+1, place{"scheduling", lookAtRequest})
+	return slices.Insert(all, network+1, place{"scheduling", checkRequest})
 }
 
-// lookAtRequest finds a workload that the scheduler has placed without regard to its network. Nothing else would show that
+// checkRequest finds a workload that the scheduler has placed without regard to its network. Nothing else would show that
 // before a node fails.
-func lookAtRequest(a *attachment) Result {
+func checkRequest(a *attachment) Result {
 	if wrong, isWrong := a.wrongResource(); isWrong {
 		return wrong
 	}
@@ -257,13 +257,13 @@ func WhyNotOffered(o noderesource.Offer) noderesource.Reason {
 	return o.Withheld
 }
 
-// An obstacle keeps new workloads from a node.
-type obstacle struct{ text, remedy string }
+// An unfitReason says why a node can't take a new workload, and what to do about it.
+type unfitReason struct{ text, remedy string }
 
 const freePorts = "stop or move workloads of that network, or add nodes (docs/reference/limits.md#ports-per-node)"
 
-// offerObstacles describes each reason for which a node doesn't offer a resource.
-var offerObstacles = map[noderesource.Reason]obstacle{
+// notOfferedReasons describes each reason for which a node doesn't offer a resource.
+var notOfferedReasons = map[noderesource.Reason]unfitReason{
 	noderesource.NoMapping:      {"the physical network has no bridge", "map the physical network to an existing bridge in the node's ovn-bridge-mappings"},
 	noderesource.CutOff:         {"nothing on the VLAN answers, although another node was answered", "repair the node's connection to the VLAN"},
 	noderesource.Full:           {"the port limit is reached", freePorts},
@@ -276,11 +276,11 @@ var offerObstacles = map[noderesource.Reason]obstacle{
 	notAllocatable:              {"the node daemon wants to offer it, but the Node's status doesn't have it", "if that lasts, see the logs of the node daemon and the kubelet"},
 }
 
-// ObstacleOf describes why a node doesn't offer a resource. nad is a NAD that names it, or "" if none is known.
-func ObstacleOf(name corev1.ResourceName, nad string, why noderesource.Reason) obstacle {
-	o, isKnown := offerObstacles[why]
+// NotOffered describes why a node doesn't offer a resource. nad is a NAD that names it, or "" if none is known.
+func NotOffered(name corev1.ResourceName, nad string, why noderesource.Reason) unfitReason {
+	o, isKnown := notOfferedReasons[why]
 	if !isKnown {
-		o = obstacle{fmt.Sprintf("the node daemon reports %.40q", why), "see the node daemon's log"}
+		o = unfitReason{fmt.Sprintf("the node daemon reports %.40q", why), "see the node daemon's log"}
 	}
 	if why == noderesource.CutOff {
 		o.remedy += fmt.Sprintf(`; "kubectl ovn-dhcp trace network %s" shows the possible causes`, plaintext.Argument(nad, "NAME"))
@@ -289,16 +289,16 @@ func ObstacleOf(name corev1.ResourceName, nad string, why noderesource.Reason) o
 	return o
 }
 
-// Obstacles groups nodes, so that a large cluster takes no more lines than a small one.
-type Obstacles struct {
-	order []obstacle
-	nodes map[obstacle][]string
+// UnfitNodes groups nodes by their reason, so that a large cluster takes no more lines than a small one.
+type UnfitNodes struct {
+	order []unfitReason
+	nodes map[unfitReason][]string
 }
 
-// Add notes the nodes that have an obstacle.
-func (all *Obstacles) Add(o obstacle, nodes ...string) {
+// Add notes the nodes that are unfit for one reason.
+func (all *UnfitNodes) Add(o unfitReason, nodes ...string) {
 	if all.nodes == nil {
-		all.nodes = map[obstacle][]string{}
+		all.nodes = map[unfitReason][]string{}
 	}
 	if all.nodes[o] == nil {
 		all.order = append(all.order, o)
@@ -306,8 +306,8 @@ func (all *Obstacles) Add(o obstacle, nodes ...string) {
 	all.nodes[o] = append(all.nodes[o], nodes...)
 }
 
-// Explain adds the obstacles and their remedies to a finding.
-func (all *Obstacles) Explain(f finding.Finding) finding.Finding {
+// Explain adds the reasons and their remedies to a finding.
+func (all *UnfitNodes) Explain(f finding.Finding) finding.Finding {
 	for _, o := range all.order {
 		f.Observations = append(f.Observations, finding.Observation{Text: "on " + someNodes(all.nodes[o]) + ", " + o.text})
 		isListed := slices.ContainsFunc(f.Remedies, func(r finding.Remedy) bool { return r.Text == o.remedy })

@@ -117,7 +117,7 @@ func TestPendingPod(t *testing.T) {
 			if len(got) != 1 || got[0].Reason != test.reason || !strings.Contains(got[0].Message()+got[0].Advice(), test.text) || len(got[0].Observations) > 4 {
 				t.Errorf("got %+v, want one short %s with %q", got, test.reason, test.text)
 			}
-			listed := Around(e.Subject, e.NADKey, Surroundings{Placement: e.Placement}, nil)
+			listed := OfRelatedObjects(e.Subject, e.NADKey, RelatedObjects{Placement: e.Placement}, nil)
 			if hasReason(listed, podevent.NoNodeForNetwork) != IsFault(got[0]) {
 				t.Errorf("status has %+v, but trace has %+v", listed, got)
 			}

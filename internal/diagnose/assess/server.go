@@ -17,8 +17,8 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// lookAtServers looks at which DHCP servers answer on the network, no matter who asks.
-func lookAtServers(a *attachment) Result {
+// checkServers finds out which DHCP servers answer on the network, no matter who asks.
+func checkServers(a *attachment) Result {
 	if a.isStatic() {
 		return ok("none is asked")
 	}
@@ -173,7 +173,7 @@ func (a *attachment) dhcpClient() dhcpClient {
 	c.wasServed = c.former.IsValid() || d.State == podnet.StateLost && !a.awaitsFirstLease()
 	c.isAskedFor = c.isStarting || !c.isVM || d.Answer != nil
 	isRetrying := a.add != nil && a.add.DHCP != nil && a.add.Ended.IsZero()
-	switch lease := lookAtLease(a); {
+	switch lease := checkLease(a); {
 	case a.hasAddress() && (lease.Reason != podevent.DHCPNoLease || !lease.hasFailed() || a.hasConfirmedAddress()):
 		c.need = needsRenewals
 		c.lacksRenewals = lease.Reason == podevent.DHCPRenewalUnanswered && lease.Impact == finding.AtRisk || lease.Reason == podevent.DHCPLeaseOverdue

@@ -17,11 +17,11 @@ func (a *attachment) stationPlaces() []place {
 	if a.entry.Static.Privileges().Stations == 0 {
 		return nil
 	}
-	return []place{{"stations", lookAtStations}}
+	return []place{{"stations", checkStations}}
 }
 
-// lookAtStations never fails, because the VM itself works without its stations.
-func lookAtStations(a *attachment) Result {
+// checkStations never fails, because the VM itself works without its stations.
+func checkStations(a *attachment) Result {
 	if a.guestIsElsewhere() {
 		return skipped("the port gets its nested DHCP clients when the guest has migrated to this pod")
 	}

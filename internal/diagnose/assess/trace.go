@@ -29,13 +29,15 @@ func Trace(now time.Time, e evidence.Evidence) Results {
 	for _, f := range a.recordedFindings() {
 		results = a.merge(results, f)
 	}
-	results = a.allowingForStart(a.withUnexplainedFailure(a.givenDaemons(results)))
-	results.removeReferrals()
+	results = a.attributeToDaemons(results)
+	results = a.addUnexplainedFailure(results)
+	results = a.downgradeWhileStarting(results)
+	results.removeSeeTraceClauses()
 	return a.withCancelRemedy(results)
 }
 
 // Diagnose returns a Trace in its released form.
-func Diagnose(now time.Time, e evidence.Evidence) []tracerow.Finding { return Trace(now, e).Rows() }
+func Diagnose(now time.Time, e evidence.Evidence) []tracerow.Row { return Trace(now, e).Rows() }
 
 // Complete makes findings of the results of further checks of an attachment, such as those of its packets.
 func Complete(now time.Time, e evidence.Evidence, results Results) Results {
@@ -141,8 +143,8 @@ func resultOf(f finding.Finding) Result {
 	return r
 }
 
-// withUnexplainedFailure fails the CNI call of an attachment that doesn't work, if no other place has failed.
-func (a *attachment) withUnexplainedFailure(results Results) Results {
+// addUnexplainedFailure fails the CNI call of an attachment that doesn't work, if no other place has failed.
+func (a *attachment) addUnexplainedFailure(results Results) Results {
 	failure, isBroken := a.unexplainedFailure()
 	if !isBroken || slices.ContainsFunc(results, Result.hasFailed) {
 		return results
@@ -164,8 +166,8 @@ func sandboxEvents(e evidence.Evidence) []Event {
 
 // place is one of the places that an attachment passes.
 type place struct {
-	name string
-	look func(*attachment) Result
+	name  string
+	check func(*attachment) Result
 }
 
 const placePolicies = "policies"
@@ -173,29 +175,29 @@ const placePolicies = "policies"
 // places returns all places in order. Each needs those before it.
 func places(l layout) []place {
 	before := []place{
-		{finding.PlacePod, lookAtPod},
-		{finding.PlaceNetwork, lookAtNetwork},
-		{finding.PlaceDaemon, lookAtDaemon},
-		{finding.PlaceVSwitch, lookAtVSwitch},
+		{finding.PlacePod, checkPod},
+		{finding.PlaceNetwork, checkNetwork},
+		{finding.PlaceDaemon, checkDaemon},
+		{finding.PlaceVSwitch, checkVSwitch},
 	}
 	toSwitch := []place{
-		{finding.PlacePortLimit, lookAtPortLimit},
-		{finding.PlaceCall, lookAtCall},
-		{finding.PlaceInterface, lookAtInterface},
-		{finding.PlaceController, lookAtController},
-		{finding.PlaceNorthbound, lookAtNorthbound},
-		{finding.PlaceSouthbound, lookAtSouthbound},
-		{finding.PlacePort, lookAtPort},
-		{finding.PlaceBinding, lookAtBinding},
+		{finding.PlacePortLimit, checkPortLimit},
+		{finding.PlaceCall, checkCall},
+		{finding.PlaceInterface, checkInterface},
+		{finding.PlaceController, checkController},
+		{finding.PlaceNorthbound, checkNorthbound},
+		{finding.PlaceSouthbound, checkSouthbound},
+		{finding.PlacePort, checkPort},
+		{finding.PlaceBinding, checkBinding},
 	}
 	back := []place{
-		{finding.PlaceLease, lookAtLease},
-		{finding.PlaceAddress, lookAtAddress},
-		{finding.PlaceSecurity, lookAtPortSecurity},
-		{placePolicies, lookAtPolicies},
-		{finding.PlaceGateway, lookAtGateway},
-		{finding.PlaceMTU, lookAtMTU},
-		{finding.PlaceCheck, lookAtCheck},
+		{finding.PlaceLease, checkLease},
+		{finding.PlaceAddress, checkAddress},
+		{finding.PlaceSecurity, checkPortSecurity},
+		{placePolicies, checkPolicies},
+		{finding.PlaceGateway, checkGateway},
+		{finding.PlaceMTU, checkMTU},
+		{finding.PlaceCheck, checkCNIResult},
 	}
 	return slices.Concat(before, l.onNode(), toSwitch, l.toServer(), back)
 }
@@ -240,7 +242,7 @@ func attachmentOf(now time.Time, e evidence.Evidence) *attachment {
 func (a *attachment) checkPlaces() Results {
 	var findings []Result
 	for _, p := range slices.Concat(a.withSchedulingPlace(places(a.layout)), a.stationPlaces(), a.nodeFaultPlaces()) {
-		f := p.look(a)
+		f := p.check(a)
 		f.Place = p.name
 		findings = append(findings, a.inAuditMode(f))
 		if a.Subject == nil {
@@ -290,9 +292,9 @@ func (a *attachment) isStuckBeforeSandbox(now time.Time) bool {
 	return isWaiting && status.StartTime != nil && now.Sub(status.StartTime.Time) >= longestStart
 }
 
-// allowingForStart keeps the mere lack of an address from being an outage while a pod starts. The check still fails, since
+// downgradeWhileStarting keeps the mere lack of an address from being an outage while a pod starts. The check still fails, since
 // scripts rely on the exit status, and a fault that was measured keeps its impact.
-func (a *attachment) allowingForStart(results Results) Results {
+func (a *attachment) downgradeWhileStarting(results Results) Results {
 	i := slices.IndexFunc(results, Result.hasFailed)
 	if i < 0 || results[i].Reason != podevent.NotAttached || !a.awaitsFirstAdd() {
 		return results
@@ -303,13 +305,13 @@ func (a *attachment) allowingForStart(results Results) Results {
 	return results
 }
 
-// referralRemover is for the messages that trace itself quotes.
-var referralRemover = strings.NewReplacer(finding.ReferralForGrant, "", finding.ReferralForRemedy, "", finding.ReferralForAlternative, "")
+// seeTraceRemover is for the messages that trace itself quotes.
+var seeTraceRemover = strings.NewReplacer(finding.SeeTraceForGrant, "", finding.SeeTraceForRemedy, "", finding.SeeTraceForAlternative, "")
 
-func (all Results) removeReferrals() {
+func (all Results) removeSeeTraceClauses() {
 	for _, r := range all {
 		for i, o := range r.Observations {
-			r.Observations[i].Text = referralRemover.Replace(o.Text)
+			r.Observations[i].Text = seeTraceRemover.Replace(o.Text)
 		}
 	}
 }

@@ -194,7 +194,7 @@ func TestDiagnose(t *testing.T) {
 			findings := Diagnose(now, *e)
 			stop := tracerow.Stop(findings)
 			if stop == nil {
-				stop = &tracerow.Finding{}
+				stop = &tracerow.Row{}
 			} else if stop.Remedy == "" {
 				t.Error("nothing is said about what to do")
 			}
@@ -481,7 +481,7 @@ func TestGatewayThatAnswersOnlyARP(t *testing.T) {
 // TestStuckPodHasNoTimeOfReport checks that status doesn't show a pod that has waited for an hour as a problem of "0s ago".
 func TestStuckPodHasNoTimeOfReport(t *testing.T) {
 	pod := &corev1.Pod{Status: corev1.PodStatus{Phase: corev1.PodPending, StartTime: &metav1.Time{Time: now.Add(-time.Hour)}}}
-	got := Around(pod, "default/lan", Surroundings{Now: now, LacksEntry: true}, nil)
+	got := OfRelatedObjects(pod, "default/lan", RelatedObjects{Now: now, LacksEntry: true}, nil)
 	if impactsOf(got) != "outage NotAttached" || !got[0].Observations[0].Time.IsZero() {
 		t.Errorf("got %+v", got)
 	}

@@ -28,8 +28,8 @@ const (
 	Skipped Verdict = "skipped"
 )
 
-// Finding is what was found out at one place.
-type Finding struct {
+// Row is what was found out at one place.
+type Row struct {
 	Place    string  `json:"place"`
 	Verdict  Verdict `json:"verdict"`
 	Evidence string  `json:"evidence"`
@@ -37,65 +37,65 @@ type Finding struct {
 	Remedy string `json:"remedy,omitempty"`
 }
 
-// Stop returns the first finding that Failed, nil if there is none.
-func Stop(findings []Finding) *Finding {
-	for i := range findings {
-		if findings[i].Verdict == Failed {
-			return &findings[i]
+// Stop returns the first row that Failed, nil if there is none.
+func Stop(rows []Row) *Row {
+	for i := range rows {
+		if rows[i].Verdict == Failed {
+			return &rows[i]
 		}
 	}
 	return nil
 }
 
-// Text returns a diagnosis for people, with a line for each of its Relevant findings.
-func Text(findings []Finding) string { return Lines(Relevant(findings)) + Summary(findings) }
+// Text returns a diagnosis for people, with a line for each of its Relevant rows.
+func Text(rows []Row) string { return Lines(Relevant(rows)) + Summary(rows) }
 
 // Summary returns the line that ends a diagnosis, or "" if it stops somewhere.
-func Summary(findings []Finding) string {
+func Summary(rows []Row) string {
 	switch {
-	case Stop(findings) != nil:
+	case Stop(rows) != nil:
 		return ""
-	case slices.ContainsFunc(findings, func(f Finding) bool { return f.Place == finding.PlaceGateway && f.Verdict == Unknown }):
+	case slices.ContainsFunc(rows, func(r Row) bool { return r.Place == finding.PlaceGateway && r.Verdict == Unknown }):
 		return "nothing has failed, but the node could not confirm that the workload reaches the physical network\n"
-	case slices.ContainsFunc(findings, func(f Finding) bool { return f.Verdict != OK && f.Verdict != Skipped }):
+	case slices.ContainsFunc(rows, func(r Row) bool { return r.Verdict != OK && r.Verdict != Skipped }):
 		return "nothing has failed\n"
 	}
 	return "all in order\n"
 }
 
-// Relevant returns the findings up to the place where the attachment stops, and those about frames that are or would be dropped.
-func Relevant(findings []Finding) (relevant []Finding) {
+// Relevant returns the rows up to the place where the attachment stops, and those about frames that are or would be dropped.
+func Relevant(rows []Row) (relevant []Row) {
 	hasStopped := false
-	for _, f := range findings {
-		if !hasStopped || (f.Place == finding.PlaceDrops || f.Place == finding.PlaceAudit) && f.Verdict != OK {
-			relevant = append(relevant, f)
+	for _, r := range rows {
+		if !hasStopped || (r.Place == finding.PlaceDrops || r.Place == finding.PlaceAudit) && r.Verdict != OK {
+			relevant = append(relevant, r)
 		}
-		hasStopped = hasStopped || f.Verdict == Failed
+		hasStopped = hasStopped || r.Verdict == Failed
 	}
 	return relevant
 }
 
-// Lines returns findings for people.
-func Lines(findings []Finding) (text string) {
-	for _, f := range findings {
-		text += line(f)
+// Lines returns rows for people.
+func Lines(rows []Row) (text string) {
+	for _, r := range rows {
+		text += line(r)
 	}
 	return text
 }
 
 // Columns returns the verdict and the place, which begin the line of a finding.
-func Columns(f Finding) string {
-	mark := string(f.Verdict)
-	if f.Verdict == Failed {
+func Columns(r Row) string {
+	mark := string(r.Verdict)
+	if r.Verdict == Failed {
 		mark = "FAILED"
 	}
-	return fmt.Sprintf("  %-8s %-20s ", mark, f.Place)
+	return fmt.Sprintf("  %-8s %-20s ", mark, r.Place)
 }
 
-func line(f Finding) string {
-	text := Columns(f) + podnet.Printable(f.Evidence) + "\n"
-	if f.Remedy != "" {
-		text += fmt.Sprintf("  %-8s %-20s %s\n", "", "what to do:", podnet.Printable(f.Remedy))
+func line(r Row) string {
+	text := Columns(r) + podnet.Printable(r.Evidence) + "\n"
+	if r.Remedy != "" {
+		text += fmt.Sprintf("  %-8s %-20s %s\n", "", "what to do:", podnet.Printable(r.Remedy))
 	}
 	return text
 }

@@ -54,7 +54,7 @@ func (arb *Arbiter) AnswerStaticRequest(k rowgroup.Key, p *input.Pod, e input.En
 	}
 	grant, err := arb.ranges.GrantRequest(network, k.Namespace(), e.Static)
 	if err != nil && arb.ranges.Propose(network, k.Namespace(), e.Static) != nil {
-		err = fmt.Errorf("%w%s", err, finding.ReferralForGrant)
+		err = fmt.Errorf("%w%s", err, finding.SeeTraceForGrant)
 	}
 	for _, a := range e.ClientAddresses().Where(input.AwaitsStaticGrant) {
 		if err != nil {

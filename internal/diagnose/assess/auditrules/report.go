@@ -131,9 +131,9 @@ func auditedName(pod *corev1.Pod) string {
 func (f AuditFacts) describe(r assess.Record) AuditedWorkload {
 	w := AuditedWorkload{Namespace: r.Pod.Namespace, Name: auditedName(r.Pod), Pod: r.Pod.Name, Node: r.Pod.Spec.NodeName, Network: r.NADKey}
 	recorded := assess.Recorded(r)
-	around := assess.Around(r.Pod, r.NADKey, assess.Surroundings{Daemons: f.Daemons}, recorded)
-	w.State = assess.AuditReadinessAmid(assess.AuditReadiness(r), around)
-	for _, problem := range slices.Concat(recorded, around) {
+	related := assess.OfRelatedObjects(r.Pod, r.NADKey, assess.RelatedObjects{Daemons: f.Daemons}, recorded)
+	w.State = assess.CorrectAuditReadiness(assess.AuditReadiness(r), related)
+	for _, problem := range slices.Concat(recorded, related) {
 		if assess.IsFault(problem) {
 			w.Notes = append(w.Notes, "it has the problem "+problem.Reason+" even in audit mode; use trace")
 		}
@@ -145,7 +145,7 @@ func (f AuditFacts) describe(r assess.Record) AuditedWorkload {
 	switch {
 	case report == nil:
 		w.Notes = append(w.Notes, "port security is still enforced; if that lasts, use trace")
-	case !report.Watch.Since.IsZero() && assess.LacksNodeDaemon(around):
+	case !report.Watch.Since.IsZero() && assess.LacksNodeDaemon(related):
 		w.Watched = describeWatch(f.Now, report.Watch.Pause(audit.DaemonDown))
 	case !report.Watch.Since.IsZero():
 		w.Watched = describeWatch(f.Now, report.Watch)

@@ -153,12 +153,12 @@ func DropNotice(d evidence.Drop) (reason, message string) {
 	}
 	// The workload's owner, who may lack the permission to trace, can often avoid the drops without a grant.
 	if len(e.Remedies) > 1 && len(e.Remedies[0].Changes) == 0 && len(c.WantedAddrs()) == 0 {
-		message = fmt.Sprintf("%s: %s", e.Cause, e.Remedies[0].Text) + finding.ReferralForAlternative
+		message = fmt.Sprintf("%s: %s", e.Cause, e.Remedies[0].Text) + finding.SeeTraceForAlternative
 		if len(message) <= maxDropNotice {
 			return reason, message
 		}
 	}
-	return reason, e.Cause + finding.ReferralForRemedy
+	return reason, e.Cause + finding.SeeTraceForRemedy
 }
 
 // Reviewed returns the Drop with a remedy that fits the controller's answer about its Request. c may be nil.

@@ -108,9 +108,9 @@ func (h *Health) addMissingOffer(r ResourceHealth, nads []ReportedObject) {
 		h.Pending = append(h.Pending, "the nodes are still testing "+string(r.Name))
 		return
 	}
-	var all assess.Obstacles
+	var all assess.UnfitNodes
 	for _, why := range slices.Sorted(maps.Keys(r.NotOfferedBy)) {
-		all.Add(assess.ObstacleOf(r.Name, nads[0].Namespace+"/"+nads[0].Name, why), r.NotOfferedBy[why]...)
+		all.Add(assess.NotOffered(r.Name, nads[0].Namespace+"/"+nads[0].Name, why), r.NotOfferedBy[why]...)
 	}
 	for _, nad := range nads {
 		h.Findings = append(h.Findings, all.Explain(nad.findingOf(podevent.NoNodeForNetwork, "no node offers its resource, so workloads that request it can't start or migrate")))

@@ -71,7 +71,7 @@ func TestDaemonHealth(t *testing.T) {
 			h.add(podOf(text))
 		}
 		got := ""
-		for _, p := range assess.Around(&corev1.Pod{Spec: corev1.PodSpec{NodeName: "a"}}, "default/lan", assess.Surroundings{Daemons: &h.Daemons}, nil) {
+		for _, p := range assess.OfRelatedObjects(&corev1.Pod{Spec: corev1.PodSpec{NodeName: "a"}}, "default/lan", assess.RelatedObjects{Daemons: &h.Daemons}, nil) {
 			got += p.Reason
 			if strings.Contains(test.pods, "zone") && !strings.Contains(p.Message(), "zone a") {
 				t.Errorf("%s: the message %q doesn't name the zone", test.pods, p.Message())

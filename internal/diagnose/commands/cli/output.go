@@ -92,7 +92,7 @@ func gapsIn(result any) (gaps []string) {
 	return gaps
 }
 
-func withGap(gaps []string, subject string, rows []tracerow.Finding) []string {
+func withGap(gaps []string, subject string, rows []tracerow.Row) []string {
 	var places []string
 	for _, row := range rows {
 		if row.Verdict == tracerow.Unknown {
@@ -105,9 +105,9 @@ func withGap(gaps []string, subject string, rows []tracerow.Finding) []string {
 	return append(gaps, subject+": not checked: "+strings.Join(places, ", "))
 }
 
-func rowsOf(findings []netcheck.Finding) (rows []tracerow.Finding) {
-	for _, f := range findings {
-		rows = append(rows, f.Finding)
+func rowsOf(checks []netcheck.Check) (rows []tracerow.Row) {
+	for _, c := range checks {
+		rows = append(rows, c.Row)
 	}
 	return rows
 }

@@ -235,12 +235,12 @@ func (l *lister) attachments(pod *corev1.Pod, wanted func(status.Attachment) boo
 		}
 		l.reconsider(pod, &found[i])
 		_, isDirectory := l.from.(directorySource)
-		around := assess.Surroundings{LacksNAD: config.blocks(pod), NADRefusal: config.Refusal(), Daemons: l.daemons(), HasNoKubelet: isDirectory}
-		around.LacksEntry = a.MAC == ""
-		around.Now = time.Now()
-		around.Placement = l.placementOf(pod)
-		l.addPolicies(&around, pod, a)
-		found[i].AddFindings(assess.Around(pod, a.Network, around, a.Findings))
+		related := assess.RelatedObjects{LacksNAD: config.blocks(pod), NADRefusal: config.Refusal(), Daemons: l.daemons(), HasNoKubelet: isDirectory}
+		related.LacksEntry = a.MAC == ""
+		related.Now = time.Now()
+		related.Placement = l.placementOf(pod)
+		l.addPolicies(&related, pod, a)
+		found[i].AddFindings(assess.OfRelatedObjects(pod, a.Network, related, a.Findings))
 	}
 	return slices.DeleteFunc(found, func(a status.Attachment) bool { return !l.hasAddress(pod, a) || !wanted(a) })
 }
@@ -363,7 +363,7 @@ func (l *lister) readSiteViews(namespace string) siterules.Views {
 	return views
 }
 
-// placementOf returns the value of Surroundings.Placement. Unlike trace, it doesn't count what other pods have taken, which
+// placementOf returns the value of RelatedObjects.Placement. Unlike trace, it doesn't count what other pods have taken, which
 // would take a list of all pods for each pending one.
 func (l *lister) placementOf(pod *corev1.Pod) *evidence.Placement {
 	api, ok := l.from.(*kubeuser.User)

@@ -104,8 +104,8 @@ func listPolicy(object *unstructured.Unstructured) listedPolicy {
 	return p
 }
 
-// addPolicies fills in the fields of an attachment's surroundings that are about policies.
-func (l *lister) addPolicies(around *assess.Surroundings, pod *corev1.Pod, a status.Attachment) {
+// addPolicies fills in those fields of related that are about policies.
+func (l *lister) addPolicies(related *assess.RelatedObjects, pod *corev1.Pod, a status.Attachment) {
 	hasPort := a.MAC != ""
 	if l.policies == nil || !hasPort {
 		return
@@ -118,7 +118,7 @@ func (l *lister) addPolicies(around *assess.Surroundings, pod *corev1.Pod, a sta
 		if !l.selectsPod(p, pod) || !l.applies(p, nad) {
 			continue
 		}
-		around.Policies = append(around.Policies, p.effect)
+		related.Policies = append(related.Policies, p.effect)
 		if !p.isInvalid() {
 			continue
 		}
@@ -126,9 +126,9 @@ func (l *lister) addPolicies(around *assess.Surroundings, pod *corev1.Pod, a sta
 			Kind: policyKind, Namespace: p.Namespace, Name: p.Name, Reason: podevent.InvalidPolicy, Message: p.err.Error(), Network: nad,
 		}
 		if p.hasConditions {
-			around.InvalidPolicies = append(around.InvalidPolicies, problem)
+			related.InvalidPolicies = append(related.InvalidPolicies, problem)
 		} else {
-			around.UnreportedPolicies = append(around.UnreportedPolicies, problem)
+			related.UnreportedPolicies = append(related.UnreportedPolicies, problem)
 		}
 	}
 }

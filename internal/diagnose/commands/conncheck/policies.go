@@ -79,7 +79,7 @@ func (r *reader) namesNetworkOf(nad string, own *port) (policyquery.Match, error
 	case own.network.unread != nil:
 		return policyquery.Maybe, own.network.unread
 	case config.Conf == nil:
-		return r.keepsPortsBeside(nad, own)
+		return r.stillHasPortsOnNetwork(nad, own)
 	}
 	hasName := config.Conf.Name == own.network.name || config.Legacy != nil && config.Legacy.Name == own.network.name
 	daemonType := own.network.plugin
@@ -100,9 +100,9 @@ func (r *reader) agreesWith(nad string, own *port) (policyquery.Match, error) {
 	return policyquery.Maybe, fmt.Errorf("NetworkAttachmentDefinition %s has other settings than %s, and may be rejected", nad, own.nad())
 }
 
-// keepsPortsBeside says whether a missing or invalid NAD still has ports on a port's network and in its zone. The policies
+// stillHasPortsOnNetwork says whether a missing or invalid NAD still has ports on a port's network and in its zone. The policies
 // that name it then apply there. The error explains a Maybe.
-func (r *reader) keepsPortsBeside(nad string, own *port) (policyquery.Match, error) {
+func (r *reader) stillHasPortsOnNetwork(nad string, own *port) (policyquery.Match, error) {
 	visible := r.visiblePods()
 	doubt := visible.err
 	for _, pod := range visible.pods {

@@ -94,11 +94,11 @@ func relationTo(r assess.Record, a Address) (how string, isHeld bool) {
 	case e.Static.Granted() && slices.Contains(e.Static.Privileges().VirtualMACs, a.MAC):
 		return "is a virtual MAC address of", true
 	}
-	return sightingOf(r, a), false
+	return indirectRelationTo(r, a), false
 }
 
-// sightingOf returns Holding.How for an address that the attachment doesn't have.
-func sightingOf(r assess.Record, a Address) string {
+// indirectRelationTo returns Holding.How for an address that the attachment doesn't have.
+func indirectRelationTo(r assess.Record, a Address) string {
 	e := r.Entry
 	isRejected := func(claim podnet.RejectedClaim) bool { return a.isEither(claim.Addr, "") }
 	switch {

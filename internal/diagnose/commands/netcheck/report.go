@@ -22,7 +22,7 @@ type Report struct {
 	VLAN            int    `json:"vlan"`
 	MTU             int    `json:"mtu"`
 	// Findings are about the network as a whole.
-	Findings []Finding    `json:"findings"`
+	Findings []Check      `json:"findings"`
 	Nodes    []NodeReport `json:"nodes"`
 	// Needs is what the site must provide.
 	Needs []string `json:"needs,omitempty"`
@@ -38,12 +38,12 @@ type NodeReport struct {
 	Node string `json:"node"`
 	// Verdict is the worst one of the findings, or assess.Skipped for a node that isn't meant to have the network.
 	Verdict  assess.Verdict `json:"verdict"`
-	Findings []Finding      `json:"findings"`
+	Findings []Check        `json:"findings"`
 }
 
-// Finding is the result of one check.
-type Finding struct {
-	tracerow.Finding
+// Check is the result of one check.
+type Check struct {
+	tracerow.Row
 	// Value is what the table shows, such as the bridge or the MTU.
 	Value string `json:"value,omitempty"`
 }
@@ -64,9 +64,9 @@ func Diagnose(network *Network, nodes []Node) Report {
 	return report
 }
 
-func rowsOf(checks []assess.NetworkCheck) (rows []Finding) {
+func rowsOf(checks []assess.NetworkCheck) (rows []Check) {
 	for _, c := range checks {
-		rows = append(rows, Finding{c.Row(), c.Value})
+		rows = append(rows, Check{c.Row(), c.Value})
 	}
 	return rows
 }

@@ -80,7 +80,7 @@ func (r Report) table(onlyProblems bool) string {
 
 // cell returns a node's value at a place, with a mark if it is the reason for a problem.
 func (n NodeReport) cell(place string) string {
-	i := slices.IndexFunc(n.Findings, func(f Finding) bool { return f.Place == place })
+	i := slices.IndexFunc(n.Findings, func(f Check) bool { return f.Place == place })
 	if i < 0 {
 		return "-"
 	}

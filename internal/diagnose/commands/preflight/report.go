@@ -15,8 +15,8 @@ import (
 
 // Report is the result of Analyze. Its texts have no control characters, but for the line breaks of Command.
 type Report struct {
-	Found   []Finding `json:"found"`
-	Unknown []Finding `json:"unknown"`
+	Found   []Item `json:"found"`
+	Unknown []Item `json:"unknown"`
 	// ToDo is what the user has to do before Command.
 	ToDo []string `json:"todo,omitempty"`
 	// Form and Command are empty if no installation is known to fit.
@@ -24,18 +24,18 @@ type Report struct {
 	Command string            `json:"command,omitempty"`
 }
 
-// Finding is what is known about one subject, or why nothing is.
-type Finding struct {
+// Item is what is known about one subject, or why nothing is.
+type Item struct {
 	Subject string `json:"subject"`
 	Text    string `json:"text"`
 }
 
 func (r *Report) found(subject, format string, args ...any) {
-	r.Found = append(r.Found, Finding{Subject: subject, Text: podnet.Printable(fmt.Sprintf(format, args...))})
+	r.Found = append(r.Found, Item{Subject: subject, Text: podnet.Printable(fmt.Sprintf(format, args...))})
 }
 
 func (r *Report) unknown(subject, format string, args ...any) {
-	r.Unknown = append(r.Unknown, Finding{Subject: subject, Text: podnet.Printable(fmt.Sprintf(format, args...))})
+	r.Unknown = append(r.Unknown, Item{Subject: subject, Text: podnet.Printable(fmt.Sprintf(format, args...))})
 }
 
 func (r *Report) todo(format string, args ...any) {
@@ -46,9 +46,9 @@ func (r *Report) todo(format string, args ...any) {
 func (r Report) Text() string {
 	var b strings.Builder
 	b.WriteString("Found:\n")
-	writeFindings(&b, r.Found)
+	writeItems(&b, r.Found)
 	b.WriteString("\nCould not find out:\n")
-	writeFindings(&b, r.Unknown)
+	writeItems(&b, r.Unknown)
 	if len(r.ToDo) > 0 {
 		fmt.Fprintf(&b, "\nBefore you install:\n  %s\n", strings.Join(r.ToDo, "\n  "))
 	}
@@ -58,9 +58,9 @@ func (r Report) Text() string {
 	return b.String()
 }
 
-func writeFindings(b *strings.Builder, findings []Finding) {
-	for _, f := range findings {
-		fmt.Fprintf(b, "  %-22s%s\n", f.Subject, f.Text)
+func writeItems(b *strings.Builder, items []Item) {
+	for _, item := range items {
+		fmt.Fprintf(b, "  %-22s%s\n", item.Subject, item.Text)
 	}
 }
 

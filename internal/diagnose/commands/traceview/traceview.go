@@ -20,10 +20,10 @@ import (
 
 // Attachment is what is printed for one attachment.
 type Attachment struct {
-	Pod      string             `json:"pod"`
-	Network  string             `json:"network"`
-	Findings []tracerow.Finding `json:"findings"`
-	Packets  []tracerow.Finding `json:"packets,omitempty"`
+	Pod      string         `json:"pod"`
+	Network  string         `json:"network"`
+	Findings []tracerow.Row `json:"findings"`
+	Packets  []tracerow.Row `json:"packets,omitempty"`
 	// Needs is what the site must provide.
 	Needs []string `json:"needs,omitempty"`
 	// Notes says what a reader of the policies would not expect.
@@ -78,11 +78,11 @@ func findingsText(findings []finding.Finding, now time.Time, width int) string {
 
 // folded returns the checks of a trace. If it fails, one row counts those that have passed, and the skipped ones are left out.
 // The pod and the network keep their rows, which name the node and the VLAN.
-func (t Attachment) folded(rows []tracerow.Finding) []tracerow.Finding {
+func (t Attachment) folded(rows []tracerow.Row) []tracerow.Row {
 	if t.Failure() == nil {
 		return rows
 	}
-	var kept, passed []tracerow.Finding
+	var kept, passed []tracerow.Row
 	for _, row := range rows {
 		switch {
 		case row.Verdict == assess.OK && row.Place != finding.PlacePod && row.Place != finding.PlaceNetwork:
@@ -101,7 +101,7 @@ func (t Attachment) folded(rows []tracerow.Finding) []tracerow.Finding {
 }
 
 // checkLines returns the results of checks. One that a finding above it has told only names that finding.
-func checkLines(rows []tracerow.Finding, above []finding.Finding, width int) (text string) {
+func checkLines(rows []tracerow.Row, above []finding.Finding, width int) (text string) {
 	for _, row := range rows {
 		if i := slices.IndexFunc(above, func(f finding.Finding) bool { return f.Message() == row.Evidence }); i >= 0 {
 			row.Evidence = "see " + above[i].Reason + " above"
@@ -116,7 +116,7 @@ func checkLines(rows []tracerow.Finding, above []finding.Finding, width int) (te
 
 // summary returns the line that ends the checks, unless something has failed.
 func (t Attachment) summary() string {
-	isNotAsked := func(row tracerow.Finding) bool {
+	isNotAsked := func(row tracerow.Row) bool {
 		return row.Place == finding.PlaceDaemon && row.Verdict == assess.Unknown
 	}
 	switch {
@@ -130,8 +130,8 @@ func (t Attachment) summary() string {
 
 // shown returns the checks that get a line. Without the daemons, one line stands for all that have no result,
 // except for that of the NAD, which needs another right.
-func (t Attachment) shown(rows []tracerow.Finding) []tracerow.Finding {
-	return slices.DeleteFunc(slices.Clone(rows), func(row tracerow.Finding) bool {
+func (t Attachment) shown(rows []tracerow.Row) []tracerow.Row {
+	return slices.DeleteFunc(slices.Clone(rows), func(row tracerow.Row) bool {
 		return t.NotAsked && row.Verdict == assess.Unknown && row.Place != finding.PlaceNetwork
 	})
 }
@@ -168,13 +168,13 @@ func (t Attachment) Changes(before []Attachment, now time.Time, width int) strin
 
 // changedFindings returns an attachment's findings that have a new verdict or remedy, or count further dropped frames.
 // The evidence of other findings has times that change with each check.
-func changedFindings(before []Attachment, now Attachment) []tracerow.Finding {
-	shown := func(t Attachment) []tracerow.Finding {
+func changedFindings(before []Attachment, now Attachment) []tracerow.Row {
+	shown := func(t Attachment) []tracerow.Row {
 		return append(tracerow.Relevant(t.Findings), t.Packets...)
 	}
 	known := shown(earlierTrace(before, now))
-	return slices.DeleteFunc(shown(now), func(f tracerow.Finding) bool {
-		return slices.ContainsFunc(known, func(old tracerow.Finding) bool {
+	return slices.DeleteFunc(shown(now), func(f tracerow.Row) bool {
+		return slices.ContainsFunc(known, func(old tracerow.Row) bool {
 			if f.Place != finding.PlaceDrops && f.Place != finding.PlaceAudit {
 				old.Evidence = f.Evidence
 			}

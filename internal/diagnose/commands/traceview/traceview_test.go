@@ -18,7 +18,7 @@ func TestTraceBeginsWithItsConclusion(t *testing.T) {
 	long := strings.Repeat("a frame is dropped, ", 40)
 	for impact, fails := range map[finding.Impact]bool{finding.Outage: true, finding.Advice: false} {
 		traced := Attachment{
-			Findings: []tracerow.Finding{
+			Findings: []tracerow.Row{
 				{Place: finding.PlaceMapping, Verdict: assess.OK, Evidence: "br-ex"},
 				{Place: finding.PlaceNetwork, Verdict: assess.OK, Evidence: "VLAN 10"},
 				{Place: finding.PlaceMTU, Verdict: assess.Warning, Evidence: "no finding says this"},
