@@ -87,8 +87,8 @@ func (s *subnet) backgroundOf(w workload) background {
 		b.likelySize = s.last.Passes
 	}
 	b.outsideHosts = slices.DeleteFunc(slices.Clone(s.outsideHosts), func(addr netip.Addr) bool { return addr == w.nextHop })
-	if s.accepted != nil && s.accepted.Witness.IsValid() && !slices.Contains(b.outsideHosts, s.accepted.Witness) {
-		b.outsideHosts = append(b.outsideHosts, s.accepted.Witness) // hosts that come and go must not displace it
+	if s.accepted != nil && s.accepted.Responder.IsValid() && !slices.Contains(b.outsideHosts, s.accepted.Responder) {
+		b.outsideHosts = append(b.outsideHosts, s.accepted.Responder) // hosts that come and go must not displace it
 	}
 	others := slices.DeleteFunc(s.senders(), func(other workload) bool {
 		return other.Key() == w.Key() || !other.peer().IsValid() || !other.nextHop.IsValid()

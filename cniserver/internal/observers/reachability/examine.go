@@ -142,7 +142,7 @@ func (e *examination) askSite(ctx context.Context, s *sender, b background) {
 
 func (e *examination) setResponder(host probe.Neighbor) {
 	e.responder = host
-	e.Witness = host.Addr
+	e.Responder = host.Addr
 	e.OtherHosts = outcome.Passed
 }
 
@@ -181,12 +181,12 @@ func (e examination) responderStillAnswers(ctx context.Context, s *sender) bool 
 
 // stillHolds repeats the decisive probes of an examination that has found no outage, and reports whether their results are the same.
 func (e examination) stillHolds(ctx context.Context, s *sender, retriesPing bool) bool {
-	if e.Witness.IsValid() && !e.responderStillAnswers(ctx, s) {
+	if e.Responder.IsValid() && !e.responderStillAnswers(ctx, s) {
 		return false
 	}
 	switch {
 	case e.Reply == outcome.Untested:
-		return e.Witness.IsValid() && !s.nextHop.IsValid()
+		return e.Responder.IsValid() && !s.nextHop.IsValid()
 	case !s.nextHop.IsValid(), e.Reply == outcome.Passed && s.mtu != e.MTU:
 		return false
 	case e.byPing:

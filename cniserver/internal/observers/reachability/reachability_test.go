@@ -125,7 +125,7 @@ func TestLostGatewayIsAProblem(t *testing.T) {
 	for _, hasAnswered := range []bool{false, true} {
 		s := subnetWith(1)
 		s.accepted = &examination{Observation: siterules.Observation{Peer: gateway, PeerRole: siterules.RoleGateway, Reply: outcome.Failed, HasAnswered: hasAnswered}}
-		s.accepted.Witness = gateway.Prev()
+		s.accepted.Responder = gateway.Prev()
 		if r := s.resultOf(&member{workload: s.senders()[0]}); r.Verdict != sitereport.Reachable || r.Problem.Advisory == hasAnswered {
 			t.Errorf("the gateway has answered before: %t; got %+v", hasAnswered, r)
 		}

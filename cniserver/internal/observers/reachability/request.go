@@ -166,7 +166,7 @@ func (m *Monitor) Summary(on state.Segment) (outcome.Result, probe.Neighbor) {
 		case e == nil || len(s.members) == 0:
 		case e.Reply == outcome.Passed:
 			return outcome.Passed, e.hop
-		case e.Witness.IsValid():
+		case e.Responder.IsValid():
 			return outcome.Passed, e.responder
 		case e.Reply == outcome.Failed:
 			result = outcome.Failed

@@ -399,7 +399,7 @@ func (s *subnet) queueUp(now time.Time) {
 
 // alertSiblings has the segment's other subnets examined after a change, which may concern the whole VLAN.
 func (s *subnet) alertSiblings(now time.Time, e examination) {
-	if s.last == nil || s.last.Reply == e.Reply && s.last.Passes == e.Passes && s.last.Witness.IsValid() == e.Witness.IsValid() {
+	if s.last == nil || s.last.Reply == e.Reply && s.last.Passes == e.Passes && s.last.Responder.IsValid() == e.Responder.IsValid() {
 		return
 	}
 	for _, other := range s.siblings() {

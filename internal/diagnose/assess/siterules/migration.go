@@ -44,7 +44,7 @@ func CausesAtSilentTarget(o Observation, subnet netip.Prefix) []finding.Candidat
 		return []finding.Candidate{finding.OtherSubnet}
 	case o.Reply == outcome.Passed:
 		return []finding.Candidate{finding.MACFilter, finding.Inspection}
-	case o.Witness.IsValid(), o.OtherSubnet == outcome.Passed:
+	case o.Responder.IsValid(), o.OtherSubnet == outcome.Passed:
 		return []finding.Candidate{finding.SwitchPath, finding.HostFilter}
 	case o.HasUplink == outcome.Failed:
 		return []finding.Candidate{finding.NoUplink}

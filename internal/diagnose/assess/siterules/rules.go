@@ -70,14 +70,14 @@ type Observation struct {
 	Device    string
 	DeviceMTU int
 
-	// Comparison is filled in only if Peer is silent, except that a Witness may answer larger packets than Peer.
+	// Comparison is filled in only if Peer is silent, except that a Responder may answer larger packets than Peer.
 	Comparison
 }
 
 // Comparison holds the tests that narrow down why a peer is silent.
 type Comparison struct {
-	// Witness is another host outside of the node that answers the workload.
-	Witness netip.Addr
+	// Responder is another host outside of the node that answers the workload.
+	Responder netip.Addr
 	// OtherHosts says whether any of the subnet's other known hosts answers, and Caller whether one does that keeps asking for a
 	// workload's address, and so is running.
 	OtherHosts, Caller outcome.Result
@@ -188,9 +188,9 @@ func judgeReplies(o Observation) Judgement {
 		return siteUnreachable("the node's own frames come back through its uplink, so its bridge drops the replies to workloads that have just sent a broadcast", finding.Reflection)
 	case o.Reply == outcome.Passed:
 		return judgeSize(o)
-	case o.Witness.IsValid() && !o.needsPeer():
-		return siteReachable("neighbor %s answers", o.Witness)
-	case o.Witness.IsValid():
+	case o.Responder.IsValid() && !o.needsPeer():
+		return siteReachable("neighbor %s answers", o.Responder)
+	case o.Responder.IsValid():
 		return judgeSilentGateway(o)
 	case o.Link == outcome.Failed:
 		return siteUnreachable(ExplainMissingLink(o.Device, o.DeviceMTU))
@@ -242,7 +242,7 @@ func judgeWithoutPeer(o Observation) Judgement {
 // a placeholder in the DHCP scope of an isolated network.
 func judgeSilentGateway(o Observation) Judgement {
 	j := siteReachable("%s, but another host on the VLAN answers", o.silence())
-	if !o.Witness.IsValid() {
+	if !o.Responder.IsValid() {
 		j = siteUnknown(o.silence() + ", but a host in another subnet of the VLAN answers")
 	}
 	j.Reason = podevent.GatewaySilent
@@ -370,7 +370,7 @@ func judgeSize(o Observation) Judgement {
 		return siteReachable("%s answers ARP requests of %d bytes, but no ping, so the way back is not checked", o.peerName(), o.MTU)
 	case fits:
 		return siteReachable("%s answers packets of %d bytes", o.peerName(), o.MTU)
-	case o.Witness.IsValid():
+	case o.Responder.IsValid():
 		return smallPeerNote(fmt.Sprintf("%s answers only packets of up to %d bytes, but another host on the VLAN answers those of %d", o.peerName(), o.Passes, o.MTU), o.peerMTU())
 	case o.exceedsDeviceMTU():
 		return judgeSmallDevice(o)

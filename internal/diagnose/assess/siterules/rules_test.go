@@ -38,7 +38,7 @@ func TestJudgeSite(t *testing.T) {
 		"nobody to ask":         {Observation{}, sitereport.Unknown, nil},
 		"never answered":        {silent(false, Comparison{Sent: outcome.Passed}), sitereport.Unknown, nil},
 		"only multicast":        {silent(false, Comparison{Sent: outcome.Passed, Multicast: outcome.Passed}), sitereport.Unreachable, []finding.Candidate{finding.MACFilter}},
-		"another host answers":  {silent(true, Comparison{Witness: gatewayAddr.Next()}), sitereport.Reachable, []finding.Candidate{finding.GatewayDown}},
+		"another host answers":  {silent(true, Comparison{Responder: gatewayAddr.Next()}), sitereport.Reachable, []finding.Candidate{finding.GatewayDown}},
 		"lost on the way out":   {silent(true, Comparison{Sent: outcome.Failed, OtherMAC: outcome.Passed}), sitereport.Unreachable, []finding.Candidate{finding.BridgeFlow, finding.BridgeVLAN, finding.Stalled}},
 		"lost on the way in":    {silent(true, Comparison{Sent: outcome.Passed, Received: outcome.Passed}), sitereport.Unreachable, []finding.Candidate{finding.BridgeFlow, finding.BridgeVLAN, finding.Stalled}},
 		"uplink can't be seen":  {silent(true, Comparison{}), sitereport.Unreachable, []finding.Candidate{finding.SwitchPort, finding.GatewayDown, finding.BridgeFlow}},
