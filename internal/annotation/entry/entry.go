@@ -43,7 +43,9 @@ const (
 	SurveyRequest = "survey_request"
 	SurveyRelay   = "survey_relay"
 	SurveyReply   = "survey_reply"
-	Reachability  = "dhcp.reachability" // a healthy pod has only OVN-Kubernetes' fields and dhcp
+	// These two are within dhcp, so that a healthy pod has no other field than that and those of OVN-Kubernetes.
+	Reachability      = "dhcp.reachability"
+	DisabledObservers = "dhcp.disabled_observers"
 )
 
 // Extra is the Field.Path of a field that podnet.Entry lacks, and whose value is a T.

@@ -86,4 +86,5 @@ var Fields = []Field{
 	{SurveyRelay, Controller, nil},
 	{SurveyReply, Node, nil},
 	{Reachability, Node, nil},
+	{DisabledObservers, Node, nil},
 }

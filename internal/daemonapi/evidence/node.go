@@ -9,6 +9,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/observer"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/uplink"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/dependency"
 )
@@ -18,6 +19,9 @@ type Node struct {
 	Name string `json:"name"`
 	// Dependencies is nil if the daemon is of a version that doesn't say.
 	Dependencies dependency.States `json:"dependencies,omitempty"`
+	// DisabledObservers are the observers that are turned off on the node. Their fields below are empty. Without the observer
+	// trace, that holds for all of them but Audit.
+	DisabledObservers observer.Set `json:"disabledObservers,omitempty"`
 	// Unprivileged says which privileges the daemon lacks to attach pods.
 	Unprivileged string `json:"unprivileged,omitempty"`
 	// PluginError says why the container runtime doesn't find the CNI plugin.
