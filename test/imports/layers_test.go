@@ -40,7 +40,7 @@ var layers = []layer{
 	// The node daemon.
 	{core + "cnierr", core + "fault", core + "netdev", guests + "takeover", guests + "adoption"},
 	{core + "state"},
-	{core + "cniresult", core + "reconcile", core + "sriov", observers + "starts", guests + "stations"},
+	{core + "cniresult", core + "reconcile", core + "sriov", observers + "starts"},
 	{observers + "drops", core + "podapi", core + "vswitch"},
 	{core + "hostaddr", core + "podif", core + "portlimit"},
 	{core + "links"},
@@ -48,6 +48,7 @@ var layers = []layer{
 	{core + "dhcpservers", core + "portsync"},
 	{core + "leases"},
 	{guests + "guestlease"},
+	{guests + "stations"},
 	{core + "announce", observers + "auditing", observers + "capturing", core + "ipv6", core + "leasewatch", observers + "offering", observers + "reachability", core + "static"},
 	{observers + "diag", guests + "guest"},
 	{"cniserver"},

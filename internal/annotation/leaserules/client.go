@@ -47,6 +47,19 @@ type DHCPClient struct {
 	IsAudited bool
 }
 
+// WithGuest completes the facts about a lease that a Keeper renews with those from the guest's port, which are zero for a pod.
+func (c DHCPClient) WithGuest(guest DHCPClient) DHCPClient {
+	if c.Standing != standing.None {
+		c.Arrived = guest.Arrived
+		return c
+	}
+	// No lease is known, so only a guest's own requests show that one is missing. The port may still know the lease with which the
+	// guest has migrated here, which doesn't count.
+	guest.Standing = c.Standing
+	guest.History = entryproblem.DHCPHistory{}
+	return guest
+}
+
 // Series describes the repetitions of a message.
 type Series struct {
 	Count       int

@@ -39,3 +39,35 @@ func TestResumedKeepsImpactOfUnansweredRenewals(t *testing.T) {
 		}
 	}
 }
+
+func TestWithGuest(t *testing.T) {
+	history := entryproblem.DHCPHistory{Address: netip.MustParseAddr("192.0.2.7")}
+	guest := DHCPClient{Standing: standing.InForce, History: history, Requests: Series{Count: 3}, Arrived: time.Unix(1e9, 0)}
+	for name, test := range map[string]struct{ kept, want DHCPClient }{
+		"a lease":           {DHCPClient{Standing: standing.Overdue, History: history}, DHCPClient{Standing: standing.Overdue, History: history, Arrived: guest.Arrived}},
+		"a lost lease":      {DHCPClient{Standing: standing.Lapsed, History: history}, DHCPClient{Standing: standing.Lapsed, History: history, Arrived: guest.Arrived}},
+		"no lease is known": {DHCPClient{HasUsedLease: true}, DHCPClient{Requests: guest.Requests, Arrived: guest.Arrived}},
+	} {
+		if got := test.kept.WithGuest(guest); got != test.want {
+			t.Errorf("%s: got %+v, want %+v", name, got, test.want)
+		}
+	}
+}
+
+func TestResumedKeepsALoss(t *testing.T) {
+	started := time.Unix(1e9, 0)
+	history := entryproblem.DHCPHistory{Address: netip.MustParseAddr("192.0.2.7"), Granted: started.Add(-2 * time.Hour), Expires: started.Add(-time.Hour)}
+	recorded := LeaseProblems(started, "ns/lan", []DHCPClient{{Standing: standing.Lapsed, History: history}})
+	for name, test := range map[string]struct {
+		client DHCPClient
+		want   standing.Standing
+	}{
+		"no lease is known": {DHCPClient{}, standing.Lapsed},
+		"another client":    {DHCPClient{Station: "02:00:00:00:00:01"}, standing.None},
+		"a new lease":       {DHCPClient{Standing: standing.InForce, History: entryproblem.DHCPHistory{Address: history.Address, Granted: started}}, standing.InForce},
+	} {
+		if got := test.client.Resumed(started, recorded).Standing; got != test.want {
+			t.Errorf("%s: got the standing %d, want %d", name, got, test.want)
+		}
+	}
+}

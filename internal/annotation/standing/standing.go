@@ -36,6 +36,9 @@ const (
 // endingByGuest is the podnet.GuestRenewal.Ending for a guest that has stopped using its address.
 const endingByGuest = "guest"
 
+// IsTaken reports whether the client has taken the lease, and still has it without a RELEASE or a NAK. It may have expired.
+func (s Standing) IsTaken() bool { return s == InForce || s == Overdue }
+
 // IsVoid reports whether the port still has an address that the server may give to another client.
 func (s Standing) IsVoid() bool { return s == Rejected || s == Void }
 
@@ -79,4 +82,27 @@ func OfStation(now time.Time, s podnet.Station) Standing { return OfEntry(now, S
 // StationAsEntry returns an entry that has only a station's lease.
 func StationAsEntry(s podnet.Station) podnet.Entry {
 	return podnet.Entry{Addrs: []netip.Prefix{s.Addr}, DHCP: podnet.DHCPStatus{State: s.State, Server: s.Server, Expires: s.Expires, Renewal: s.Renewal}}
+}
+
+// Kept is what a dhcp.Keeper knows about a lease that the node renews itself.
+type Kept struct {
+	// IsHeld says that the Keeper has the lease. IsKnown says that it has the lease or remembers its address.
+	IsHeld, IsKnown bool
+	// IsOfGuest says that the lease is for a VM. A pod loses its address at the expiry, but a guest may keep it.
+	IsOfGuest bool
+	// Expires is the zero Time for a lease without end.
+	Expires time.Time
+}
+
+// OfKept returns the standing of a lease that a Keeper renews.
+func OfKept(now time.Time, k Kept) Standing {
+	switch {
+	case !k.IsHeld && !k.IsKnown:
+		return None
+	case !k.IsHeld:
+		return Lapsed
+	case k.IsOfGuest && !k.Expires.IsZero() && !now.Before(k.Expires):
+		return Overdue
+	}
+	return InForce
 }

@@ -113,14 +113,7 @@ func (i *Inspector) clientsOf(a state.Attachment) (clients []leaserules.DHCPClie
 	case a.GuestSetsIPv4():
 		clients = append(clients, guest)
 	case a.NeedsLeaseKeeper() && !a.LeaseUnused:
-		c := i.keptClient(i.cfg.Keeper, a)
-		c.Arrived = guest.Arrived
-		if c.Standing == standing.Lapsed && !c.History.Address.IsValid() {
-			c = guest // No lease is known, so only a guest's own requests show that one is missing.
-			c.Standing = standing.None
-			c.History = entryproblem.DHCPHistory{} // The port still knows the lease with which the guest has migrated here.
-		}
-		clients = append(clients, c)
+		clients = append(clients, i.keptClient(i.cfg.Keeper, a).WithGuest(guest))
 	}
 	return slices.Concat(clients, watched, i.dhcpv6Client(a))
 }
@@ -150,9 +143,11 @@ func (i *Inspector) keptClient(keeper *dhcp.Keeper, a state.Attachment) leaserul
 	convert := func(t time.Time) time.Time { return i.cfg.Keeper.FromWallClock(keeper.WallClock(t)) }
 	r := keeper.Renewals(a.Key())
 	lease := r.Lease
+	current, isHeld := keeper.Lease(a.Key())
+	kept := standing.Kept{IsHeld: isHeld, IsKnown: lease.Addr.Addr().IsValid(), IsOfGuest: a.IsVM(), Expires: current.Expires}
 	c := leaserules.DHCPClient{
+		Standing:     standing.OfKept(keeper.Now(), kept),
 		History:      entryproblem.DHCPHistory{Address: lease.Addr.Addr(), Server: lease.Server, Granted: convert(lease.Acquired), Expires: convert(lease.Expires)},
-		Standing:     standing.InForce,
 		HasUsedLease: true, WasRebound: r.WasRebound,
 		Renewals:   leaserules.Series{Count: r.Unanswered, Since: convert(r.Since)},
 		Rebindings: leaserules.Series{Count: r.UnansweredByAll},
@@ -164,12 +159,6 @@ func (i *Inspector) keptClient(keeper *dhcp.Keeper, a state.Attachment) leaserul
 	}
 	if r.UnansweredByAll > 0 {
 		c.Rebindings.Last = convert(r.Last)
-	}
-	switch current, ok := keeper.Lease(a.Key()); {
-	case !ok:
-		c.Standing = standing.Lapsed
-	case a.IsVM() && !current.Expires.IsZero() && !keeper.Now().Before(current.Expires):
-		c.Standing = standing.Overdue
 	}
 	return c
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/guests/adoption"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/guests/guestlease"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
@@ -137,8 +138,7 @@ func (p *guestPort) isLeased(addr netip.Addr) bool {
 	if p.state.Answered {
 		return addr == p.adoption.answeredAddr()
 	}
-	hasExpired := addr == p.state.Lapsed && !p.state.Renewal.Doubted
-	return hasExpired || addr == p.state.Lease.Addr.Addr() || addr == p.state.Second.Addr.Addr()
+	return guestlease.HasOrHadLease(p.state, addr)
 }
 
 // setHasAdopted records whether the guest has an adopted IPv4 address, which binds its port.
@@ -180,7 +180,7 @@ func (g *guestPorts) advanceAdoption(p *guestPort, now time.Time) (next time.Tim
 		return p.isLeased(addr) || g.isSharedAddress(p.key, "", addr) && !p.borrowed[addr].moved
 	})
 	if !p.awaited && !p.enabling { // a probe through a port that OVN hasn't enabled would find no host
-		ad.HasAddress = p.hasAddress()
+		ad.HasAddress = p.hasAddress(now)
 		for check, due := ad.Advance(now); due; check, due = ad.Advance(now) {
 			g.startWithTimeout(p, timeoutOf(check), func(ctx context.Context, a state.Attachment) {
 				result := g.runner.checkAddress(ctx, a, check)
@@ -232,8 +232,8 @@ func (g *Tracker) forgetAdoptedIPv6(a state.Attachment, offer *podnet.Adoption) 
 }
 
 // hasAddress reports whether a guest that may adopt addresses has a leased, static or adopted one.
-func (p *guestPort) hasAddress() bool {
-	hasLease := p.state.Confirmed && p.state.Lease.Addr.IsValid() || p.state.Answered && !p.record.LeaseUnused
+func (p *guestPort) hasAddress(now time.Time) bool {
+	hasLease := p.standing(now).IsTaken() || p.state.Answered && !p.record.LeaseUnused
 	return hasLease || len(p.adoption.Offer().Addrs()) > 0
 }
 
@@ -245,7 +245,7 @@ func (g *Tracker) AdoptionProblems(a state.Attachment) (problems []entryproblem.
 		}
 		for _, o := range p.adoption.Problems(now) {
 			fact := podevent.Fact{Attachment: a.NADKey, Address: o.Addr}
-			problems = append(problems, entryproblem.Problem{Reason: podevent.AddressNotAdopted, Message: o.Message, Advisory: p.hasAddress(), Fact: fact})
+			problems = append(problems, entryproblem.Problem{Reason: podevent.AddressNotAdopted, Message: o.Message, Advisory: p.hasAddress(now), Fact: fact})
 		}
 	})
 	return problems

@@ -10,10 +10,9 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/guests/guestlease"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/duetime"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // With ipam.answer the node keeps a lease for a guest before it knows whether the guest has a DHCP client. Not having seen
@@ -90,19 +89,17 @@ func (g *Tracker) giveUpKeptLease(ctx context.Context, a state.Attachment) error
 		return err
 	}
 	now := g.keeper.Now()
-	none := dhcp.Lease{HardwareAddr: a.HardwareAddr()}
-	port := watcher.Migrated(now, podnet.StateBound, none)
-	port.HasAdopted = true
-	port.Unseen = a.HasVF()
+	left := guestlease.LeftToGuest{MAC: a.HardwareAddr(), Unseen: a.HasVF()}
+	port, _ := guestlease.Next(now, a.Watched.State, left)
 	a.LeaveDHCPToGuest()
-	a.Discovered = &none
+	a.Discovered = &dhcp.Lease{HardwareAddr: a.HardwareAddr()}
 	a.Watched = &state.GuestPort{State: port, Unpublished: true, AllowDHCPServer: a.Watched.AllowDHCPServer}
 	if unused.Addr.IsValid() {
 		a.Watched.Unused = &unused
 	}
 	g.keepRecord(a)
 	g.ports.update(a.Key(), func(p *guestPort, _ time.Time) {
-		p.state = port
+		p.state, _ = guestlease.Next(now, p.state, left)
 		p.adoption.lease.unused = false
 		p.plan(portTask{publish: true, unused: a.Watched.Unused})
 	})

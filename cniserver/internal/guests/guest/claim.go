@@ -84,7 +84,7 @@ func (c addressClaim) sightingForAnswer(hasPresent probe.Answer) watcher.Sightin
 
 // addressClaimFromSighting returns the guest's claim to a new address that an observation shows, or nil if it shows
 // none that can replace the port's address.
-func addressClaimFromSighting(s watcher.State, seen watcher.Sighting) *addressClaim {
+func addressClaimFromSighting(now time.Time, s watcher.State, seen watcher.Sighting) *addressClaim {
 	c := &addressClaim{seen: seen, present: s.Lease.Addr.Addr()}
 	switch seen := seen.(type) {
 	case watcher.ARP:
@@ -94,7 +94,8 @@ func addressClaimFromSighting(s watcher.State, seen watcher.Sighting) *addressCl
 			c.claimed = seen.Lease.Addr.Addr()
 		}
 	}
-	if !s.Chooses || s.Answered || s.Void || !c.present.IsValid() || !dhcp.IsHost(c.claimed) || c.claimed == c.present {
+	isVoid := guestlease.StandingOf(now, s).IsVoid()
+	if !s.Chooses || s.Answered || isVoid || !c.present.IsValid() || !dhcp.IsHost(c.claimed) || c.claimed == c.present {
 		return nil
 	}
 	return c

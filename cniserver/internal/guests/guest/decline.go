@@ -35,7 +35,7 @@ func (g *Tracker) DeclinableLease(a state.Attachment) (lease dhcp.Lease, ok bool
 	} else {
 		g.ports.update(a.Key(), func(p *guestPort, now time.Time) {
 			lease = p.state.Lease
-			ok = !guestlease.StandingOf(now, p.state).IsVoid() && !lease.Acquired.IsZero() && lease.GuestIdentity != ""
+			ok = !p.standing(now).IsVoid() && !lease.Acquired.IsZero() && lease.GuestIdentity != ""
 		})
 	}
 	return lease, ok && lease.Server.IsValid() && !duetime.IsDue(g.keeper.Now(), lease.Expires)
@@ -47,7 +47,7 @@ func (g *Tracker) Decline(ctx context.Context, a state.Attachment, lease dhcp.Le
 	if a.OVNAnswersGuest() {
 		return false, g.keeper.Decline(ctx, a.Key(), lease.Addr.Addr())
 	}
-	if a.Watched.State.Confirmed { // The frame would draw the traffic of a guest that has migrated away.
+	if guestlease.StandingOf(g.keeper.Now(), a.Watched.State).IsTaken() { // The frame would draw the traffic of a guest that has migrated away.
 		if err := g.links.CheckGuestAttached(a); err != nil {
 			return false, err
 		}
@@ -58,7 +58,7 @@ func (g *Tracker) Decline(ctx context.Context, a state.Attachment, lease dhcp.Le
 	}
 	defer link.Close()
 	g.ports.update(a.Key(), func(p *guestPort, now time.Time) {
-		isBound = p.state.Confirmed
+		isBound = p.standing(now).IsTaken()
 		p.declined = nodeDecline{lease: lease, isUnseen: true}
 		// A declined lease must not be released.
 		p.provisional = netip.Addr{}

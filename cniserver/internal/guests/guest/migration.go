@@ -20,6 +20,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/guests/guestlease"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
@@ -66,8 +67,8 @@ func (p *guestPort) resumeAfterMigration(now time.Time, own watcher.State, other
 	}
 	p.migration = migration{enabling: true, announcing: &announcing{due: now}}
 	p.arrived = now
-	own.Chooses = p.state.Chooses
-	p.follow(now, own, others)
+	p.state, _ = guestlease.Next(now, p.state, guestlease.Arrived{State: own})
+	p.follow(now, others)
 }
 
 // takeOverGuest writes into the annotation that a guest has migrated to an attachment, so that the controller gives its
@@ -124,7 +125,7 @@ func (g *Tracker) takeOverGuest(ctx context.Context, a state.Attachment) error {
 		})
 	}
 	if !a.GuestSetsIPv4() {
-		own = withoutAddressLearning(own)
+		own = guestlease.WithoutAddressLearning(own)
 	}
 	others := podapi.MigratedStations(g.keeper.Now(), entry, a.MaxStations(), g.keeper.FromWallClock)
 	g.ipv6.InheritAddresses(a, entry)

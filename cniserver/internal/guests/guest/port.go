@@ -14,6 +14,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/guests/stations"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/standing"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -23,8 +24,8 @@ type guestPort struct {
 	// record is the attachment's record as it was when the watch began. The port owns the fields Adoption, Claims,
 	// LeaseUnused and Stations, and keeps them current for its next task.
 	record state.Attachment
-	// state follows the guest's own lease. adoption is nil if the node doesn't follow the guest's addresses. stations is
-	// nil unless the guest runs here, and may have some.
+	// state follows the guest's own lease, and changes only by guestlease.Next. adoption is nil if the node doesn't follow the
+	// guest's addresses. stations is nil unless the guest runs here, and may have some.
 	state    watcher.State
 	adoption *portAdoption
 	stations *stations.NIC
@@ -64,30 +65,36 @@ type guestPort struct {
 // newGuestPort returns a port that goes on from an attachment's record, whether that is from an ADD, from the state
 // directory or from Open vSwitch. w stands for a.Watched.
 func newGuestPort(now time.Time, a state.Attachment, w state.GuestPort) *guestPort {
-	p := &guestPort{key: a.Key(), record: a, hadLease: w.HadLease}
+	p := &guestPort{key: a.Key(), record: a, state: w.State, hadLease: w.HadLease}
 	p.awaited = w.Awaited
 	p.todo = portTask{publish: w.Unpublished, sync: a.AdoptionUnsynced, unused: w.Unused}
-	p.follow(now, w.State, a.Stations)
+	p.follow(now, a.Stations)
 	if w.Unannounced && !w.Awaited {
 		p.announcing = &announcing{due: now}
 	}
 	return p
 }
 
-// follow sets the leases of the guest and of its stations.
-func (p *guestPort) follow(now time.Time, own watcher.State, others []state.Station) {
-	p.state = own
-	p.state.Unseen = p.record.HasVF()
-	p.state.StaticOnly = p.record.StaticOnly
+// follow begins to follow the guest's own lease, and those of some stations.
+func (p *guestPort) follow(now time.Time, others []state.Station) {
 	p.record.Stations = others
 	if limit := p.record.MaxStations(); limit > 0 && !p.awaited {
 		p.stations = stations.New(now, limit, others)
 	}
 	p.followed = now
-	for _, s := range p.clients() {
-		s.Renewal.Resumed = now
+	for name, s := range p.clients() {
+		var watched guestlease.Watched
+		if name == ownClient {
+			watched = guestlease.Watched{Unseen: p.record.HasVF(), StaticOnly: p.record.StaticOnly}
+		}
+		*s, _ = guestlease.Next(now, *s, watched)
 	}
 	p.updateRenewal(now)
+}
+
+// standing returns the standing of the guest's own lease.
+func (p *guestPort) standing(now time.Time) standing.Standing {
+	return guestlease.StandingOf(now, p.state)
 }
 
 // handleSighting updates the state of the guest's own lease after an observation, such as a frame of the guest.
@@ -113,7 +120,7 @@ func (p *guestPort) handleSighting(now time.Time, seen watcher.Sighting) {
 	if p.usesFormerLease(now, seen) {
 		p.planReturn(now)
 	}
-	if c := addressClaimFromSighting(p.state, seen); c != nil {
+	if c := addressClaimFromSighting(now, p.state, seen); c != nil {
 		p.deferAddressClaim(now, c)
 		return
 	}

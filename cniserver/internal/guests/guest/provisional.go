@@ -18,6 +18,7 @@ import (
 
 // HasProvisionalLease reports whether a DEL is to release the lease that an attachment's ADD got for a guest.
 func (g *Tracker) HasProvisionalLease(key string) (has bool) {
+	// Unlike the standing, Confirmed also covers a guest for which the node has already given the lease up (guestlease.LeftToGuest).
 	g.ports.update(key, func(p *guestPort, _ time.Time) { has = p.provisional.IsValid() && !p.state.Confirmed })
 	return has
 }

@@ -162,7 +162,7 @@ func (p *guestPort) applyRenewal(now time.Time, client string, result watcher.Si
 
 // repeatRelease releases a lease that the node has got back for a guest which was shutting down. If that fails, it just expires.
 func (g *Tracker) repeatRelease(ctx context.Context, a state.Attachment, s watcher.State) {
-	if !s.Renewal.Released || !s.Confirmed {
+	if !s.Renewal.Released || !guestlease.StandingOf(g.keeper.Now(), s).IsTaken() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, repeatedReleaseTimeout)

@@ -131,7 +131,8 @@ func TestServerIsAskedBeforeLeaseExpires(t *testing.T) {
 func migrate(p *guestPort, now time.Time) {
 	e := podapi.GuestEntry(p.record, p.state.Published)
 	p.leaseClients = nil
-	p.follow(now, podapi.MigratedState(now, e.MAC, e, time.Time.UTC), nil)
+	p.state = podapi.MigratedState(now, e.MAC, e, time.Time.UTC)
+	p.follow(now, nil)
 }
 
 // TestReleasedLeaseFollowsMigration migrates a guest before and after its port has given the address up.

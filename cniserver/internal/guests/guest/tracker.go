@@ -20,6 +20,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/portsync"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/guests/guestlease"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/audit"
@@ -114,7 +115,7 @@ func (g *Tracker) Track(ctx context.Context, a *state.Add) error {
 	if !a.IsVM() || !a.WatchesPort() {
 		return g.Resume(a.Attachment)
 	}
-	port, events := initialPortState(g.keeper.Now(), a)
+	port, events := guestlease.FirstState(g.keeper.Now(), a)
 	for _, e := range events {
 		g.recordEvent(ctx, a.Attachment, "", e)
 	}
@@ -135,47 +136,6 @@ func (g *Tracker) newWatchedPort(a state.Attachment) *guestPort {
 	p := newGuestPort(now, a, *a.Watched)
 	p.adoption = newPortAdoption(now, a, func() netip.Addr { return g.answeredAddr(a.Key()) })
 	return p
-}
-
-// initialPortState returns the state in which an ADD leaves the port of a guest, and the Events to report.
-func initialPortState(now time.Time, a *state.Add) (watcher.State, []watcher.Event) {
-	mayChoose := a.Conf.Learn == podnet.LearnAll
-	switch {
-	case !a.HasIPv4():
-		// Port security is never relaxed for an IPv4 address, whatever the guest sends by DHCPv4 or ARP.
-		return withoutAddressLearning(watcher.Migrated(now, podnet.StateBound, dhcp.Lease{HardwareAddr: a.HardwareAddr()})), nil
-	case a.Guest.Migrating:
-		port := a.MigratedState
-		port.Chooses = mayChoose
-		return port, nil
-	case !a.GuestSetsIPv4():
-		return withoutAddressLearning(watcher.NewState(now)), nil
-	case a.NeedsNoLease(a.Lease):
-		port := watcher.Migrated(now, podnet.StateBound, a.Lease)
-		port.HasAdopted = true
-		port.Absent = a.Guest.Absent
-		port.Chooses = mayChoose
-		return port, nil
-	case a.Offline, !a.LeasesIPv4():
-		// As after a migration, a lease is the guest's own, and the node must not release it.
-		port := watcher.Migrated(now, podnet.StateOpen, a.Lease)
-		port.Absent = a.Guest.Absent
-		port.Chooses = mayChoose
-		return port, nil
-	}
-	port := watcher.NewState(now)
-	port.Absent = a.Guest.Absent
-	port.Chooses = mayChoose
-	port, effects := port.Next(now, watcher.Probed{Lease: a.Lease})
-	return port, effects.Events // the ADD itself publishes the address
-}
-
-// withoutAddressLearning returns a state in which the watcher takes no IPv4 address from the guest's frames, and only
-// reports forbidden or excessive traffic. The flag for that is called Answered, because it was first used for guests
-// whose DHCP requests OVN answers.
-func withoutAddressLearning(port watcher.State) watcher.State {
-	port.Answered = true
-	return port
 }
 
 // Forget stops watching an attachment's port.
@@ -206,7 +166,7 @@ func (g *Tracker) Resume(a state.Attachment) error {
 
 // addUnfollowed adds the port of a guest whose addresses the node doesn't follow. Nothing is stored in the attachment's record.
 func (g *Tracker) addUnfollowed(a state.Attachment, w state.GuestPort) error {
-	w.State = withoutAddressLearning(w.State)
+	w.State = guestlease.WithoutAddressLearning(w.State)
 	return g.ports.add(newGuestPort(g.keeper.Now(), a, w), nil)
 }
 

@@ -4,13 +4,11 @@
 package guestlease
 
 import (
-	"cmp"
 	"context"
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/dhcpservers"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/leases"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
@@ -19,15 +17,15 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// RunAnswered applies decideLease to a lease that the Keeper holds for a guest that OVN answers. After a refusal OVN stops answering,
-// and the lease lasts for as long as one that OVN has given the guest just before. withClient lends the guest's Client, if it has one.
+// RunAnswered applies decideLease and decideRefused to a lease that the Keeper holds for a guest that OVN answers.
+// withClient lends the guest's Client, if it has one.
 func (k Checker) RunAnswered(ctx context.Context, a state.Attachment, lease dhcp.Lease, isFirst bool, renew func(context.Context) error,
 	withClient func(func(*Client, time.Time))) dhcp.Verdict {
 	if lease.IsRefused() { // OVN goes on answering while the controller is down.
 		withClient(func(client *Client, _ time.Time) { lease.Expires = duetime.Latest(lease.Expires, client.ackedUntil) })
 	}
 	c := &Check{lease: lease, mac: a.HardwareAddr(), isFirst: isFirst, recorded: podnet.Refusal(lease.Refusal)}
-	c.leaseFacts = factsOf(k.Now(), watcher.State{Phase: podnet.StateBound, Lease: lease, Confirmed: true, Renewal: watcher.Renewal{Pending: true}}, 0, false)
+	c.leaseFacts = factsOf(k.Now(), stateOfKept(lease), 0, false)
 	c.server = dhcpservers.Server{Segment: a.Segment(), Addr: lease.Server}
 	c.renew = func(ctx context.Context, request leases.GuestRequest) error { return renew(request.In(ctx)) }
 	if lease.IsRefused() {
@@ -45,13 +43,8 @@ func (k Checker) RunAnswered(ctx context.Context, a state.Attachment, lease dhcp
 		client.began = now
 		refusal = dhcp.Refusal(client.refusalAfter(c))
 	})
-	refusal.Server = cmp.Or(refusal.Server, lease.Server) // A NAK need not name its server.
-	switch {
-	case why == watcher.EndedByRefusal && !lease.IsRefused() && refusal.Server.IsValid():
-		// The next check comes soon, to look for another host with the address.
-		return dhcp.Verdict{Refusal: refusal, Expires: now.Add(podapi.GuestLeaseTime(lease)), NextCheck: now.Add(renewalInterval)}
-	case lease.IsRefused() && c.standing == standing.InForce && why != watcher.EndedByConflict:
-		return dhcp.Verdict{Refusal: refusal, Expires: lease.Expires, NextCheck: duetime.Earliest(now.Add(refusedInterval), lease.Expires)}
+	if verdict, isKept := decideRefused(now, answeredFacts{lease: lease, standing: c.standing, why: why, refusal: refusal}); isKept {
+		return verdict
 	}
 	return dhcp.Verdict{LossCause: c.describe(why), NextCheck: k.Servers.NextTurn(c.server, c.mac.String())}
 }

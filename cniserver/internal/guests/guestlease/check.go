@@ -24,7 +24,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/dhcpreply"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/neigh"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -108,15 +107,13 @@ func (k Checker) checkLease(ctx context.Context, a state.Attachment, c *Check) (
 		c.guest = guestGone
 	}
 	c.server = dhcpservers.Server{Segment: a.Segment(), Addr: c.lease.Server}
+	c.isLearned = isLearned(c.lease)
 	for {
 		switch step, why := decideLease(c.leaseFacts); step {
 		case askGuest:
 			c.guest = k.askGuestForLease(ctx, a, c)
 			if !c.isInUse() && k.repliesOnSibling(ctx, a, c) {
 				c.guest = guestReplies
-			}
-			if c.isInUse() && isLearned(c.lease) {
-				return keepAddress, watcher.RenewalEnded{}
 			}
 			c.turn = k.takeTurn(c)
 		case askOtherHosts:
@@ -126,15 +123,14 @@ func (k Checker) checkLease(ctx context.Context, a state.Attachment, c *Check) (
 			c.requests = append(c.requests, c.request(ctx, a))
 		case testServer:
 			c.tests = append(c.tests, k.testServer(ctx, a, c))
+		case checkPod:
+			c.isGone = new(k.IsGuestGone(a))
+		case checkMigration:
+			c.mayHaveMigrated = new(k.MayHaveMigrated(ctx, a, c.lease))
 		case takeLease:
 			k.Servers.NoteTakeover(c.server) // It is still silent only if another server has answered.
 			return step, watcher.RenewalEnded{}
 		default:
-			// Only the node that has the guest ends its address. The target of a migration copies this node's entry, maybe much later.
-			isAway := step == endUse && (c.guest == guestSilent && why == watcher.EndedByGuest || k.IsGuestGone(a))
-			if isAway && k.MayHaveMigrated(ctx, a, c.lease) {
-				return checkLater, watcher.RenewalEnded{}
-			}
 			return step, watcher.RenewalEnded{Why: why, Cause: c.describe(why)}
 		}
 	}
@@ -143,7 +139,7 @@ func (k Checker) checkLease(ctx context.Context, a state.Attachment, c *Check) (
 // takeTurn returns whether a check may send requests. The first one always may, because a failover partner such as Kea takes over
 // only when it has counted enough unanswered clients.
 func (k Checker) takeTurn(c *Check) dhcpservers.Turn {
-	if !c.isInUse() || c.isEndOfRefusedLease() {
+	if !c.needsTurn() {
 		return dhcpservers.AskFreely
 	}
 	turn := k.Servers.TakeTurn(c.server, c.mac.String())
@@ -206,19 +202,7 @@ func (c *Check) request(ctx context.Context, a state.Attachment) serverAnswer {
 	}
 	c.replies = map[netip.Addr]dhcpreply.Reply{}
 	c.err = c.renew(dhcpreply.Observe(ctx, c.noteReply), request)
-	_, hasOwnReplied := c.replies[c.lease.Server]
-	isFromOther := !hasOwnReplied && len(c.replies) > 0 && c.lease.Server.IsValid()
-	switch {
-	case c.err == nil:
-		return granted
-	case errors.Is(c.err, dhcp.ErrRefused) && isFromOther && !a.OVNAnswersGuest():
-		return unanswered // The guest's own client decides whether to turn to that server.
-	case errors.Is(c.err, dhcp.ErrRefused):
-		return refused
-	case errors.Is(c.err, rawlink.ErrNoAnswer):
-		return unanswered
-	}
-	return unfinished
+	return decideAnswer(exchange{err: c.err, server: c.lease.Server, replies: c.replies, isAnsweredByOVN: a.OVNAnswersGuest()})
 }
 
 func (c *Check) noteReply(r dhcpreply.Reply) {

@@ -59,11 +59,11 @@ type Client struct {
 	hasDuplicate, suspectsRival bool
 }
 
-// Follow makes the plan match the client's state. It sets s.Renewal.Pending, so that a lease with a plan ends only by a check.
+// Follow makes the plan match the client's state. It tells the state whether there is a plan, so that such a lease ends only by a check.
 func (c *Client) Follow(now time.Time, s *watcher.State) {
 	plan := planRenewal(now, *s)
 	c.follow(plan)
-	s.Renewal.Pending = plan.lease.Addr.IsValid()
+	*s, _ = Next(now, *s, Planned{HasCheck: plan.lease.Addr.IsValid()})
 }
 
 // Remove cancels the check of a station that has been removed. It returns a Client that has only the station's activity.

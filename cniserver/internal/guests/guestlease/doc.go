@@ -34,6 +34,10 @@
 //
 // An ACK for another address begins another lease. If the guest stays with the former one, [Returned] brings that back as refused.
 //
+// [FirstState] makes the state of a new port, and podapi.MigratedState reads one from an entry. From then on only [Next] changes it,
+// also for what the node itself does, such as [Planned] and [Arrived]. A test in test/imports finds code that bypasses Next.
+//
 // [Client.Due] says when a check begins: at the rebinding time (T2), soon after a DISCOVER, a NAK or a RELEASE, and when the guest
 // uses a lapsed address. [Checker.Run] asks the questions that decideLease chooses, and [Client.Finish] turns the answers into an event.
+// The rules do no I/O: plan.go says when to check, and rule.go what the answers mean.
 package guestlease

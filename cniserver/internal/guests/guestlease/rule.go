@@ -4,14 +4,21 @@
 package guestlease
 
 import (
+	"cmp"
+	"errors"
+	"net/netip"
 	"slices"
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/dhcpservers"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/standing"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/duetime"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/dhcpreply"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -29,6 +36,8 @@ type leaseFacts struct {
 	ending watcher.Ending
 	// suspectsRival says that the node's other probes have found another host with the address.
 	suspectsRival bool
+	// isLearned says that the node knows of no DHCP exchange for the address, and so has no server to ask.
+	isLearned bool
 
 	// The other fields hold the answers so far, and are empty until their question is asked.
 	guest     guestAnswer
@@ -36,6 +45,8 @@ type leaseFacts struct {
 	otherHost *probe.Presence
 	requests  []serverAnswer
 	tests     []probe.Answer
+	// isGone says that the guest no longer runs in this pod, and mayHaveMigrated that it may be using the address in another.
+	isGone, mayHaveMigrated *bool
 }
 
 // guestAnswer says whether a guest has an address.
@@ -66,7 +77,9 @@ const (
 	askGuest leaseStep = iota
 	askOtherHosts
 	askServer
-	testServer // Does the server answer anybody?
+	testServer     // Does the server answer anybody?
+	checkPod       // Does the guest still run in this pod?
+	checkMigration // May it run in another?
 
 	checkLater
 	takeLease
@@ -77,10 +90,34 @@ const (
 // decideLease returns the next question of a check, or its result. While a guest uses its address, the node asks the server to extend
 // the lease. The address ends when the guest stops using it, or when another host has it and the server does not extend the lease.
 // If the server refuses the address or ignores this client, watcher.State keeps the address until the guest's lease expires.
+//
+// Only the node that has the guest ends its address, because the target of a migration copies this node's entry, maybe much later.
 func decideLease(f leaseFacts) (leaseStep, watcher.Ending) {
+	step, why := f.decideUse()
+	if step != endUse {
+		return step, why
+	}
+	endsForSilentGuest := f.guest == guestSilent && why == watcher.EndedByGuest
+	switch {
+	case !endsForSilentGuest && f.isGone == nil:
+		return checkPod, ""
+	case !endsForSilentGuest && !*f.isGone:
+		return endUse, why
+	case f.mayHaveMigrated == nil:
+		return checkMigration, ""
+	case *f.mayHaveMigrated:
+		return checkLater, ""
+	}
+	return endUse, why
+}
+
+// decideUse is decideLease without regard to migrations.
+func (f leaseFacts) decideUse() (leaseStep, watcher.Ending) {
 	switch {
 	case f.guest == 0:
 		return askGuest, ""
+	case f.isInUse() && f.isLearned:
+		return keepAddress, ""
 	case f.isInUse():
 	case f.isLastCall, f.guest == guestLacksIt && !f.needsReply:
 		return endUse, watcher.EndedByGuest
@@ -103,6 +140,10 @@ func decideLease(f leaseFacts) (leaseStep, watcher.Ending) {
 	}
 	return f.decideSilence()
 }
+
+// needsTurn reports whether a check has to wait for its turn at a silent server. One that asks no server doesn't, nor does the
+// last one before a refusal takes effect.
+func (f leaseFacts) needsTurn() bool { return f.isInUse() && !f.isLearned && !f.isEndOfRefusedLease() }
 
 // isCovered reports whether the guest has a lease that no server can end.
 func (f leaseFacts) isCovered() bool {
@@ -159,6 +200,60 @@ func (f leaseFacts) decideSilence() (leaseStep, watcher.Ending) {
 		return askServer, ""
 	}
 	return endUse, watcher.EndedBySilence
+}
+
+// exchange is the outcome of one request for an address.
+type exchange struct {
+	err error
+	// server is that of the lease, or the zero Addr if it is not known. replies holds the latest reply of each server.
+	server  netip.Addr
+	replies map[netip.Addr]dhcpreply.Reply
+	// isAnsweredByOVN says that the guest's own client never reaches the site's servers.
+	isAnsweredByOVN bool
+}
+
+// decideAnswer returns what an exchange means for the lease. A refusal by another server than the lease's counts as silence, because
+// the guest's own client decides whether to turn to that server. For a guest that OVN answers, the node is that client.
+func decideAnswer(e exchange) serverAnswer {
+	_, hasOwnReplied := e.replies[e.server]
+	isFromOther := !hasOwnReplied && len(e.replies) > 0 && e.server.IsValid()
+	switch {
+	case e.err == nil:
+		return granted
+	case errors.Is(e.err, dhcp.ErrRefused) && isFromOther && !e.isAnsweredByOVN:
+		return unanswered
+	case errors.Is(e.err, dhcp.ErrRefused):
+		return refused
+	case errors.Is(e.err, rawlink.ErrNoAnswer):
+		return unanswered
+	}
+	return unfinished
+}
+
+// answeredFacts is the result of a check for a guest that OVN answers.
+type answeredFacts struct {
+	// lease and standing are those before the check.
+	lease    dhcp.Lease
+	standing standing.Standing
+	// why is empty unless the check has found an end.
+	why     watcher.Ending
+	refusal dhcp.Refusal
+}
+
+// decideRefused returns for how long a guest that OVN answers keeps an address that the server refuses. After a refusal OVN stops
+// answering, and the lease lasts for as long as one that OVN has given the guest just before. isKept is false if there is no refusal,
+// or if the guest can't keep the address.
+func decideRefused(now time.Time, f answeredFacts) (verdict dhcp.Verdict, isKept bool) {
+	refusal := f.refusal
+	refusal.Server = cmp.Or(refusal.Server, f.lease.Server) // A NAK need not name its server.
+	switch {
+	case f.why == watcher.EndedByRefusal && !f.lease.IsRefused() && refusal.Server.IsValid():
+		// The next check comes soon, to look for another host with the address.
+		return dhcp.Verdict{Refusal: refusal, Expires: now.Add(podapi.GuestLeaseTime(f.lease)), NextCheck: now.Add(renewalInterval)}, true
+	case f.lease.IsRefused() && f.standing == standing.InForce && f.why != watcher.EndedByConflict:
+		return dhcp.Verdict{Refusal: refusal, Expires: f.lease.Expires, NextCheck: duetime.Earliest(now.Add(refusedInterval), f.lease.Expires)}, true
+	}
+	return dhcp.Verdict{}, false
 }
 
 // factsOf returns what a port's state says about its lease. attempts counts the earlier checks of the lease's term.

@@ -107,6 +107,10 @@ func TestEntryHasTheNodesStanding(t *testing.T) {
 		var got []string
 		for _, m := range states {
 			node, entry := m.standing(), standing.OfEntry(m.now, m.entry())
+			// Other packages ask the standing in place of these flags.
+			if node.IsVoid() != m.Void || node.IsTaken() != (m.Confirmed && m.Lease.Addr.IsValid()) {
+				t.Errorf("%s: the state %q has the standing %s", name, m, standingNames[node])
+			}
 			isForgotten := node.HasLapsed() && m.Renewal.LapsedIdentity == "" && entry == standing.None
 			if node == entry || isForgotten {
 				continue

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/guests/guestlease"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
@@ -47,12 +48,15 @@ func (l *liveness) noteSighting(now time.Time, seen watcher.Sighting) {
 	}
 }
 
-func (s *station) hasLease() bool { return s.Admitted && s.Port.Lease.Addr.IsValid() && !s.Port.Void }
+func (s *station) hasLease() bool { return s.Admitted && s.Port.Lease.Addr.IsValid() && !s.isVoid() }
+
+// isVoid reports whether a RELEASE or a NAK has ended the station's lease. That doesn't depend on the time.
+func (s *station) isVoid() bool { return guestlease.StandingOf(time.Time{}, s.Port).IsVoid() }
 
 // leaselessUntil returns when a station without a lease is removed, or the zero Time if it has one. After a NAK or a RELEASE,
 // the caller's check decides that.
 func (s *station) leaselessUntil() time.Time {
-	if s.hasLease() || s.Port.Void && s.Port.Renewal.Pending {
+	if s.hasLease() || s.isVoid() && s.Port.Renewal.Pending {
 		return time.Time{}
 	}
 	return s.lastLeased.Add(leaselessLimit)

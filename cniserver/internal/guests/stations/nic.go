@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/guests/guestlease"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/guests/takeover"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
@@ -164,7 +165,7 @@ func (n *NIC) apply(now time.Time, s *station, seen watcher.Sighting) {
 	}
 	second := s.Port.Second.Addr
 	var effects watcher.Effects
-	s.Port, effects = s.Port.Next(now, seen)
+	s.Port, effects = guestlease.Next(now, s.Port, seen)
 	if s.Port.Second.Addr != second {
 		s.hasNewSecondLease = s.Port.Second.Addr.IsValid()
 	}

@@ -7,19 +7,20 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/guests/guestlease"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
-// Leases returns, by MAC address, the states of the stations whose leases the node may renew. The caller may set their
-// Renewal.Pending, and then has to report with FinishRenewal.
+// Leases returns, by MAC address, the states of the stations whose leases the node may renew. The caller may apply
+// guestlease.Planned to them, and then has to report with FinishRenewal.
 func (n *NIC) Leases() map[string]*watcher.State {
 	leases := map[string]*watcher.State{}
 	for _, s := range n.stations {
 		if s.Admitted && !s.conflicts {
 			leases[s.MAC] = &s.Port
 		} else {
-			s.Port.Renewal.Pending = false
+			s.Port, _ = guestlease.Next(time.Time{}, s.Port, guestlease.Planned{HasCheck: false})
 		}
 	}
 	return leases
