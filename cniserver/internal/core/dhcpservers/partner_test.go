@@ -42,13 +42,13 @@ func TestPartnerServesClients(t *testing.T) {
 		requests := 0
 		for i := range clients {
 			granted := time.Unix(int64(i), 0)
-			s.witnesses = append(s.witnesses, Witness{Granted: granted, Renew: func(context.Context) error {
+			s.clients = append(s.clients, KnownClient{Granted: granted, Renew: func(context.Context) error {
 				requests++
 				if requests > test.grants {
 					return rawlink.ErrNoAnswer
 				}
 				s.NoteReply(s.server.Segment, dhcpreply.Reply{Server: netip.MustParseAddr("192.0.2.1")})
-				s.witnesses = slices.DeleteFunc(slices.Clone(s.witnesses), func(w Witness) bool { return w.Granted.Equal(granted) })
+				s.clients = slices.DeleteFunc(slices.Clone(s.clients), func(c KnownClient) bool { return c.Granted.Equal(granted) })
 				return nil
 			}})
 		}

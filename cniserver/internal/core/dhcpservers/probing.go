@@ -27,15 +27,15 @@ const (
 	firstTestGap = 30 * time.Second
 	// LongestTestGap is also how long an answer speaks for a server if nothing new casts doubt on it.
 	LongestTestGap = 10 * time.Minute
-	// witnessTimeout bounds the renewal for a witness, which may have to wait for other work on its lease.
-	witnessTimeout = 8 * time.Second
+	// renewalTimeout bounds the renewal for a KnownClient, which may have to wait for other work on its lease.
+	renewalTimeout = 8 * time.Second
 )
 
 // Question sends a request to a server. It returns probe.Unknown if it could not be sent.
 type Question func(context.Context) probe.Answer
 
-// Witness is a client whose lease the node can renew early, to test a server that ignores unknown clients.
-type Witness struct {
+// KnownClient is a client whose lease the node can renew early, to test a server that ignores unknown clients.
+type KnownClient struct {
 	Granted time.Time
 	// Unanswered counts the client's requests since then.
 	Unanswered int
@@ -134,8 +134,8 @@ func (r *record) finishTest(now time.Time, result probe.Answer) {
 func (t *Table) questionsFor(s Server, asStranger Question) (questions []Question) {
 	var known record
 	t.update(s, func(r *record, _ time.Time) { known = *r })
-	for _, w := range chooseWitnesses(t.witnessesOf(s), known.failedTests) {
-		questions = append(questions, func(ctx context.Context) probe.Answer { return t.askWitness(ctx, s, w) })
+	for _, c := range chooseClients(t.knownClientsOf(s), known.failedTests) {
+		questions = append(questions, func(ctx context.Context) probe.Answer { return t.askKnownClient(ctx, s, c) })
 	}
 	if asStranger == nil {
 		return questions
@@ -147,9 +147,9 @@ func (t *Table) questionsFor(s Server, asStranger Question) (questions []Questio
 	return slices.Insert(questions, position, func(ctx context.Context) probe.Answer { return t.askStranger(ctx, s, asStranger) })
 }
 
-func (t *Table) witnessesOf(s Server) (all []Witness) {
+func (t *Table) knownClientsOf(s Server) (all []KnownClient) {
 	for _, o := range t.owners {
-		all = append(all, o.Witnesses(s)...)
+		all = append(all, o.KnownClients(s)...)
 	}
 	return all
 }
@@ -158,21 +158,21 @@ func (t *Table) witnessesOf(s Server) (all []Witness) {
 // vain until T2, as they do with a standby of Kea whose primary has returned.
 func (t *Table) followPartner(ctx context.Context, s Server) {
 	t.NoteTakeover(s)
-	for _, w := range t.witnessesOf(s) {
-		if t.askWitness(ctx, s, w) != probe.Yes {
+	for _, c := range t.knownClientsOf(s) {
+		if t.askKnownClient(ctx, s, c) != probe.Yes {
 			return
 		}
 	}
 }
 
-// chooseWitnesses returns the client that the server most probably still serves, and one of the others in turn.
-func chooseWitnesses(all []Witness, failedTests int) []Witness {
+// chooseClients returns the client that the server most probably still serves, and one of the others in turn.
+func chooseClients(all []KnownClient, failedTests int) []KnownClient {
 	if len(all) < 2 {
 		return all
 	}
-	slices.SortFunc(all, func(a, b Witness) int { return cmp.Or(a.Unanswered-b.Unanswered, b.Granted.Compare(a.Granted)) })
+	slices.SortFunc(all, func(a, b KnownClient) int { return cmp.Or(a.Unanswered-b.Unanswered, b.Granted.Compare(a.Granted)) })
 	others := all[1:]
-	return []Witness{all[0], others[failedTests%len(others)]}
+	return []KnownClient{all[0], others[failedTests%len(others)]}
 }
 
 func (t *Table) askStranger(ctx context.Context, s Server, ask Question) probe.Answer {
@@ -196,10 +196,10 @@ func (t *Table) askStranger(ctx context.Context, s Server, ask Question) probe.A
 	return answer
 }
 
-func (t *Table) askWitness(ctx context.Context, s Server, w Witness) probe.Answer {
-	ctx, cancel := context.WithTimeout(ctx, witnessTimeout)
+func (t *Table) askKnownClient(ctx context.Context, s Server, c KnownClient) probe.Answer {
+	ctx, cancel := context.WithTimeout(ctx, renewalTimeout)
 	defer cancel()
-	switch err := w.Renew(ctx); {
+	switch err := c.Renew(ctx); {
 	case err == nil:
 		t.update(s, func(r *record, _ time.Time) { r.ignoresStranger = !r.hasAnsweredStranger })
 		return probe.Yes
@@ -244,7 +244,7 @@ func (t *Table) TestForLoss(ctx context.Context, s Server, asStranger Stranger) 
 	return result
 }
 
-// askForLoss asks as a stranger, or through witnesses if the server ignores strangers.
+// askForLoss asks as a stranger, or through known clients if the server ignores strangers.
 func (t *Table) askForLoss(ctx context.Context, s Server, asStranger Stranger) probe.Answer {
 	var ignoresStranger bool
 	t.update(s, func(r *record, _ time.Time) { ignoresStranger = r.ignoresStranger })

@@ -80,7 +80,7 @@ type record struct {
 	Status
 	outage
 	// hasAnsweredStranger says that the server has once answered an unknown client. ignoresStranger says that it never has,
-	// but has answered a Witness.
+	// but has answered a KnownClient.
 	hasAnsweredStranger, ignoresStranger bool
 	used                                 time.Time
 	// served is when the server last answered a real client, or when the outage of the latest NoteOutage began.
@@ -89,8 +89,8 @@ type record struct {
 
 // Owner is a part of the node daemon that renews leases.
 type Owner interface {
-	// Witnesses returns the clients through which a server can be tested.
-	Witnesses(Server) []Witness
+	// KnownClients returns the clients through which a server can be tested.
+	KnownClients(Server) []KnownClient
 	// OnServerBack has the clients on a segment repeat their unanswered requests. It must not wait for them.
 	OnServerBack(state.Segment)
 }

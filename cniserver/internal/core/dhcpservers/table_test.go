@@ -18,14 +18,14 @@ import (
 // site is a Table with one server and a clock. It is also the Table's owner.
 type site struct {
 	*Table
-	server    Server
-	clock     time.Time
-	witnesses []Witness
-	returns   int
+	server  Server
+	clock   time.Time
+	clients []KnownClient
+	returns int
 }
 
-func (s *site) Witnesses(Server) []Witness { return s.witnesses }
-func (s *site) OnServerBack(state.Segment) { s.returns++ }
+func (s *site) KnownClients(Server) []KnownClient { return s.clients }
+func (s *site) OnServerBack(state.Segment)        { s.returns++ }
 
 func TestTable(t *testing.T) {
 	type step func(*site)
@@ -44,8 +44,8 @@ func TestTable(t *testing.T) {
 	waitingAdd := func(s *site) { s.HastenTest(s.server) }
 	takeover := func(s *site) { s.NoteTakeover(s.server) }
 	turnOf := func(client string) step { return func(s *site) { s.TakeTurn(s.server, client) } }
-	witness := func(s *site) {
-		s.witnesses = []Witness{{Renew: func(context.Context) error {
+	knownClient := func(s *site) {
+		s.clients = []KnownClient{{Renew: func(context.Context) error {
 			reply(s)
 			return nil
 		}}}
@@ -65,7 +65,7 @@ func TestTable(t *testing.T) {
 		{"a test that can't be sent", []step{test(probe.Unknown)}, "", AskFreely, 0},
 		{"a failed test", []step{fails}, silent, AskForAll, 0},
 		{"a failed test after a passed one", []step{passes, fails}, fellSilent, AskForAll, 0},
-		{"the server answers only known clients", []step{witness, fails}, answers, AskFreely, 0},
+		{"the server answers only known clients", []step{knownClient, fails}, answers, AskFreely, 0},
 		{"another client has just asked", []step{fails, turnOf("b")}, silent, Wait, 0},
 		{"the next turn has come", []step{fails, turnOf("b"), wait(2 * firstTurnGap)}, silent, AskForAll, 0},
 		{"a reply ends the silence", []step{fails, turnOf("b"), reply}, answers, AskFreely, 1},

@@ -16,8 +16,8 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/panics"
 )
 
-// Witnesses implements dhcpservers.Owner for the leases that the Keeper renews.
-func (m *Manager) Witnesses(s dhcpservers.Server) (all []dhcpservers.Witness) {
+// KnownClients implements dhcpservers.Owner for the leases that the Keeper renews.
+func (m *Manager) KnownClients(s dhcpservers.Server) (all []dhcpservers.KnownClient) {
 	for key, a := range m.attachments.All() {
 		if !a.IsLive() || a.Segment() != s.Segment || !a.NeedsLeaseKeeper() {
 			continue
@@ -27,7 +27,7 @@ func (m *Manager) Witnesses(s dhcpservers.Server) (all []dhcpservers.Witness) {
 			continue
 		}
 		rebind := func(ctx context.Context) error { return m.keeper.Rebind(ctx, key) }
-		all = append(all, dhcpservers.Witness{Granted: r.Lease.Acquired, Unanswered: r.Unanswered, Renew: rebind})
+		all = append(all, dhcpservers.KnownClient{Granted: r.Lease.Acquired, Unanswered: r.Unanswered, Renew: rebind})
 	}
 	return all
 }

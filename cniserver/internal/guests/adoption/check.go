@@ -65,9 +65,9 @@ type Result struct {
 	Abandoned []netip.Addr
 	// Removed says that the guest didn't answer for an address on standby.
 	Removed bool
-	// NoWitness says that no gateway or DHCP server could show that the question for a partner has left the node.
-	NoWitness bool
-	Err       error
+	// MayBeCutOff says that no gateway or DHCP server could show that the question for a partner has left the node.
+	MayBeCutOff bool
+	Err         error
 }
 
 // Advance does what is due at the time now, and returns a check to begin. The caller repeats it until there is none.
@@ -82,7 +82,7 @@ func (p *Port) Advance(now time.Time) (check Check, ok bool) {
 			p.running++
 			return Check{Addr: c.addr, Probe: true, HasPartner: true, takeover: c.takeover.Offer}, true
 		}
-		if cause := p.obstacle(c); cause != "" {
+		if cause := p.whyUncheckable(c); cause != "" {
 			p.reject(now, c, cause)
 			continue
 		}
@@ -101,9 +101,9 @@ func (p *Port) Advance(now time.Time) (check Check, ok bool) {
 		c.lastHost = nil
 		return check, true
 	}
-	for p.running == 0 && len(p.witnesses) > 0 && !now.Before(p.settled) {
-		check = Check{Addr: p.witnesses[0], Ask: p.othersThan(p.witnesses[0])}
-		p.witnesses = p.witnesses[1:]
+	for p.running == 0 && len(p.newAddrs) > 0 && !now.Before(p.settled) {
+		check = Check{Addr: p.newAddrs[0], Ask: p.othersThan(p.newAddrs[0])}
+		p.newAddrs = p.newAddrs[1:]
 		if len(check.Ask) > 0 {
 			p.running++
 			return check, true
@@ -118,7 +118,7 @@ func (p *Port) Deadline() time.Time {
 	for _, c := range p.candidates {
 		times = append(times, p.dueTime(c))
 	}
-	if len(p.witnesses) > 0 && p.running == 0 {
+	if len(p.newAddrs) > 0 && p.running == 0 {
 		times = append(times, p.settled)
 	}
 	times = slices.DeleteFunc(times, time.Time.IsZero)
@@ -149,8 +149,8 @@ func (p *Port) dueTime(c *candidate) time.Time {
 	return c.due
 }
 
-// obstacle returns why a candidate that is due can't be checked, or "" if it can.
-func (p *Port) obstacle(c *candidate) string {
+// whyUncheckable returns why a candidate that is due can't be checked, or "" if it can.
+func (p *Port) whyUncheckable(c *candidate) string {
 	r, inRange := p.offer.RangeOf(c.addr)
 	switch {
 	case c.stage == claimed:
@@ -211,7 +211,7 @@ func (p *Port) Finish(now time.Time, check Check, result Result) {
 	// A guest that has begun to check its addresses again may have been unable to answer.
 	disturbed := len(result.Abandoned) > 0 && now.Before(p.settled)
 	if !check.Probe && disturbed {
-		p.addWitness(check.Addr)
+		p.addNewAddress(check.Addr)
 		return
 	}
 	if !check.Probe {

@@ -89,9 +89,9 @@ type candidate struct {
 	// lastHost is Result.Host of the last check.
 	lastHost net.HardwareAddr
 	takeover takeover.Progress
-	// noWitness is Result.NoWitness of the check that has found the holder silent.
-	noWitness bool
-	contest   contest
+	// mayBeCutOff is Result.MayBeCutOff of the check that has found the holder silent.
+	mayBeCutOff bool
+	contest     contest
 }
 
 // Port is the state of adoption at one guest's port.
@@ -103,12 +103,12 @@ type Port struct {
 
 	offer      *podnet.Adoption
 	candidates []*candidate
-	// contests holds the granted addresses that were taken over without a gateway as a witness.
+	// contests holds the granted addresses that were taken over while the node may have been cut off.
 	contests map[netip.Addr]contest
 	// abandoned are granted addresses that the guest no longer has, whatever becomes of its claims.
 	abandoned []netip.Addr
-	// witnesses are the guest's new addresses. For each, it has yet to be asked for its adopted ones of that family.
-	witnesses []netip.Addr
+	// newAddrs are the guest's new addresses. For each, it has yet to be asked for its adopted ones of that family.
+	newAddrs []netip.Addr
 	// leased is the address of the guest's last lease, and lastDHCP is when it last asked for one.
 	leased   netip.Addr
 	lastDHCP time.Time
@@ -387,17 +387,17 @@ func (p *Port) OnLease(now time.Time, addr netip.Addr) {
 // planReview plans to ask the guest for the other adopted addresses in the family of its new address.
 func (p *Port) planReview(now time.Time, addr netip.Addr) {
 	if len(p.othersThan(addr)) > 0 {
-		p.addWitness(addr)
+		p.addNewAddress(addr)
 		p.settled = now.Add(settleTime)
 	}
 }
 
-// addWitness queues a new address of the guest. If there are too many, it drops the oldest.
-func (p *Port) addWitness(addr netip.Addr) {
-	if !slices.Contains(p.witnesses, addr) {
-		p.witnesses = append(p.witnesses, addr)
+// addNewAddress queues a new address of the guest. If there are too many, it drops the oldest.
+func (p *Port) addNewAddress(addr netip.Addr) {
+	if !slices.Contains(p.newAddrs, addr) {
+		p.newAddrs = append(p.newAddrs, addr)
 	}
-	p.witnesses = p.witnesses[max(0, len(p.witnesses)-podnet.MaxAdopted):]
+	p.newAddrs = p.newAddrs[max(0, len(p.newAddrs)-podnet.MaxAdopted):]
 }
 
 // othersThan returns the other granted addresses in the family of addr that are not known to be abandoned.
@@ -417,7 +417,7 @@ func (p *Port) adopt(now time.Time, c *candidate) {
 	if c.takeover.Accepted {
 		message += " from another VM that no longer answers for it"
 	}
-	if c.takeover.Accepted && c.noWitness {
+	if c.takeover.Accepted && c.mayBeCutOff {
 		p.contests[c.addr] = contest{taken: now, losses: c.contest.losses}
 	}
 	if len(c.replaces) > 0 {

@@ -35,7 +35,7 @@ func (p *Port) finishTakeover(now time.Time, check Check, result Result) {
 		p.rejectAfterCheck(now, c, result)
 	default:
 		c.takeover.Accepted = true
-		c.noWitness = result.NoWitness
+		c.mayBeCutOff = result.MayBeCutOff
 	}
 }
 
@@ -114,7 +114,7 @@ func (p *Port) standByForLost(now time.Time, offer *podnet.Adoption) {
 // Without a gateway, the nodes on both sides of a partition find the other guest silent. The earlier holder wins
 // that contest: its node takes the address back at once, and a node that loses an address so soon after taking it yields.
 // It tries again at growing intervals, because the holder may fail before the partition ends. A node that hears the
-// DHCP server has a witness and never yields, so it wins even against the earlier holder.
+// DHCP server knows that its node is not cut off, and never yields, so it wins even against the earlier holder.
 
 const (
 	// contestTime is how soon after a takeover the loss of the address makes a node yield. It is longer than the controller
@@ -126,8 +126,8 @@ const (
 
 var errContested = errors.New("another VM has taken it back but doesn't answer, so its node or this one may be cut off from the network")
 
-// contest is the history of an address that was taken over without a witness. It ends when the guest removes the address, or the
-// other holder answers.
+// contest is the history of an address that was taken over while the node may have been cut off. It ends when the guest removes
+// the address, or the other holder answers.
 type contest struct {
 	taken      time.Time
 	losses     int

@@ -162,7 +162,7 @@ func TestQuietGuestGetsAnotherTry(t *testing.T) {
 	}
 }
 
-var silentWithoutGateway = Result{NoWitness: true}
+var silentWithoutGateway = Result{MayBeCutOff: true}
 
 // winTakeover leads the claim of host 30 to its grant.
 func (f *fixture) winTakeover(silence Result) {

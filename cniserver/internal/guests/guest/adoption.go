@@ -288,7 +288,7 @@ func (g *Tracker) checkAddress(ctx context.Context, a state.Attachment, check ad
 	if other.Answer != probe.No {
 		return adoption.Result{Host: other.Host, Err: other.Err}
 	}
-	result.NoWitness = check.HasPartner && !g.hasWitness(ctx, a, check.Addr)
+	result.MayBeCutOff = check.HasPartner && !g.reachesNetwork(ctx, a, check.Addr)
 	for _, addr := range check.Ask {
 		answers, err := g.prober.AskGuest(ctx, replacementQuestion(a, addr, check.Addr))
 		if err != nil {

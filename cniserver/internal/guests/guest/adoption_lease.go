@@ -26,8 +26,8 @@ const clientStartTime = 10 * time.Second
 type keptLease struct {
 	// unused says that there is such a lease, and that the guest has neither asked for it nor used its address.
 	unused bool
-	// witness is the adopted address that the guest last used.
-	witness netip.Addr
+	// adopted is the adopted address that the guest last used.
+	adopted netip.Addr
 	// due is when to ask the guest, or the zero Time if that is not planned. asking says that it is being asked.
 	due    time.Time
 	asking bool
@@ -35,7 +35,7 @@ type keptLease struct {
 
 // onAdoptedAddressUsed plans to ask the guest, unless the matter is decided.
 func (l *keptLease) onAdoptedAddressUsed(now time.Time, addr netip.Addr) {
-	l.witness = addr
+	l.adopted = addr
 	if l.unused && !l.asking && l.due.IsZero() {
 		l.due = now.Add(clientStartTime)
 	}
@@ -53,9 +53,9 @@ func (g *guestPorts) advanceKeptLease(p *guestPort, now time.Time) time.Time {
 	l.due = time.Time{}
 	l.asking = true
 	leased := p.adoption.answeredAddr()
-	witness := l.witness
+	adopted := l.adopted
 	g.start(p, func(ctx context.Context, a state.Attachment) {
-		lacksLease := g.lacksKeptLease(ctx, a, leased, witness)
+		lacksLease := g.lacksKeptLease(ctx, a, leased, adopted)
 		g.finish(p, func(now time.Time) {
 			l.asking = false
 			// A guest that probes for an address doesn't answer for it.
@@ -67,11 +67,11 @@ func (g *guestPorts) advanceKeptLease(p *guestPort, now time.Time) time.Time {
 
 // lacksKeptLease reports whether a guest certainly doesn't have the address of the node's lease. If that is unclear, the
 // guest's next use of an adopted address makes the node ask again.
-func (g *guestPorts) lacksKeptLease(ctx context.Context, a state.Attachment, leased, witness netip.Addr) bool {
+func (g *guestPorts) lacksKeptLease(ctx context.Context, a state.Attachment, leased, adopted netip.Addr) bool {
 	if !leased.IsValid() {
 		return true // no server has answered so far
 	}
-	answers, err := g.askGuest(ctx, replacementQuestion(a, leased, witness))
+	answers, err := g.askGuest(ctx, replacementQuestion(a, leased, adopted))
 	if err != nil {
 		g.log.Debug("can't ask a guest for its leased address", "key", a.Key(), "err", err)
 	}

@@ -60,7 +60,7 @@ const (
 	oldLease                              // the guest has had its other lease for some time
 )
 
-// question asks whether the guest still has the port's address. The address of a new lease is no witness, because the guest
+// question asks whether the guest still has the port's address. The address of a new lease is left out of the question, because the guest
 // would mistake that probe for a conflict (RFC 5227, 2.1.1).
 func (c addressClaim) question(a state.Attachment) probe.GuestQuestion {
 	q := replacementQuestion(a, c.present, c.claimed)
@@ -71,7 +71,7 @@ func (c addressClaim) question(a state.Attachment) probe.GuestQuestion {
 }
 
 // sightingForAnswer returns the observation to apply to the port's state, or nil if nothing changes. Only an old lease needs a
-// witness, since the guest has just made any other claim itself.
+// reply for the other address, since the guest has just made any other claim itself.
 func (c addressClaim) sightingForAnswer(hasPresent probe.Answer) watcher.Sighting {
 	switch {
 	case c.kind == oldLease && hasPresent != probe.No:

@@ -108,7 +108,7 @@ func (g *Tracker) updateDetour(ctx context.Context, owner state.Attachment, addr
 	detour, answered := q.findDetour(ctx, siblings)
 	// The gateway is asked from the guest's MAC address, which would take the traffic of a guest that now runs elsewhere.
 	if !answered && q.ownerAnswersProbe(ctx) {
-		q.senderIP = g.witnessFor(owner, addr.Addr())
+		q.senderIP = g.gatewayFor(owner, addr.Addr())
 		q.senderMAC = g.resolveNeighbor(ctx, owner, q.senderIP)
 		if q.senderMAC != nil {
 			detour, answered = q.findDetour(ctx, siblings)

@@ -88,9 +88,9 @@ func TestPausedGuestLosesNothing(t *testing.T) {
 
 	// A caller reports whether it takes the old address away.
 	type caller func(context.Context, *Tracker) bool
-	review := func(addr, witness netip.Addr) caller {
+	review := func(addr, newAddr netip.Addr) caller {
 		return func(ctx context.Context, g *Tracker) bool {
-			return len(g.checkAddress(ctx, nic, adoption.Check{Addr: witness, Ask: []netip.Addr{addr}}).Abandoned) > 0
+			return len(g.checkAddress(ctx, nic, adoption.Check{Addr: newAddr, Ask: []netip.Addr{addr}}).Abandoned) > 0
 		}
 	}
 	claim := func(kind addressClaimKind) caller {
@@ -135,7 +135,7 @@ func TestPausedGuestLosesNothing(t *testing.T) {
 		"old second lease":          {takes: claim(oldLease)},
 		"sibling's IPv4 address":    {takes: move(old), duration: 800 * ms},
 		"sibling's IPv6 address":    {takes: move(old6), duration: 800 * ms},
-		"station with a witness":    {takes: station(stations.Probe{Addrs: []netip.Addr{old}, Witnesses: []netip.Addr{other}}), duration: 1800 * ms},
+		"station beside another":    {takes: station(stations.Probe{Addrs: []netip.Addr{old}, KnownAddrs: []netip.Addr{other}}), duration: 1800 * ms},
 		"one of two stations":       {takes: station(stations.Probe{Addrs: []netip.Addr{old, other}}), duration: 1800 * ms},
 		"room for a new station":    {takes: station(stations.Probe{Addrs: []netip.Addr{old}, GuestRuns: true}), duration: 1800 * ms, longestPause: 1500 * ms},
 		"new second lease":          {takes: claim(newLease), duration: 900 * ms, longestPause: 600 * ms},

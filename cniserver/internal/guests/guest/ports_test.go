@@ -141,7 +141,7 @@ func (f *followed) runTask(ctx context.Context, _ state.Attachment, e portTask) 
 	return portTask{}, nil
 }
 
-// answer stands in for the prober. A guest that runs answers for any witness.
+// answer stands in for the prober. A guest that runs answers for any known address.
 func (f *followed) answer(_ context.Context, q probe.GuestQuestion) (probe.Answers, error) {
 	f.noting.Lock()
 	defer f.noting.Unlock()

@@ -21,8 +21,8 @@ import (
 
 var errNotRenewable = errors.New("the guest has no lease that the node may renew now")
 
-// Witnesses implements dhcpservers.Owner.
-func (g *guestPorts) Witnesses(server dhcpservers.Server) (all []dhcpservers.Witness) {
+// KnownClients implements dhcpservers.Owner.
+func (g *guestPorts) KnownClients(server dhcpservers.Server) (all []dhcpservers.KnownClient) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for key, p := range g.ports {
@@ -34,7 +34,7 @@ func (g *guestPorts) Witnesses(server dhcpservers.Server) (all []dhcpservers.Wit
 			if c := p.leaseClients[client]; c == nil || c.HasChecks() {
 				continue // The client's own checks ask the server.
 			}
-			all = append(all, dhcpservers.Witness{
+			all = append(all, dhcpservers.KnownClient{
 				Granted: s.Lease.Acquired, Unanswered: p.describeClient(g.now(), client, s).Renewals.Count,
 				Renew: func(ctx context.Context) error { return g.renewEarly(ctx, key, client, g.runner.RenewLease) },
 			})

@@ -141,13 +141,13 @@ func (g *Tracker) releaseStationLease(ctx context.Context, a state.Attachment, l
 	}
 }
 
-// startStationProbe begins to ask a guest for its stations. Its own address is a further witness, if that may be probed.
+// startStationProbe begins to ask a guest for its stations. Its own address can show that it runs, if that may be probed.
 func (g *guestPorts) startStationProbe(p *guestPort, now time.Time, asked stations.Probe) {
 	nic := p.stations
 	isSettled := !now.Before(p.settled) && (p.state.Answered || p.state.Phase == podnet.StateBound)
 	g.start(p, func(ctx context.Context, a state.Attachment) {
 		if own := g.ownIPv4(a); own.IsValid() && isSettled {
-			asked.Witnesses = append(asked.Witnesses, own)
+			asked.KnownAddrs = append(asked.KnownAddrs, own)
 		}
 		silent := g.findSilentStations(ctx, a, asked)
 		g.finish(p, func(now time.Time) { nic.FinishProbe(now, asked, silent) })
@@ -163,7 +163,7 @@ func (g *guestPorts) ownIPv4(a state.Attachment) netip.Addr {
 
 // findSilentStations returns the addresses of the stations that a running guest doesn't answer for.
 func (g *guestPorts) findSilentStations(ctx context.Context, a state.Attachment, asked stations.Probe) []netip.Addr {
-	q := probe.GuestQuestion{Path: probe.To(a), Addrs: asked.Addrs, KnownAddrs: asked.Witnesses, Runs: asked.GuestRuns, Policy: neigh.GuestStations}
+	q := probe.GuestQuestion{Path: probe.To(a), Addrs: asked.Addrs, KnownAddrs: asked.KnownAddrs, Runs: asked.GuestRuns, Policy: neigh.GuestStations}
 	answers, err := g.askGuest(ctx, q)
 	if err != nil {
 		g.log.Warn("can't find out whether the DHCP clients behind a guest's NIC still exist", "key", a.Key(), "err", err)

@@ -17,13 +17,13 @@ import (
 )
 
 // askHolder asks the network for the address of a podnet.Takeover. A backup whose node has lost its uplink hears no holder either,
-// and must not take the address from a working one. So the gateway is a witness.
+// and must not take the address from a working one. So the gateway has to answer.
 func (g *Tracker) askHolder(ctx context.Context, a state.Attachment, addr netip.Addr) probe.Presence {
-	return g.prober.AskNetwork(ctx, probe.NetworkQuestion{NIC: a, Addr: addr, HasHolder: true, Gateway: g.witnessFor(a, addr)})
+	return g.prober.AskNetwork(ctx, probe.NetworkQuestion{NIC: a, Addr: addr, HasHolder: true, Gateway: g.gatewayFor(a, addr)})
 }
 
-// witnessFor returns a gateway whose answer shows that a question for addr reaches the physical network, or the zero Addr.
-func (g *Tracker) witnessFor(a state.Attachment, addr netip.Addr) netip.Addr {
+// gatewayFor returns a gateway whose answer shows that a question for addr reaches the physical network, or the zero Addr.
+func (g *Tracker) gatewayFor(a state.Attachment, addr netip.Addr) netip.Addr {
 	if a.Segment().IsRouted() {
 		return netip.Addr{}
 	}
@@ -42,10 +42,10 @@ func (g *Tracker) witnessFor(a state.Attachment, addr netip.Addr) netip.Addr {
 	return netip.Addr{}
 }
 
-// hasWitness reports whether a host has shown that the node is not cut off, after askHolder has found the holder of addr silent.
+// reachesNetwork reports whether a host has shown that the node is not cut off, after askHolder has found the holder of addr silent.
 // Without a gateway outside the node, a DHCP server on the link can do that.
-func (g *Tracker) hasWitness(ctx context.Context, a state.Attachment, addr netip.Addr) bool {
-	if gateway := g.witnessFor(a, addr); gateway.IsValid() && !g.isOnThisNode(a.Segment(), gateway) {
+func (g *Tracker) reachesNetwork(ctx context.Context, a state.Attachment, addr netip.Addr) bool {
+	if gateway := g.gatewayFor(a, addr); gateway.IsValid() && !g.isOnThisNode(a.Segment(), gateway) {
 		return true
 	}
 	server := g.serverOnLink(a)
@@ -71,7 +71,7 @@ func (g *Tracker) askStationHolder(ctx context.Context, a state.Attachment, chec
 		}
 	}
 	found := g.askHolder(ctx, a, addr)
-	if found.Answer != probe.No || g.witnessFor(a, addr).IsValid() {
+	if found.Answer != probe.No || g.gatewayFor(a, addr).IsValid() {
 		return found
 	}
 	if server := g.serverOnLink(a); server.IsValid() && g.resolveNeighbor(ctx, a, server) == nil {

@@ -13,8 +13,8 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// TestGatewayOnThisNodeIsNoWitness checks a gateway that would answer even if the node had lost its uplink.
-func TestGatewayOnThisNodeIsNoWitness(t *testing.T) {
+// TestGatewayOnThisNodeProvesNoUplink checks a gateway that would answer even if the node had lost its uplink.
+func TestGatewayOnThisNodeProvesNoUplink(t *testing.T) {
 	ip := netip.MustParseAddr
 	withAddress := func(addr string) state.Attachment {
 		a := state.Attachment{State: state.Live}
@@ -37,8 +37,8 @@ func TestGatewayOnThisNodeIsNoWitness(t *testing.T) {
 		if err := tracker.attachments.Put("neighbor", neighbor); err != nil {
 			t.Fatal(err)
 		}
-		if got := tracker.hasWitness(t.Context(), withAddress("192.0.2.10"), ip("192.0.2.20")); got != c.want {
-			t.Errorf("with %s on the node, hasWitness is %v, want %v", name, got, c.want)
+		if got := tracker.reachesNetwork(t.Context(), withAddress("192.0.2.10"), ip("192.0.2.20")); got != c.want {
+			t.Errorf("with %s on the node, reachesNetwork is %v, want %v", name, got, c.want)
 		}
 	}
 }

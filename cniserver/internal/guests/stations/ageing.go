@@ -77,9 +77,9 @@ func (s *station) probeTime() time.Time {
 type Probe struct {
 	Addrs []netip.Addr
 	// GuestRuns says that the guest has just sent DHCP. Otherwise silence counts only if something else in the guest
-	// answers, so that a paused VM loses no station. Witnesses are the addresses of the other stations, for that purpose.
-	GuestRuns bool
-	Witnesses []netip.Addr
+	// answers, so that a paused VM loses no station. KnownAddrs are the addresses of the other stations, for that purpose.
+	GuestRuns  bool
+	KnownAddrs []netip.Addr
 
 	began   time.Time
 	forRoom bool // a newcomer waits for a place
@@ -104,7 +104,7 @@ func (n *NIC) beginProbe(now time.Time) *Probe {
 			p.GuestRuns = p.GuestRuns || s.hasNewSecondLease
 			s.nextProbe, s.hasNewSecondLease = now.Add(probeInterval), false
 		default:
-			p.Witnesses = append(p.Witnesses, addr)
+			p.KnownAddrs = append(p.KnownAddrs, addr)
 		}
 	}
 	if needsRoom {
