@@ -61,3 +61,49 @@ func TestLeaseProblems(t *testing.T) {
 		}
 	}
 }
+
+func TestNeedsServerTest(t *testing.T) {
+	now := time.Unix(1e9, 0)
+	often := Series{Count: 4, Since: now.Add(-time.Minute), Last: now.Add(-10 * time.Second)}
+	known := entryproblem.DHCPHistory{Server: netip.MustParseAddr("192.0.2.2")}
+	for name, test := range map[string]struct {
+		client DHCPClient
+		want   bool
+	}{
+		"a lease in force":            {DHCPClient{Standing: standing.InForce, History: known}, false},
+		"renewals in vain":            {DHCPClient{Standing: standing.InForce, History: known, Renewals: often}, true},
+		"an overdue lease":            {DHCPClient{Standing: standing.Overdue, History: known}, true},
+		"an ignored client":           {DHCPClient{Standing: standing.InForce, History: known, IsIgnored: true}, true},
+		"a refusal is an answer":      {DHCPClient{Standing: standing.Overdue, History: known, IsRefused: true}, false},
+		"no server is known":          {DHCPClient{Standing: standing.Overdue}, false},
+		"requests after a loss":       {DHCPClient{Standing: standing.Lapsed, History: known, Requests: often, OtherUse: UseOfIPv6}, true},
+		"a guest that needs no lease": {DHCPClient{History: known, Requests: often, OtherUse: UseOfIPv6}, false},
+	} {
+		if got := test.client.NeedsServerTest(now); got != test.want {
+			t.Errorf("%s: got %t, want %t", name, got, test.want)
+		}
+	}
+}
+
+func TestIsHarmless(t *testing.T) {
+	now := time.Unix(1e9, 0)
+	often := Series{Count: 4, Since: now.Add(-time.Minute), Last: now.Add(-10 * time.Second)}
+	for name, test := range map[string]struct {
+		reason string
+		client DHCPClient
+		want   bool
+	}{
+		"an idle NIC":                  {podevent.PortSecurityOpen, DHCPClient{}, true},
+		"a guest that asks in vain":    {podevent.PortSecurityOpen, DHCPClient{Requests: often}, false},
+		"a guest that uses IPv6":       {podevent.DHCPProbeExpired, DHCPClient{Requests: often, OtherUse: UseOfIPv6}, true},
+		"a guest that is cut off":      {podevent.DHCPProbeExpired, DHCPClient{Claims: often}, false},
+		"the same in audit mode":       {podevent.DHCPProbeExpired, DHCPClient{Claims: often, IsAudited: true}, true},
+		"a guest that has moved on":    {podevent.DHCPLeaseLost, DHCPClient{IsAbandoned: true, OtherUse: adoptedUse}, true},
+		"one that still wants a lease": {podevent.DHCPLeaseLost, DHCPClient{IsAbandoned: true, OtherUse: adoptedUse, Requests: often}, false},
+		"another reason":               {podevent.DHCPRenewalEnded, DHCPClient{}, false},
+	} {
+		if got := test.client.IsHarmless(now, test.reason); got != test.want {
+			t.Errorf("%s: got %t, want %t", name, got, test.want)
+		}
+	}
+}

@@ -19,6 +19,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/testonly/cnitest"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/standing"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/dhcpreply"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
 )
@@ -148,6 +149,27 @@ func TestRunAnswered(t *testing.T) {
 		got := test.site.checker(t, m.now).RunAnswered(t.Context(), guestOf(state.GuestOVN), m.Lease, true, test.site.renew, withClient)
 		if (got.LossCause != "") != test.isLost || sinceGrant(got.Expires) != test.refusedUntil {
 			t.Errorf("%s: got %+v", name, got)
+		}
+	}
+}
+
+func TestTurnsAtASilentServer(t *testing.T) {
+	k := site{}.checker(t, bound().now)
+	server := dhcpservers.Server{Addr: ownServer}
+	k.Servers.Test(t.Context(), server, k.Now(), func(context.Context) probe.Answer { return probe.No })
+	k.Servers.TakeTurn(server, "another client")
+	for name, test := range map[string]struct {
+		guest   guestAnswer
+		isFirst bool
+		want    dhcpservers.Turn
+	}{
+		"the first check":            {guestReplies, true, dhcpservers.AskForAll},
+		"a later check":              {guestReplies, false, dhcpservers.Wait},
+		"a check that needs no turn": {guestLacksIt, false, dhcpservers.AskFreely},
+	} {
+		c := &Check{leaseFacts: leaseFacts{standing: standing.InForce, guest: test.guest}, server: server, isFirst: test.isFirst}
+		if got := k.takeTurn(c); got != test.want {
+			t.Errorf("%s: got the turn %d, want %d", name, got, test.want)
 		}
 	}
 }
