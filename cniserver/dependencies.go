@@ -18,7 +18,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/portlimit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/dependency"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
 const (
@@ -144,10 +144,10 @@ func (s *Server) dependenciesFor(namespace, pod string) dependency.States {
 	return all
 }
 
-// withCause puts the first of the portFaults before the error of an ADD that has waited in vain.
+// withCause puts the first of the PortFaults before the error of an ADD that has waited in vain.
 // An ADD gets the errors of the API and the disk itself, and the list's may name another tenant's pod.
 func withCause(err error, all dependency.States) error {
-	causes := portFaults(all)
+	causes := all.PortFaults()
 	if len(causes) == 0 || !errors.Is(err, context.DeadlineExceeded) {
 		return err
 	}
@@ -157,22 +157,17 @@ func withCause(err error, all dependency.States) error {
 	// Error: the node daemon has no usable chassis
 	// Remedy: Repair Open vSwitch or ovn-controller on the pod's node.
 	err = fmt.Errorf("the node daemon %s: %s; %w", causes[0].Name.Problem(), causes[0].LastError, err)
-	return cnierr.WithReason(assess.ReasonOfDependency(causes[0].Name), err)
+	return cnierr.WithReason(cmp.Or(causes[0].Name.Reason(), podevent.NodeDaemonNotReady), err)
 }
 
 // withOVNControllerState adds what the node knows to the error of a port that OVN has not installed, unless withCause will.
 func withOVNControllerState(err error, all dependency.States) error {
 	known := all.Only(dependency.OVNController)
-	if len(known) == 0 || len(portFaults(all)) > 0 || !errors.Is(err, context.DeadlineExceeded) {
+	if len(known) == 0 || len(all.PortFaults()) > 0 || !errors.Is(err, context.DeadlineExceeded) {
 		return err
 	}
 	if silence := time.Since(known[0].LastSuccess); silence > 2*dependencyInterval {
 		return fmt.Errorf("%w; ovn-controller has not answered for %v", err, silence.Round(time.Second))
 	}
 	return fmt.Errorf("%w; ovn-controller is connected, and needs the port from the controller and ovn-northd", err)
-}
-
-// portFaults returns the errors that keep OVN from installing a port on this node.
-func portFaults(all dependency.States) dependency.States {
-	return all.InError().Only(dependency.Node, dependency.OVSDatabase, dependency.VSwitchd, dependency.OVNController, dependency.Chassis)
 }

@@ -14,9 +14,9 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/cnierr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/leaserules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/metrics"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/metrics/bynetwork"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -114,7 +114,7 @@ func (s *Server) networkMetric() prometheus.Collector {
 // leaseState returns the state of a live attachment's lease. A pod without IPv4 has lost it with its last IPv6 address.
 func (s *Server) leaseState(a state.Attachment) string {
 	e := s.syncer.ExpectedEntry(a)
-	if a.LacksIPv6() || assess.HasLostLease(e) && !state.HasAdoptedIPv4(a.Adoption) {
+	if a.LacksIPv6() || leaserules.HasLostLease(e) && !state.HasAdoptedIPv4(a.Adoption) {
 		return podnet.StateLost
 	}
 	return e.DHCP.State

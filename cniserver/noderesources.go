@@ -7,7 +7,8 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/probe"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/observers/offering"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/observers/scheduling"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/offering"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/dependency"
 )
 
@@ -17,12 +18,12 @@ import (
 type NodeResources interface{ offering.API }
 
 // newOfferer returns nil if the node offers no resources.
-func (s *Server) newOfferer(prober *probe.Prober) *offering.Offerer {
+func (s *Server) newOfferer(prober *probe.Prober) *scheduling.Offerer {
 	if s.cfg.NodeResources == nil {
 		return nil
 	}
 	started := time.Now()
-	return offering.New(offering.Config{
+	return scheduling.New(scheduling.Config{
 		Node: s.cfg.NodeName, ClusterID: s.cfg.ClusterID, PluginType: s.cfg.PluginType, NoProbes: s.cfg.NoSiteProbes,
 		API: s.cfg.NodeResources, ClusterSize: s.pods.ClusterSize, Rooms: s.ports.Rooms, Prober: prober, Workloads: s.site, Log: s.cfg.Log,
 		FaultSince: func() time.Time { return s.faultSince(started) },
@@ -40,7 +41,7 @@ func (s *Server) faultSince(started time.Time) time.Time {
 // ownFaultSince leaves out the faults that all nodes may have at once, since those must change no Node. The API's faults are
 // either of that kind, or keep this node from changing its offer.
 func ownFaultSince(all dependency.States) (since time.Time) {
-	for _, fault := range append(portFaults(all), all.InError().Only(dependency.StateDirectory)...) {
+	for _, fault := range append(all.PortFaults(), all.InError().Only(dependency.StateDirectory)...) {
 		if !fault.OwnSince.IsZero() && (since.IsZero() || fault.OwnSince.Before(since)) {
 			since = fault.OwnSince
 		}

@@ -21,7 +21,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/vswitch"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/observers/diag"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/dependency"
@@ -66,7 +65,7 @@ func (o *ovnWaiter) awaitPort(ctx context.Context, a *state.Add) error {
 	}
 	problems, reason, problemsErr := o.pods.Problems(ctx, a)
 	if len(problems) > 0 {
-		return cnierr.WithReason(reason, fmt.Errorf("%w; %w: %q", err, diag.ErrReportedOnPod, problems))
+		return cnierr.WithReason(reason, fmt.Errorf("%w; %w: %q", err, cnierr.ErrReportedOnPod, problems))
 	}
 	return errors.Join(withOVNControllerState(err, dependency.From(ctx).States()), problemsErr)
 }

@@ -29,7 +29,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/vswitch"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/observers/diag"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/observers/drops"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/observers/offering"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/observers/scheduling"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/observers/starts"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
@@ -188,7 +188,7 @@ type Server struct {
 	monitor         *attachmentMonitor
 	bugs            *panicReporter
 	starts          *starts.Tracker
-	offerer         *offering.Offerer
+	offerer         *scheduling.Offerer
 	dependencies    *dependency.List
 	// unconnected holds the keys of the attachments for which a GuestNotConnected Event was created.
 	unconnected sync.Map

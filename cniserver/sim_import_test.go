@@ -24,6 +24,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/audit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/backoff"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/dropreason"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
@@ -111,7 +112,7 @@ func (s *simulation) collectorWithFindings() *diag.Collector {
 		s.t.Cleanup(func() { follow(ended) })
 		sample := audit.Sample{Frame: audit.Frame{SourceMAC: w.record.MAC, Protocol: "ARP", Source: importedAddr(w)}}
 		sample.Sighting = audit.Sighting{First: s.booted, Last: time.Now(), Claimed: true}
-		monitor.RestoreFinding(w.record, string(drops.ForeignAddress), audit.Finding{First: s.booted, Last: time.Now(), Samples: []audit.Sample{sample}})
+		monitor.RestoreFinding(w.record, string(dropreason.ForeignAddress), audit.Finding{First: s.booted, Last: time.Now(), Samples: []audit.Sample{sample}})
 	}
 	return diag.NewCollector(diag.Config{Attachments: records, Drops: monitor, Prober: s.daemon.static.Prober})
 }

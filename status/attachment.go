@@ -14,6 +14,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/leaseend"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/leaserules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/podend"
@@ -244,7 +245,7 @@ func newAttachment(record assess.Record) Attachment {
 	}
 	a.AddFindings(assess.Recorded(record))
 	a.setAudit(record)
-	if a.Lease == podnet.StateOpen && a.Address == "" && assess.HasLostLease(e) {
+	if a.Lease == podnet.StateOpen && a.Address == "" && leaserules.HasLostLease(e) {
 		a.Lease = podnet.StateLost
 	}
 	// Older daemons report a start without a lease only in an Event.

@@ -49,7 +49,7 @@ var layers = []layer{
 	{core + "leases"},
 	{guests + "guestlease"},
 	{guests + "stations"},
-	{core + "announce", observers + "auditing", observers + "capturing", core + "ipv6", core + "leasewatch", observers + "offering", observers + "reachability", core + "static"},
+	{core + "announce", observers + "auditing", observers + "capturing", core + "ipv6", core + "leasewatch", observers + "scheduling", observers + "reachability", core + "static"},
 	{observers + "diag", guests + "guest"},
 	{"cniserver"},
 

@@ -11,6 +11,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
 // Name names a dependency in /readyz, in the metric and in the daemons' answers.
@@ -65,6 +67,23 @@ func (n Name) Problem() string {
 	return "can't use " + string(n) // A newer daemon may have further dependencies.
 }
 
+// Reason returns the reason of the findings about a dependency's failure, or "" if it has none of its own.
+func (n Name) Reason() string {
+	switch n {
+	case Northbound:
+		return podevent.NorthboundUnavailable
+	case Southbound:
+		return podevent.SouthboundUnavailable
+	case Northd:
+		return podevent.NorthdUnavailable
+	case OVSDatabase, VSwitchd:
+		return podevent.OpenVSwitchUnavailable
+	case OVNController, Chassis:
+		return podevent.OVNControllerUnavailable
+	}
+	return ""
+}
+
 // State is what a daemon knows about a dependency.
 type State struct {
 	Name Name `json:"name"`
@@ -114,4 +133,9 @@ func (all States) Err() error {
 		errs = append(errs, fmt.Errorf("%s: %s", s.Name.Problem(), s.LastError))
 	}
 	return errors.Join(errs...)
+}
+
+// PortFaults returns the errors that keep OVN from installing a port on the daemon's node.
+func (all States) PortFaults() States {
+	return all.InError().Only(Node, OVSDatabase, VSwitchd, OVNController, Chassis)
 }

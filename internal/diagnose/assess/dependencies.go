@@ -31,8 +31,8 @@ var (
 // A dependencyRule says what follows from the failure of a dependency.
 type dependencyRule struct {
 	name dependency.Name
-	// place is that in a trace, and reason that in every output. Without them, the daemon's own apply.
-	place, reason string
+	// place is that in a trace. Without one, the daemon's own applies.
+	place string
 	// disturbs are the places at which a fault may be only a consequence.
 	disturbs []string
 	remedy   string
@@ -40,18 +40,18 @@ type dependencyRule struct {
 
 // dependencyRules has causes before their consequences, also across the two daemons.
 var dependencyRules = []dependencyRule{
-	{dependency.APIRead, "", "", placesOfEntry, "restore the daemon's access to the Kubernetes API"},
-	{dependency.Node, "", "", placesOfNode, "if the Node was deleted, restart its kubelet to register it again; otherwise correct the daemon's --node-name or --zone"},
-	{dependency.APIWrite, "", "", placesOfEntry, "correct what keeps the Kubernetes API from accepting the write"},
-	{dependency.Northbound, finding.PlaceNorthbound, podevent.NorthboundUnavailable, placesInOVN, "check the database's ovsdb-server, and the controller's --nb"},
-	{dependency.Southbound, finding.PlaceSouthbound, podevent.SouthboundUnavailable, placesInOVN, "check the database's ovsdb-server, and the controller's --sb"},
-	{dependency.Northd, "", podevent.NorthdUnavailable, placesInOVN, "check ovn-northd and its log"},
-	{dependency.OVSDatabase, finding.PlaceVSwitch, podevent.OpenVSwitchUnavailable, placesOnPath, "check the node's ovsdb-server and its log"},
-	{dependency.VSwitchd, finding.PlaceVSwitch, podevent.OpenVSwitchUnavailable, placesOnPath, "check the node's ovs-vswitchd and its log"},
-	{dependency.OVNController, "", podevent.OVNControllerUnavailable, placesOnPath,
+	{dependency.APIRead, "", placesOfEntry, "restore the daemon's access to the Kubernetes API"},
+	{dependency.Node, "", placesOfNode, "if the Node was deleted, restart its kubelet to register it again; otherwise correct the daemon's --node-name or --zone"},
+	{dependency.APIWrite, "", placesOfEntry, "correct what keeps the Kubernetes API from accepting the write"},
+	{dependency.Northbound, finding.PlaceNorthbound, placesInOVN, "check the database's ovsdb-server, and the controller's --nb"},
+	{dependency.Southbound, finding.PlaceSouthbound, placesInOVN, "check the database's ovsdb-server, and the controller's --sb"},
+	{dependency.Northd, "", placesInOVN, "check ovn-northd and its log"},
+	{dependency.OVSDatabase, finding.PlaceVSwitch, placesOnPath, "check the node's ovsdb-server and its log"},
+	{dependency.VSwitchd, finding.PlaceVSwitch, placesOnPath, "check the node's ovs-vswitchd and its log"},
+	{dependency.OVNController, "", placesOnPath,
 		"check the node's ovn-controller and its log, and that the node reaches the database in external_ids:ovn-remote of Open vSwitch"},
-	{dependency.Chassis, "", podevent.OVNControllerUnavailable, placesOnPath, "check the node's external_ids in Open vSwitch, and ovn-controller's log"},
-	{dependency.StateDirectory, "", "", nil, "make the daemon's --state-dir writable, or free space on its disk"},
+	{dependency.Chassis, "", placesOnPath, "check the node's external_ids in Open vSwitch, and ovn-controller's log"},
+	{dependency.StateDirectory, "", nil, "make the daemon's --state-dir writable, or free space on its disk"},
 }
 
 // ruleOf returns the rule of a dependency, and its position. One that this version doesn't know comes last.
@@ -60,12 +60,6 @@ func ruleOf(name dependency.Name) (dependencyRule, int) {
 		return dependencyRules[i], i
 	}
 	return dependencyRule{name: name, remedy: "see the daemon's log"}, len(dependencyRules)
-}
-
-// ReasonOfDependency returns the reason that a node daemon has while one of its dependencies fails.
-func ReasonOfDependency(name dependency.Name) string {
-	rule, _ := ruleOf(name)
-	return cmp.Or(rule.reason, podevent.NodeDaemonNotReady)
 }
 
 // SortFindings puts failed dependencies first, since they can cause faults on other nodes too, and then the worst findings.
@@ -84,7 +78,7 @@ func SortFindings(findings []finding.Finding) {
 // ofDependencies returns the finding of a daemon with one or more failed dependencies. It lacks its subject and impact.
 func ofDependencies(reason, daemon string, failed dependency.States) finding.Finding {
 	rule, _ := ruleOf(failed[0].Name)
-	f := finding.Finding{Reason: cmp.Or(rule.reason, reason), Dependency: string(rule.name), Remedies: []finding.Remedy{{Text: rule.remedy}}}
+	f := finding.Finding{Reason: cmp.Or(rule.name.Reason(), reason), Dependency: string(rule.name), Remedies: []finding.Remedy{{Text: rule.remedy}}}
 	for _, s := range failed {
 		text := fmt.Sprintf("%s %s: %s", daemon, s.Name.Problem(), s.LastError)
 		f.Observations = append(f.Observations, finding.Observation{Text: text, Since: s.Since, Time: s.LastErrorTime})

@@ -12,6 +12,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/dropreason"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/droprules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
@@ -65,7 +66,7 @@ func (a *attachment) dropResult(d evidence.Drop, intro string) Result {
 	case d.Request != nil:
 		e = droprules.ExplainedBy(d.Cause, "check that no other host has the address, which this older node daemon has not done; then: "+d.Remedy)
 	}
-	reason := droprules.DropReason(d.Reason).FindingReason(podnet.VMName(a.Subject) != "")
+	reason := droprules.FindingReason(dropreason.Reason(d.Reason), podnet.VMName(a.Subject) != "")
 	r := warning(reason, "%s%s; %s%s", intro, e.Cause, describeCount(d), describeSamples(d))
 	r.Observations[0].Time = d.Last
 	r.Observations[0].Since = since

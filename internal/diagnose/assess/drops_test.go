@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/dropreason"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/droprules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/tracerow"
@@ -46,10 +47,10 @@ func TestDropsAreUnknownWithoutSampler(t *testing.T) {
 }
 
 func TestNoticeHasTheStepThatNeedsNoGrant(t *testing.T) {
-	for reason, want := range map[droprules.DropReason]string{
-		droprules.DropVirtualMAC: "VRRP: remove use_vmac, use_vmac_addr and vmac_xmit_base",
-		droprules.DropForeignMAC: "send from 02:00:00:00:00:01",
-		droprules.DropDHCPServer: "turn that service off",
+	for reason, want := range map[dropreason.Reason]string{
+		dropreason.VirtualMAC: "VRRP: remove use_vmac, use_vmac_addr and vmac_xmit_base",
+		dropreason.ForeignMAC: "send from 02:00:00:00:00:01",
+		dropreason.DHCPServer: "turn that service off",
 	} {
 		d := withDropFrom(reason, "10.1.192.9").Node.Drops[0]
 		d.Samples[0].SourceMAC = "00:00:5e:00:01:33"

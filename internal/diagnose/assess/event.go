@@ -12,6 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/leaserules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/podnic"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
@@ -214,9 +215,9 @@ func (a *attachment) showsEndOf(e Event) bool {
 	case podevent.GuestNotConnected: // The node inspects only an interface that has an address.
 		return !a.isRecorded(podevent.InterfaceBroken) && (a.hasUsableAddress() || a.otherUse() != "")
 	case podevent.PortSecurityOpen:
-		return a.hasConfirmedAddress() || HasLostLease(a.entry)
+		return a.hasConfirmedAddress() || leaserules.HasLostLease(a.entry)
 	case podevent.DHCPRenewalEnded:
-		return a.hasConfirmedAddress() && d.Renewal.ByNode && d.Renewal.Ending == "" || HasLostLease(a.entry)
+		return a.hasConfirmedAddress() && d.Renewal.ByNode && d.Renewal.Ending == "" || leaserules.HasLostLease(a.entry)
 	case podevent.DHCPProbeExpired, podevent.StartedWithoutLease:
 		return a.hasUsableAddress() || a.otherUse() != "" || d.Renewal.Lapsed.IsValid() || a.hasEvent(podevent.DHCPLeaseLost)
 	case podevent.DHCPLeaseLost:

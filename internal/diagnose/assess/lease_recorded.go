@@ -69,14 +69,6 @@ func (a *attachment) refusedAdoptions() (findings []finding.Finding) {
 	return findings
 }
 
-// HasLostLease reports whether an entry has had an IPv4 lease that has ended against its client's will, and has got no other. A
-// guest's next DISCOVER opens its port, but doesn't end that.
-func HasLostLease(e podnet.Entry) bool {
-	d := e.DHCP
-	hasStartedOver := d.State == podnet.StateOpen && d.Renewal.Lapsed.IsValid() && !d.Renewal.Doubted && !e.Leased().IsValid()
-	return hasStartedOver || d.State == podnet.StateLost && !d.NeverLeased
-}
-
 // withMissingLease adds what the entry's state says about a missing lease, unless a problem or an Event has said it already.
 func (a *attachment) withMissingLease(findings []finding.Finding) []finding.Finding {
 	d := a.entry.DHCP
@@ -89,7 +81,7 @@ func (a *attachment) withMissingLease(findings []finding.Finding) []finding.Find
 		f.Remedies = []finding.Remedy{{Text: checkIPv6Source}}
 	case a.awaitsFirstLease():
 		f = a.newFinding(podevent.StartedWithoutLease, "the virtual machine has started without a lease, and no DHCP server has granted one yet")
-	case HasLostLease(a.entry):
+	case leaserules.HasLostLease(a.entry):
 		f = a.newFinding(podevent.DHCPLeaseLost, "the lease is lost, and no DHCP server has granted a new one")
 		f = a.withLeaseCause(f, entryproblem.Problem{})
 	default:
@@ -107,7 +99,7 @@ func (a *attachment) isOutdated(p entryproblem.Problem) bool {
 	case p.Fact.MAC != "", p.DHCP.Address.Is6(): // The entry's state is that of the NIC's own IPv4 lease.
 		return false
 	case row.Has(finding.WhileLeased):
-		return HasLostLease(a.entry)
+		return leaserules.HasLostLease(a.entry)
 	default:
 		return row.Has(finding.WhileUnleased) && leaserules.IsAboutDHCPClient(p) && a.hasConfirmedAddress()
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/dropreason"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/droprules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/propose"
@@ -114,14 +115,14 @@ func TestCommandIsWholeOrLeftOut(t *testing.T) {
 
 func TestProposedAnnotationKeepsItsQuotes(t *testing.T) {
 	for other, want := range map[string]string{"it's": `"wan":"it\u0027s"}'`, strings.Repeat("a", 3000): "after you have added that to the annotation"} {
-		e := withDropFrom(droprules.DropForeignAddress, "10.1.192.9")
+		e := withDropFrom(dropreason.ForeignAddress, "10.1.192.9")
 		e.Subject.Annotations[selection.VirtualAnnotation] = `{"wan": "` + other + `"}`
 		wantRemedies(t, e, "grant-virtual-ip", want)
 	}
 }
 
 // withDropFrom returns evidence of dropped packets from an address that nobody else has.
-func withDropFrom(reason droprules.DropReason, source string) *evidence.Evidence {
+func withDropFrom(reason dropreason.Reason, source string) *evidence.Evidence {
 	e := healthy()
 	addr := netip.MustParseAddr(source)
 	subnet := netip.MustParsePrefix("10.1.192.0/24")
@@ -216,52 +217,52 @@ func TestRemediesForAddresses(t *testing.T) {
 	invalid := answer(evidence.Controller{GrantedSubnets: link})
 	const routing = "grant-routed-prefix grant-audit-mode"
 	for name, c := range map[string]struct {
-		reason      droprules.DropReason
+		reason      dropreason.Reason
 		source      string
 		changes     []change
 		names, text string
 	}{
-		"free":                  {droprules.DropForeignAddress, neighbor, nil, "grant-virtual-ip", "addresses: 10.1.192.9 subnet: 10.1.192.0/24"},
-		"a granted virtual IP":  {droprules.DropForeignAddress, neighbor, []change{granted}, "", "which its namespace may do"},
-		"a guest's":             {droprules.DropForeignAddress, neighbor, []change{guest}, "adopt-address grant-virtual-ip", "adoption: enabled: true"},
-		"a quiet guest's":       {droprules.DropForeignAddress, neighbor, []change{guest, gaveUp}, "adopt-address grant-virtual-ip", ""},
-		"unknown subnet":        {droprules.DropForeignAddress, neighbor, []change{noSubnet}, "grant-virtual-ip", "fill in SUBNET"},
-		"a neighbor's":          {droprules.DropForeignAddress, neighbor, []change{held}, "grant-audit-mode", "matchLabels: app: web portSecurity"},
-		"a conflict":            {droprules.DropForeignAddress, neighbor, []change{held, claimed}, "", "another host (02:00:00:00:00:09)"},
-		"one of three is free":  {droprules.DropForeignAddress, neighbor, []change{held, further}, "grant-virtual-ip", "ranges: - addresses: 10.1.192.10 subnet"},
-		"the gateway's":         {droprules.DropForeignAddress, "10.1.192.1", []change{claimed}, "", "belongs to the gateway"},
-		"a node's":              {droprules.DropForeignAddress, neighbor, []change{nodeAt(neighbor)}, "", "belongs to node n2"},
-		"not asked":             {droprules.DropForeignAddress, neighbor, []change{unasked}, "", "could not find out"},
-		"asked while cut off":   {droprules.DropForeignAddress, neighbor, []change{cutOff}, "", "could not find out"},
-		"no controller":         {droprules.DropForeignAddress, neighbor, []change{unreviewed}, "", "when the controller can say"},
-		"refused":               {droprules.DropForeignAddress, neighbor, []change{refused}, "", "a stopped VM keeps it"},
-		"routed":                {droprules.DropForwarded, remote, nil, "grant-routed-prefix grant-audit-mode", "- 10.244.1.5/32"},
-		"a second subnet's":     {droprules.DropForwarded, remote, []change{held}, "grant-audit-mode", "another host"},
-		"the pod IP":            {droprules.DropForwarded, remote, []change{podIP}, "", "ip rule add from 10.244.1.5"},
-		"the pod IP in ARP":     {droprules.DropForeignAddress, remote, []change{podIP}, "", "own address on the cluster network"},
-		"routed to the cluster": {droprules.DropForwarded, remote, []change{clusterRoute}, "", "belongs to the cluster network"},
-		"of a node's pods":      {droprules.DropForwarded, remote, []change{node(`{"spec":{"podCIDRs":["10.244.1.0/24"]}}`)}, "", "belongs to the cluster network"},
-		"loopback":              {droprules.DropForwarded, "127.0.0.1", nil, "", "no grant can have"},
+		"free":                  {dropreason.ForeignAddress, neighbor, nil, "grant-virtual-ip", "addresses: 10.1.192.9 subnet: 10.1.192.0/24"},
+		"a granted virtual IP":  {dropreason.ForeignAddress, neighbor, []change{granted}, "", "which its namespace may do"},
+		"a guest's":             {dropreason.ForeignAddress, neighbor, []change{guest}, "adopt-address grant-virtual-ip", "adoption: enabled: true"},
+		"a quiet guest's":       {dropreason.ForeignAddress, neighbor, []change{guest, gaveUp}, "adopt-address grant-virtual-ip", ""},
+		"unknown subnet":        {dropreason.ForeignAddress, neighbor, []change{noSubnet}, "grant-virtual-ip", "fill in SUBNET"},
+		"a neighbor's":          {dropreason.ForeignAddress, neighbor, []change{held}, "grant-audit-mode", "matchLabels: app: web portSecurity"},
+		"a conflict":            {dropreason.ForeignAddress, neighbor, []change{held, claimed}, "", "another host (02:00:00:00:00:09)"},
+		"one of three is free":  {dropreason.ForeignAddress, neighbor, []change{held, further}, "grant-virtual-ip", "ranges: - addresses: 10.1.192.10 subnet"},
+		"the gateway's":         {dropreason.ForeignAddress, "10.1.192.1", []change{claimed}, "", "belongs to the gateway"},
+		"a node's":              {dropreason.ForeignAddress, neighbor, []change{nodeAt(neighbor)}, "", "belongs to node n2"},
+		"not asked":             {dropreason.ForeignAddress, neighbor, []change{unasked}, "", "could not find out"},
+		"asked while cut off":   {dropreason.ForeignAddress, neighbor, []change{cutOff}, "", "could not find out"},
+		"no controller":         {dropreason.ForeignAddress, neighbor, []change{unreviewed}, "", "when the controller can say"},
+		"refused":               {dropreason.ForeignAddress, neighbor, []change{refused}, "", "a stopped VM keeps it"},
+		"routed":                {dropreason.Forwarded, remote, nil, "grant-routed-prefix grant-audit-mode", "- 10.244.1.5/32"},
+		"a second subnet's":     {dropreason.Forwarded, remote, []change{held}, "grant-audit-mode", "another host"},
+		"the pod IP":            {dropreason.Forwarded, remote, []change{podIP}, "", "ip rule add from 10.244.1.5"},
+		"the pod IP in ARP":     {dropreason.ForeignAddress, remote, []change{podIP}, "", "own address on the cluster network"},
+		"routed to the cluster": {dropreason.Forwarded, remote, []change{clusterRoute}, "", "belongs to the cluster network"},
+		"of a node's pods":      {dropreason.Forwarded, remote, []change{node(`{"spec":{"podCIDRs":["10.244.1.0/24"]}}`)}, "", "belongs to the cluster network"},
+		"loopback":              {dropreason.Forwarded, "127.0.0.1", nil, "", "no grant can have"},
 
-		"behind the other NIC":        {droprules.DropForwarded, remote, []change{branch}, routing, "- 10.244.1.0/24"},
-		"behind it, with IPv6":        {droprules.DropForwarded, "2001:db8:2::5", []change{otherNIC("2001:db8:2::1/64")}, routing, "- 2001:db8:2::/64"},
-		"not behind it":               {droprules.DropForwarded, "10.8.0.5", []change{branch}, routing, "- 10.8.0.5/32"},
-		"not behind it, with IPv6":    {droprules.DropForwarded, "2001:db8:17::2", []change{branch}, routing, "- 2001:db8:17::2/128"},
-		"behind it, beside a node":    {droprules.DropForwarded, remote, []change{branch, nodeAt("10.244.1.9")}, routing, "- 10.244.1.5/32"},
-		"its subnet has this link":    {droprules.DropForwarded, remote, []change{otherNIC("10.244.1.1/8"), noGateway}, routing, "- 10.244.1.5/32"},
-		"an alias on it":              {droprules.DropForeignAddress, remote, []change{branch, claimed}, routing, "- 10.244.1.5/32"},
-		"granted, but not requested":  {droprules.DropForwarded, remote, []change{granted}, "grant-audit-mode", `appliance: '{"default/lan":true}'`},
-		"granted since the start":     {droprules.DropForwarded, remote, []change{appliance, granted}, "grant-audit-mode", "is granted, and recreate the pod"},
-		"another prefix is granted":   {droprules.DropForwarded, remote, []change{lacking}, routing, "- 10.244.1.5/32"},
-		"an invalid grant":            {droprules.DropForwarded, remote, []change{invalid}, routing, "- 10.244.1.5/32"},
-		"an older controller":         {droprules.DropForwarded, remote, []change{answer(evidence.Controller{})}, routing, "- 10.244.1.5/32"},
-		"inbound, without annotation": {droprules.DropOtherDestination, remote, nil, "", `with the annotation ovn-dhcp-ipam/appliance: 'true'`},
-		"inbound, with it":            {droprules.DropOtherDestination, remote, []change{appliance}, "", "router, it needs routedPrefixes"},
-		"a further lease":             {droprules.DropForeignAddress, neighbor, []change{withDHCP, claimed}, "grant-virtual-ip grant-audit-mode", "VPN server"},
-		"a conflict in the pool":      {droprules.DropForeignAddress, neighbor, []change{withDHCP, claimed, held}, "", "another host"},
-		"no IPv4":                     {droprules.DropAddressFamily, remote, []change{ipv6Only}, "enable-ipv4", ""},
-		"IPv4 since the start":        {droprules.DropAddressFamily, remote, nil, "", "has IPv4 by now"},
-		"the other NIC's IPv4":        {droprules.DropAddressFamily, "10.244.1.1", []change{ipv6Only, branch}, "grant-audit-mode", "own address on network branch"},
+		"behind the other NIC":        {dropreason.Forwarded, remote, []change{branch}, routing, "- 10.244.1.0/24"},
+		"behind it, with IPv6":        {dropreason.Forwarded, "2001:db8:2::5", []change{otherNIC("2001:db8:2::1/64")}, routing, "- 2001:db8:2::/64"},
+		"not behind it":               {dropreason.Forwarded, "10.8.0.5", []change{branch}, routing, "- 10.8.0.5/32"},
+		"not behind it, with IPv6":    {dropreason.Forwarded, "2001:db8:17::2", []change{branch}, routing, "- 2001:db8:17::2/128"},
+		"behind it, beside a node":    {dropreason.Forwarded, remote, []change{branch, nodeAt("10.244.1.9")}, routing, "- 10.244.1.5/32"},
+		"its subnet has this link":    {dropreason.Forwarded, remote, []change{otherNIC("10.244.1.1/8"), noGateway}, routing, "- 10.244.1.5/32"},
+		"an alias on it":              {dropreason.ForeignAddress, remote, []change{branch, claimed}, routing, "- 10.244.1.5/32"},
+		"granted, but not requested":  {dropreason.Forwarded, remote, []change{granted}, "grant-audit-mode", `appliance: '{"default/lan":true}'`},
+		"granted since the start":     {dropreason.Forwarded, remote, []change{appliance, granted}, "grant-audit-mode", "is granted, and recreate the pod"},
+		"another prefix is granted":   {dropreason.Forwarded, remote, []change{lacking}, routing, "- 10.244.1.5/32"},
+		"an invalid grant":            {dropreason.Forwarded, remote, []change{invalid}, routing, "- 10.244.1.5/32"},
+		"an older controller":         {dropreason.Forwarded, remote, []change{answer(evidence.Controller{})}, routing, "- 10.244.1.5/32"},
+		"inbound, without annotation": {dropreason.OtherDestination, remote, nil, "", `with the annotation ovn-dhcp-ipam/appliance: 'true'`},
+		"inbound, with it":            {dropreason.OtherDestination, remote, []change{appliance}, "", "router, it needs routedPrefixes"},
+		"a further lease":             {dropreason.ForeignAddress, neighbor, []change{withDHCP, claimed}, "grant-virtual-ip grant-audit-mode", "VPN server"},
+		"a conflict in the pool":      {dropreason.ForeignAddress, neighbor, []change{withDHCP, claimed, held}, "", "another host"},
+		"no IPv4":                     {dropreason.AddressFamily, remote, []change{ipv6Only}, "enable-ipv4", ""},
+		"IPv4 since the start":        {dropreason.AddressFamily, remote, nil, "", "has IPv4 by now"},
+		"the other NIC's IPv4":        {dropreason.AddressFamily, "10.244.1.1", []change{ipv6Only, branch}, "grant-audit-mode", "own address on network branch"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			e := withDropFrom(c.reason, c.source)
@@ -274,7 +275,7 @@ func TestRemediesForAddresses(t *testing.T) {
 }
 
 func TestNoticesOfDropsAreShortAndGrantNothing(t *testing.T) {
-	for _, reason := range droprules.DropReasons() {
+	for _, reason := range dropreason.All() {
 		_, message := droprules.DropNotice(withDropFrom(reason, "10.1.192.9").Node.Drops[0])
 		if len(message) > 250 || strings.Contains(message, "NetworkGrant") || strings.Contains(message, "this command") {
 			t.Errorf("%s: %s", reason, message)
@@ -283,7 +284,7 @@ func TestNoticesOfDropsAreShortAndGrantNothing(t *testing.T) {
 }
 
 func TestPatchKeepsOtherRequests(t *testing.T) {
-	e := withDropFrom(droprules.DropForeignAddress, "10.1.192.9")
+	e := withDropFrom(dropreason.ForeignAddress, "10.1.192.9")
 	e.Subject.Annotations[selection.VirtualAnnotation] = `{"lan": "10.1.192.8", "wan": "192.0.2.8"}`
 	e.Subject.OwnerReferences = []metav1.OwnerReference{{APIVersion: "apps/v1", Kind: "StatefulSet", Name: "db", Controller: new(true)}}
 	e.Node.Drops[0].Facts.Port.VirtualIPs = []netip.Addr{netip.MustParseAddr("10.1.192.8")}
@@ -293,7 +294,7 @@ func TestPatchKeepsOtherRequests(t *testing.T) {
 
 func TestRemediesConcernOnlyTheirVM(t *testing.T) {
 	const both = "grant-routed-prefix grant-audit-mode"
-	e := withDropFrom(droprules.DropForwarded, "10.2.0.9")
+	e := withDropFrom(dropreason.Forwarded, "10.2.0.9")
 	e.Subject.Labels = map[string]string{"vm.kubevirt.io/name": "db"}
 	e.Node.Drops[0].Facts.Port.Granted.Stations = 2
 	wantRemedies(t, e, "grant-routed-prefix", `{"default/lan":{"routedPrefixes":["10.2.0.9/32"],"stations":2}}`)
@@ -305,7 +306,7 @@ func TestRemediesConcernOnlyTheirVM(t *testing.T) {
 }
 
 func TestPatchesOfNetworks(t *testing.T) {
-	e := withDropFrom(droprules.DropAddressFamily, "fe80::1")
+	e := withDropFrom(dropreason.AddressFamily, "fe80::1")
 	e.SiblingNADs = map[string]string{"shop/lan": `{"plugins": [{"type": "ovn-k8s-cni-overlay", "ipam": {"IPv6": "off", "type": "dhcp"}}, {"type": "sbr"}]}`}
 	wantRemedies(t, e, "enable-ipv6", `"ipam": { "ipv6": "auto", "type": "dhcp" } }, { "type": "sbr" }`)
 	e.NADOwner = "lan"

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/leaserules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/trunk"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
@@ -41,7 +42,7 @@ func checkServers(a *attachment) Result {
 
 // afterLoss adds to a failure at the DHCP server that the lease is lost, if it is.
 func (a *attachment) afterLoss(f Result) Result {
-	if f.Verdict == Failed && HasLostLease(a.entry) && !a.awaitsFirstLease() {
+	if f.Verdict == Failed && leaserules.HasLostLease(a.entry) && !a.awaitsFirstLease() {
 		f.Observations[0].Text = "the lease is lost: " + f.Observations[0].Text
 	}
 	return f

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/leaserules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/noderesource"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/uplink"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plaintext"
@@ -355,9 +356,6 @@ func (f serverFacts) suspectVLAN() Result {
 	return r.causedBy(f.serverDown(), f.noAddress())
 }
 
-// HiddenLeaseAdvice names the server setting with which an ADD finds the lease of any guest.
-const HiddenLeaseAdvice = `ISC dhcpd finds a guest's earlier lease by MAC address only if "ignore-client-uids true;" was set when the guest last got or renewed it`
-
 var dhcpFilter = finding.Candidate{Name: "dhcp-filter", Text: "DHCP is dropped between this node and the server",
 	Remedy: "check DHCP snooping, the filters and the relay of the node's switch; " +
 		"if the server runs on this node, move it off the interface of OVN-Kubernetes' gateway bridge"}
@@ -388,7 +386,7 @@ func (f serverFacts) noAddress() finding.Candidate {
 	cause.Text = "the DHCP server's pool is full, or this workload's reservation is gone or still leased to another client"
 	cause.Remedy = searchLog + "enlarge the pool, restore the reservation, or " + deleteFormerLease
 	if f.client.isVM {
-		cause.Remedy += "; " + HiddenLeaseAdvice
+		cause.Remedy += "; " + leaserules.HiddenLeaseAdvice
 	}
 	return cause
 }

@@ -16,7 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/observers/drops"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/dropreason"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -108,7 +108,7 @@ func virtualMACRules(a state.Attachment) (rules [][]expr.Any) {
 		match = append(match, matchBootRequest()...)
 	}
 	for _, mac := range a.VirtualMACs() {
-		rules = append(rules, countedDrop(drops.InvalidDHCP, isFromMAC(mac), hasEtherType(unix.ETH_P_IP), match))
+		rules = append(rules, countedDrop(dropreason.InvalidDHCP, isFromMAC(mac), hasEtherType(unix.ETH_P_IP), match))
 	}
 	return rules
 }
@@ -176,7 +176,7 @@ func stationRules(a state.Attachment) (rules [][]expr.Any) {
 		matchIPv4Fragment(expr.CmpOpEq, 0), []expr.Any{load(expr.PayloadBaseNetworkHeader, fileOffset, 1)}, matchBootRequest(),
 	)
 	for i := range uint32(6) {
-		rules = append(rules, countedDrop(drops.DHCPRelay, isMessage, []expr.Any{
+		rules = append(rules, countedDrop(dropreason.DHCPRelay, isMessage, []expr.Any{
 			&expr.Payload{DestRegister: unix.NFT_REG32_00, Base: expr.PayloadBaseLLHeader, Offset: sourceMACOffset + i, Len: 1},
 			&expr.Payload{DestRegister: unix.NFT_REG32_01, Base: expr.PayloadBaseNetworkHeader, Offset: chaddrOffset + i, Len: 1},
 			&expr.Lookup{SourceRegister: unix.NFT_REG32_00, SetName: equalBytesSet, Invert: true},

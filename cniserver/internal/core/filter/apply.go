@@ -18,8 +18,8 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/netdev"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/observers/drops"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/keylock"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/dropreason"
 )
 
 // rewriteInterval is how often rules are written although they seem intact. That undoes the changes which leave their number
@@ -52,7 +52,7 @@ type installed struct {
 	// isLoose says that loosenReversePathFilter has succeeded, and isReported that TakeFailure has returned the failure.
 	isLoose, isReported bool
 	// untaken has the drops for the next TakeDrops.
-	untaken map[drops.Reason]uint64
+	untaken map[dropreason.Reason]uint64
 }
 
 // New returns the Filters of a node's ports.
@@ -122,7 +122,7 @@ func (f *Filters) hasLostDevice(a state.Attachment) bool {
 func (f *Filters) write(p state.Port, netns *podif.Netns) error {
 	in := f.installedFor(p.Key())
 	if in == nil {
-		in = &installed{onNode: end{writes: &f.writesOnNode}, inPod: end{netns: p.Netns, writes: &ownWrites{}}, untaken: map[drops.Reason]uint64{}}
+		in = &installed{onNode: end{writes: &f.writesOnNode}, inPod: end{netns: p.Netns, writes: &ownWrites{}}, untaken: map[dropreason.Reason]uint64{}}
 		f.installed.Store(p.Key(), in)
 	}
 	l, err := findLinks(p, netns)
@@ -164,7 +164,7 @@ func (in *installed) apply(netns *podif.Netns, wanted ruleset) error {
 	} else {
 		in.rewritten = time.Now()
 	}
-	grown := map[drops.Reason]uint64{}
+	grown := map[dropreason.Reason]uint64{}
 	defer in.addDrops(grown)
 	return errors.Join(in.onNode.apply(nil, previous.onNode, wanted.onNode, grown), in.inPod.apply(netns, previous.inPod, wanted.inPod, grown))
 }

@@ -20,8 +20,8 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/observers/drops"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/testonly/cnitest"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/dropreason"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -148,7 +148,7 @@ func TestDropsAreCountedOnce(t *testing.T) {
 		n.ports.HasKeeper = func(string) bool { return isKnown }
 		n.apply(a)
 	}
-	if got := n.TakeDrops(a)[drops.EndedLease]; got != 1 {
+	if got := n.TakeDrops(a)[dropreason.EndedLease]; got != 1 {
 		t.Errorf("%d frames were counted, want 1", got)
 	}
 	maySendFrom(t, a.IfName, a.EndedLeases[0])

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/observers/drops"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/dropreason"
 )
 
 // In audit mode, these rules keep a port from using the address of a node. ACLs can't do that, because OVN lets neighbor
@@ -32,7 +32,7 @@ func keepsAuditGuard(p state.Port) bool { return p.Nodes == nil }
 func auditGuard(p state.Port) (rules [][]expr.Any, sets []set) {
 	macs := set{Set: nftables.Set{Name: "node-macs", KeyType: nftables.TypeEtherAddr}, macs: p.Nodes.MACs}
 	sets = append(sets, macs)
-	drop := func(matches ...[]expr.Any) { rules = append(rules, countedDrop(drops.NodeAddress, matches...)) }
+	drop := func(matches ...[]expr.Any) { rules = append(rules, countedDrop(dropreason.NodeAddress, matches...)) }
 	drop(addressField{expr.PayloadBaseLLHeader, sourceMACOffset}.isInSet(macs))
 	drop(hasEtherType(unix.ETH_P_ARP), addressField{expr.PayloadBaseNetworkHeader, arpSenderMACOffset}.isInSet(macs))
 
@@ -54,7 +54,7 @@ func auditGuard(p state.Port) (rules [][]expr.Any, sets []set) {
 	drop(isICMPv6(neighborSolicitation), ipv6Source.isInSet(ipv6, own...))
 
 	for _, etherType := range legacyTagTypes {
-		rules = append(rules, countedDrop(drops.HiddenHeader, hasEtherType(etherType)))
+		rules = append(rules, countedDrop(dropreason.HiddenHeader, hasEtherType(etherType)))
 	}
 	return rules, sets
 }

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/observers/drops"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/dropreason"
 )
 
 // The node accepts a reply as a lease if it has the right chaddr and transaction ID. A tenant knows both, so it must
@@ -55,7 +55,7 @@ func dhcpv4Rules(a state.Attachment) [][]expr.Any {
 		rules = append(rules, rule(expr.VerdictAccept, plain, slices.Concat(matches...)))
 	}
 	isMessage := []expr.Any{load(expr.PayloadBaseNetworkHeader, fileOffset, 1)} // by the frame's length, as raw sockets see it
-	drop := func(reason drops.Reason, matches ...[]expr.Any) {
+	drop := func(reason dropreason.Reason, matches ...[]expr.Any) {
 		rules = append(rules, countedDrop(reason, plain, isMessage, slices.Concat(matches...)))
 	}
 	if a.AllowsDHCPServer() {
@@ -65,7 +65,7 @@ func dhcpv4Rules(a state.Attachment) [][]expr.Any {
 	if !a.MayAnswerRelays() {
 		// OVN drops what a server sends to clients, so this rule only counts it.
 		toClient := matchIPv4Field(destinationPortOffset, expr.CmpOpEq, bigEndian(dhcpv4.ClientPort)...)
-		rules = append(rules, slices.Concat(toClient, plain, countAs(drops.DHCPServer)))
+		rules = append(rules, slices.Concat(toClient, plain, countAs(dropreason.DHCPServer)))
 	}
 	accept(matchIPv4Field(destinationPortOffset, expr.CmpOpNeq, bigEndian(dhcpv4.ServerPort)...))
 
@@ -74,15 +74,15 @@ func dhcpv4Rules(a state.Attachment) [][]expr.Any {
 	if a.MayAnswerRelays() {
 		accept(isReply)
 	} else {
-		drop(drops.DHCPServer, isReply)
+		drop(dropreason.DHCPServer, isReply)
 	}
 	if !a.MaySpeakForOtherClients() {
-		drop(drops.DHCPRelay, matchIPv4Field(giaddrOffset, expr.CmpOpNeq, noAddress...))
+		drop(dropreason.DHCPRelay, matchIPv4Field(giaddrOffset, expr.CmpOpNeq, noAddress...))
 		// Port security drops a frame from another MAC address. The node's sampler has to see it first, to report that address.
-		drop(drops.DHCPRelay, isFromMAC(a.HardwareAddr()), matchIPv4Field(chaddrOffset, expr.CmpOpNeq, a.HardwareAddr()...))
+		drop(dropreason.DHCPRelay, isFromMAC(a.HardwareAddr()), matchIPv4Field(chaddrOffset, expr.CmpOpNeq, a.HardwareAddr()...))
 	}
 	accept(matchDHCPRequest())
-	drop(drops.InvalidDHCP, matchIPv4Field(yiaddrOffset, expr.CmpOpNeq, noAddress...))
+	drop(dropreason.InvalidDHCP, matchIPv4Field(yiaddrOffset, expr.CmpOpNeq, noAddress...))
 	accept()
 	return rules
 }
@@ -107,7 +107,7 @@ func matchDHCPRequest() []expr.Any {
 }
 
 // dhcpv6RelayRule returns the rule that drops RELAY-FORW or RELAY-REPL messages.
-func dhcpv6RelayRule(kind dhcpv6.MessageType, reason drops.Reason) []expr.Any {
+func dhcpv6RelayRule(kind dhcpv6.MessageType, reason dropreason.Reason) []expr.Any {
 	return countedDrop(reason, hasEtherType(unix.ETH_P_IPV6), []expr.Any{
 		&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: 1}, compare(expr.CmpOpEq, unix.IPPROTO_UDP),
 		load(expr.PayloadBaseTransportHeader, 2, 2), compare(expr.CmpOpEq, bigEndian(dhcpv6.DefaultServerPort)...),
@@ -126,7 +126,7 @@ func dhcpv6ServerRule(a state.Attachment) []expr.Any {
 	count := slices.Concat([]expr.Any{
 		&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: 1}, compare(expr.CmpOpEq, unix.IPPROTO_UDP),
 		load(expr.PayloadBaseTransportHeader, 2, 2), compare(expr.CmpOpEq, bigEndian(dhcpv6.DefaultClientPort)...),
-	}, hasEtherType(unix.ETH_P_IPV6), countAs(drops.DHCPServer))
+	}, hasEtherType(unix.ETH_P_IPV6), countAs(dropreason.DHCPServer))
 	if a.MayLackPortSecurity() {
 		return rule(expr.VerdictDrop, count)
 	}

@@ -16,7 +16,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/vswitch"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/observers/drops"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/dropreason"
 )
 
 // end is what the kernel has at one end of an attachment's interface.
@@ -37,7 +37,7 @@ type end struct {
 
 // apply writes the wanted parts that differ from the previous ones, or from what the kernel has. It first adds the growth of
 // the counters to grown, since new rules count from zero. pod is nil at the node's end.
-func (e *end) apply(pod *podif.Netns, previous, wanted []part, grown map[drops.Reason]uint64) error {
+func (e *end) apply(pod *podif.Netns, previous, wanted []part, grown map[dropreason.Reason]uint64) error {
 	before := e.outcomes
 	e.outcomes = map[string]outcome{}
 	e.wasDamaged = false

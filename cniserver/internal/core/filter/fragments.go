@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/observers/drops"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/dropreason"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -29,7 +29,7 @@ import (
 // header. They accept other frames early, so they must be the last ones of a chain.
 func transportHeaderRules(a state.Attachment) [][]expr.Any {
 	// Open vSwitch and some hosts also accept IP in an IEEE 802.3 frame (RFC 1042), which nftables doesn't parse.
-	snap := countedDrop(drops.HiddenHeader, []expr.Any{
+	snap := countedDrop(dropreason.HiddenHeader, []expr.Any{
 		load(expr.PayloadBaseLLHeader, 12, 2), compare(expr.CmpOpLt, bigEndian(unix.ETH_P_802_3_MIN)...),
 		load(expr.PayloadBaseLLHeader, 14, 6), compare(expr.CmpOpEq, 0xaa, 0xaa, 3, 0, 0, 0),
 	})
@@ -72,7 +72,7 @@ func ipv4UDPRules(a state.Attachment, first, last uint16) [][]expr.Any {
 		load(expr.PayloadBaseTransportHeader, 2, 2),
 		&expr.Range{Op: expr.CmpOpNeq, Register: 1, FromData: bigEndian(first), ToData: bigEndian(last)},
 	}
-	return append(rules, rule(expr.VerdictAccept, ipv4, harmless), countedDrop(drops.HiddenHeader, ipv4))
+	return append(rules, rule(expr.VerdictAccept, ipv4, harmless), countedDrop(dropreason.HiddenHeader, ipv4))
 }
 
 // ipv6FragmentRules returns the rules that drop fragments of neighbor discovery (RFC 6980), first fragments without
@@ -82,7 +82,7 @@ func ipv6FragmentRules(a state.Attachment) [][]expr.Any {
 	var rules [][]expr.Any
 	add := func(verdict expr.VerdictKind, match ...expr.Any) {
 		if verdict == expr.VerdictDrop {
-			match = append(match, countAs(drops.HiddenHeader)...)
+			match = append(match, countAs(dropreason.HiddenHeader)...)
 		}
 		rules = append(rules, rule(verdict, hasEtherType(unix.ETH_P_IPV6), match))
 	}
@@ -93,10 +93,10 @@ func ipv6FragmentRules(a state.Attachment) [][]expr.Any {
 
 	add(expr.VerdictAccept, fragmentHeader(2, 2, 0), mask(0xff, 0xf8), compare(expr.CmpOpNeq, 0, 0)) // the offset
 	if !a.MaySpeakForOtherClients() {
-		rules = append(rules, dhcpv6RelayRule(dhcpv6.MessageTypeRelayForward, drops.DHCPRelay))
+		rules = append(rules, dhcpv6RelayRule(dhcpv6.MessageTypeRelayForward, dropreason.DHCPRelay))
 	}
 	if !a.MayAnswerRelays() || a.MayLackPortSecurity() && !a.HasRole(podnet.RoleDHCPServer) {
-		rules = append(rules, dhcpv6RelayRule(dhcpv6.MessageTypeRelayReply, drops.DHCPServer), dhcpv6ServerRule(a))
+		rules = append(rules, dhcpv6RelayRule(dhcpv6.MessageTypeRelayReply, dropreason.DHCPServer), dhcpv6ServerRule(a))
 	}
 	add(expr.VerdictAccept, fragmentHeader(0, 1, unix.NFT_EXTHDR_F_PRESENT), compare(expr.CmpOpEq, 0), protocol)
 

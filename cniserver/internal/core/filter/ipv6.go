@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/observers/drops"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/dropreason"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -46,7 +46,7 @@ func ipv6Rules(a state.Attachment) (rules [][]expr.Any) {
 	)
 	if !a.HasRole(podnet.RoleIPv6Router) {
 		icmp(listenerQuery)
-		icmp(routerAdvertisement, countAs(drops.RouterAdvertisement)...) // ordinary bridges and routers send the other two
+		icmp(routerAdvertisement, countAs(dropreason.RouterAdvertisement)...) // ordinary bridges and routers send the other two
 		icmp(redirect)
 	}
 	if a.IsAudited() {

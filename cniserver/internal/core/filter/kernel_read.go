@@ -14,7 +14,7 @@ import (
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/observers/drops"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/dropreason"
 )
 
 // maxRulesRead is far above the length of our chains. A pod with CAP_NET_ADMIN can add any number of rules to its own,
@@ -24,7 +24,7 @@ const maxRulesRead = 1000
 // ruleCount is a rule, with its counter if it counts drops. The kernel never reuses a handle within a table.
 type ruleCount struct {
 	handle uint64
-	reason drops.Reason
+	reason dropreason.Reason
 	frames uint64
 }
 
@@ -129,7 +129,7 @@ func parseRuleCount(rule []byte) ruleCount {
 	count := ruleCount{handle: numberAt(rule, unix.NFTA_RULE_HANDLE)}
 	// A comment has a byte for its type and one for its length. The library's parser trusts that length, which a pod can choose.
 	if comment := attributesAt(rule, unix.NFTA_RULE_USERDATA); len(comment) == 1 && len(comment[0]) > 2 {
-		count.reason = drops.Reason(unix.ByteSliceToString(comment[0][2:]))
+		count.reason = dropreason.Reason(unix.ByteSliceToString(comment[0][2:]))
 	}
 	if !count.reason.IsKnown() {
 		return count

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/observers/drops"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/dropreason"
 )
 
 // One thread of ovn-controller relays and answers the DHCP of a whole node. It also answers neighbor solicitations, and
@@ -25,15 +25,15 @@ import (
 type rateLimit struct {
 	perSecond uint64
 	burst     uint32
-	reason    drops.Reason
+	reason    dropreason.Reason
 }
 
 var (
 	// dhcpLimit is far above the needs of a client.
 	// Even the node's own, which retries early, sends only 7 messages in 6 seconds.
-	dhcpLimit = rateLimit{perSecond: 10, burst: 100, reason: drops.DHCPRate}
+	dhcpLimit = rateLimit{perSecond: 10, burst: 100, reason: dropreason.DHCPRate}
 	// neighborLimit lets a host fill a neighbor table of Linux's default size at once.
-	neighborLimit = rateLimit{perSecond: 100, burst: 1000, reason: drops.NeighborRate}
+	neighborLimit = rateLimit{perSecond: 100, burst: 1000, reason: dropreason.NeighborRate}
 )
 
 // announcementsPerVirtualIP is how many frames a load balancer such as MetalLB sends for each address that it takes over.
@@ -67,7 +67,7 @@ func rateLimitRules(a state.Attachment) [][]expr.Any {
 // many answers it sends, so with one limit for both they could keep it from finding its gateway.
 func neighborRateRules(a state.Attachment, isQuestion, isAnswer []expr.Any) [][]expr.Any {
 	questions, answers := neighborLimitOf(a), neighborLimitOf(a)
-	answers.reason = drops.NeighborAnswerRate
+	answers.reason = dropreason.NeighborAnswerRate
 	return [][]expr.Any{questions.dropExcess(isQuestion), answers.dropExcess(isAnswer)}
 }
 

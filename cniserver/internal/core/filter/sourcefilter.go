@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/observers/drops"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/dropreason"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/addrspan"
 )
 
@@ -61,7 +61,7 @@ func sourceFilterRules(a state.Attachment, lease netip.Prefix, shared ...netip.A
 		return addr == lease.Addr() || slices.Contains(further, addr) || a.IsVirtualIP(addr)
 	}
 	ended := slices.DeleteFunc(slices.Clone(a.EndedLeases), isAllowed)
-	named := slices.Concat(dhcpClientRules(), rulesForSources(expr.VerdictAccept, shared), rulesForSources(expr.VerdictDrop, ended, countAs(drops.EndedLease)...))
+	named := slices.Concat(dhcpClientRules(), rulesForSources(expr.VerdictAccept, shared), rulesForSources(expr.VerdictDrop, ended, countAs(dropreason.EndedLease)...))
 	if lease.IsValid() { // most frames need no further rule
 		fromLease := rule(expr.VerdictAccept, ipv4Source.is(lease.Addr()), hasEtherType(unix.ETH_P_IP))
 		named = slices.Insert(named, 0, fromLease, rule(expr.VerdictAccept, hasEtherType(unix.ETH_P_IPV6)))

@@ -20,8 +20,8 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/netdev"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/observers/drops"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/dropreason"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/addrspan"
 )
 
@@ -178,7 +178,7 @@ func bondRules(sibling state.Port, toSibling *expr.Verdict) [][]expr.Any {
 		rule(expr.VerdictAccept, isFromMAC(sibling.HardwareAddr())),
 	)
 	for _, span := range addrspan.Of(sibling.Addrs.Own().IPv4().Addrs()) {
-		rules = append(rules, rule(expr.VerdictAccept, isARP(arpRequest), arpSender.isInSpan(span), arpTarget.isInSpan(span), countAs(drops.SiblingAddress)))
+		rules = append(rules, rule(expr.VerdictAccept, isARP(arpRequest), arpSender.isInSpan(span), arpTarget.isInSpan(span), countAs(dropreason.SiblingAddress)))
 	}
 	return rules
 }

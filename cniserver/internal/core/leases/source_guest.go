@@ -18,7 +18,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/netdev"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/leaserules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/dhcpidentity"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
@@ -185,7 +185,7 @@ func (m *Manager) warnIfPreviousLeaseRemains(ctx context.Context, a *state.Add) 
 	}
 	m.pods.Event(ctx, a.Attachment, corev1.EventTypeWarning, podevent.DHCPClientIDDiffers, fmt.Sprintf(
 		"network %s: the VM was assigned %s, but previously had %s; that is harmless if the old lease has ended, but if the guest gets it again, its traffic may be dropped: %s",
-		a.Network, a.Lease.Addr.Addr(), a.Former, assess.HiddenLeaseAdvice))
+		a.Network, a.Lease.Addr.Addr(), a.Former, leaserules.HiddenLeaseAdvice))
 }
 
 // clientConfigForGuestDiscovery returns the client that asks for a guest's address. mode is ipam.guestClientID.

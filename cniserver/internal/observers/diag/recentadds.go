@@ -21,13 +21,8 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
-
-// ErrReportedOnPod marks the error of an ADD that quotes problems which the controller has reported. Older
-// versions of the trace command look for its text.
-var ErrReportedOnPod = errors.New(podevent.ReportedOnPod)
 
 // maxRecentAdds is how many ADDs are remembered.
 const maxRecentAdds = 500
@@ -156,7 +151,7 @@ func DescribeFailure(a *state.Add, step string, err error) evidence.Add {
 	failure := cnierr.Convert(leases.WithoutConclusion(err))
 	return evidence.Add{
 		UID: a.UID, Began: now, Ended: now, Step: step, MAC: a.MAC, Error: failure.Msg, Reason: cnierr.ReasonOf(err),
-		ReportedOnPod:    new(errors.Is(err, ErrReportedOnPod)),
+		ReportedOnPod:    new(errors.Is(err, cnierr.ErrReportedOnPod)),
 		InvalidSelection: new(selection.IsBlamed(err)),
 		InvalidConfig:    step == "" && failure.Code == types.ErrInvalidNetworkConfig,
 		NodeFull:         errors.Is(err, portlimit.ErrFull),

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/cnierr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
@@ -89,7 +90,7 @@ func TestAddThatAwaitsItsTurn(t *testing.T) {
 func TestReportedOnPod(t *testing.T) {
 	a := &state.Add{}
 	for want, err := range map[bool]error{
-		true:  fmt.Errorf("late: %w", ErrReportedOnPod),
+		true:  fmt.Errorf("late: %w", cnierr.ErrReportedOnPod),
 		false: errors.New("nothing is reported on the pod"),
 	} {
 		var r RecentAdds

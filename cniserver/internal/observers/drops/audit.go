@@ -12,6 +12,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/audit"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/dropreason"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/droprules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/sampler"
@@ -28,9 +29,9 @@ const (
 )
 
 // passesInAudit reports whether audit mode lets the frames of a reason pass.
-func passesInAudit(r Reason) bool {
+func passesInAudit(r dropreason.Reason) bool {
 	switch r {
-	case ForeignMAC, VirtualMAC, UnknownStation, ForeignMACInARP, VirtualMACInARP, ForeignAddress, AddressFamily, OtherProtocol, Forwarded, OtherDestination, SiblingAddress:
+	case dropreason.ForeignMAC, dropreason.VirtualMAC, dropreason.UnknownStation, dropreason.ForeignMACInARP, dropreason.VirtualMACInARP, dropreason.ForeignAddress, dropreason.AddressFamily, dropreason.OtherProtocol, dropreason.Forwarded, dropreason.OtherDestination, dropreason.SiblingAddress:
 		return true
 	}
 	return false
@@ -71,7 +72,7 @@ func (w *watch) endAudit() {
 }
 
 // historyOf returns the history to which the frames of a reason belong.
-func (w *watch) historyOf(reason Reason) history {
+func (w *watch) historyOf(reason dropreason.Reason) history {
 	if w.findings != nil && passesInAudit(reason) {
 		return w.findings
 	}
@@ -86,7 +87,7 @@ func (m *Monitor) sampleInbound(ctx context.Context, a state.Attachment) error {
 		p := m.portOf(m.latest(a))
 		m.update(a, func(w *watch) {
 			if w.findings != nil && !p.AwaitsMigration() && p.dropsInbound(s) {
-				w.findings.addSample(time.Now(), p, OtherDestination, s)
+				w.findings.addSample(time.Now(), p, dropreason.OtherDestination, s)
 			}
 		})
 	})
@@ -98,22 +99,22 @@ func (p port) dropsInbound(s sampler.Sample) bool {
 }
 
 // settledFindings prunes a watch's findings, and returns the reasons that can be reported.
-func (w *watch) settledFindings(now time.Time, p port) []Reason {
+func (w *watch) settledFindings(now time.Time, p port) []dropreason.Reason {
 	h := w.findings
 	h.pruneAllowed(p)
 	settled := h.settled(now)
 	for _, reason := range settled {
 		h[reason].isFinding = true
 	}
-	return slices.DeleteFunc(settled, func(reason Reason) bool {
-		return reason == OtherDestination && !h[reason].isIncomplete && len(h.reportedSamples(reason)) == 0
+	return slices.DeleteFunc(settled, func(reason dropreason.Reason) bool {
+		return reason == dropreason.OtherDestination && !h[reason].isIncomplete && len(h.reportedSamples(reason)) == 0
 	})
 }
 
 // reportedSamples leaves out the packets for an address if those from it are reported, since both have the same remedy.
-func (h history) reportedSamples(reason Reason) []sampler.Sample {
+func (h history) reportedSamples(reason dropreason.Reason) []sampler.Sample {
 	return slices.DeleteFunc(slices.Clone(h[reason].samples), func(s sampler.Sample) bool {
-		return reason == OtherDestination && h.hasSource(s.Destination, ForeignAddress, Forwarded, AddressFamily)
+		return reason == dropreason.OtherDestination && h.hasSource(s.Destination, dropreason.ForeignAddress, dropreason.Forwarded, dropreason.AddressFamily)
 	})
 }
 
@@ -182,7 +183,9 @@ func (m *Monitor) WouldDrop(a state.Attachment) map[string]audit.Finding {
 		h := w.findings
 		reasons := w.settledFindings(time.Now(), p)
 		// The reasons with few senders come first, so that a flood takes no room from them.
-		slices.SortStableFunc(reasons, func(a, b Reason) int { return cmp.Compare(len(h.reportedSamples(a)), len(h.reportedSamples(b))) })
+		slices.SortStableFunc(reasons, func(a, b dropreason.Reason) int {
+			return cmp.Compare(len(h.reportedSamples(a)), len(h.reportedSamples(b)))
+		})
 		room := audit.MaxSamples
 		for _, reason := range reasons {
 			f := h.storedFinding(reason, room)
@@ -194,7 +197,7 @@ func (m *Monitor) WouldDrop(a state.Attachment) map[string]audit.Finding {
 }
 
 // storedFinding returns a finding with at most room samples.
-func (h history) storedFinding(reason Reason, room int) audit.Finding {
+func (h history) storedFinding(reason dropreason.Reason, room int) audit.Finding {
 	r := h[reason]
 	samples := h.reportedSamples(reason)
 	slices.SortFunc(samples, func(a, b sampler.Sample) int {
@@ -210,7 +213,7 @@ func (h history) storedFinding(reason Reason, room int) audit.Finding {
 
 // RestoreFinding continues a finding of an earlier daemon or node, and reports whether it could.
 func (m *Monitor) RestoreFinding(a state.Attachment, name string, f audit.Finding) (isRestored bool) {
-	reason := Reason(name)
+	reason := dropreason.Reason(name)
 	p := m.portOf(a)
 	m.update(a, func(w *watch) {
 		if w.findings == nil || !passesInAudit(reason) {
@@ -234,7 +237,7 @@ func (m *Monitor) RestoreFinding(a state.Attachment, name string, f audit.Findin
 }
 
 // addNewer adds what this daemon has seen to a restored record.
-func (r *record) addNewer(p port, reason Reason, newer *record) {
+func (r *record) addNewer(p port, reason dropreason.Reason, newer *record) {
 	for _, s := range newer.samples {
 		r.keep(p, reason, s, newer.summaries[senderOf(reason, s)])
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/audit"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/dropreason"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -90,9 +91,9 @@ func TestForgottenSenderKeepsFindingOpen(t *testing.T) {
 		for host := range audit.MaxSamples + 1 {
 			n.send(packetFrom(fmt.Sprint("192.0.2.", 20+host)), 1)
 		}
-		stored := n.WouldDrop(n.a)[string(ForeignAddress)]
+		stored := n.WouldDrop(n.a)[string(dropreason.ForeignAddress)]
 		n.ForgetFindings(n.a)
-		n.RestoreFinding(n.a, string(ForeignAddress), stored)
+		n.RestoreFinding(n.a, string(dropreason.ForeignAddress), stored)
 		for _, s := range stored.Samples {
 			n.wantFindings("before the grant for "+s.Source.String(), 1, 1)
 			n.locked(func() { n.lease = s.Source.String() + "/24" })
@@ -106,7 +107,7 @@ func TestFindingDoesNotExpire(t *testing.T) {
 		n.setAudit(state.AuditActive)
 		lastYear := time.Now().AddDate(-1, 0, 0)
 		sample := audit.Sample{Frame: audit.Frame(packetFrom("192.0.2.20")), Sighting: audit.Sighting{First: lastYear, Last: lastYear}}
-		n.RestoreFinding(n.a, string(ForeignAddress), audit.Finding{First: lastYear, Last: lastYear, Samples: []audit.Sample{sample}})
+		n.RestoreFinding(n.a, string(dropreason.ForeignAddress), audit.Finding{First: lastYear, Last: lastYear, Samples: []audit.Sample{sample}})
 		n.wantFindings("a year later", 1, 1)
 	})
 }
@@ -118,7 +119,7 @@ func TestEachSenderHasItsTimes(t *testing.T) {
 		n.wantFindings("at night", 1, 1)
 		time.Sleep(time.Hour)
 		n.send(packetFrom("192.0.2.20"), 1)
-		samples := n.WouldDrop(n.a)[string(ForeignAddress)].Samples
+		samples := n.WouldDrop(n.a)[string(dropreason.ForeignAddress)].Samples
 		if len(samples) != 2 || samples[0].Last.Sub(samples[0].First) != 9*time.Second || time.Since(samples[1].First) != time.Second {
 			t.Errorf("got %+v", samples)
 		}
@@ -151,7 +152,7 @@ func TestGuestThatMayChooseIsNotSeen(t *testing.T) {
 			t.Errorf("the findings are %v, and SeesAllFindings is %t", found, sees)
 		}
 		guest.Adoption = &podnet.Adoption{Granted: []podnet.AdoptedAddress{{Addr: netip.MustParsePrefix("192.0.2.30/24")}}}
-		if reason, sees := n.portOf(guest).reasonFor(packetFrom("192.0.2.21")), n.SeesAllFindings(guest); reason != ForeignAddress || !sees {
+		if reason, sees := n.portOf(guest).reasonFor(packetFrom("192.0.2.21")), n.SeesAllFindings(guest); reason != dropreason.ForeignAddress || !sees {
 			t.Errorf("after an adoption, a second address has the reason %q, and SeesAllFindings is %t", reason, sees)
 		}
 	})

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/dropreason"
 )
 
 const (
@@ -81,12 +82,12 @@ func (c *inboundCounter) followAddresses(now time.Time, p port, h history) {
 	before := c.addrs
 	c.addrs = slices.SortedFunc(slices.Values(p.addrs.Addrs()), netip.Addr.Compare)
 	hasChanged := c.readAt.IsZero() || !slices.Equal(before, c.addrs)
-	if !hasChanged || slices.Contains(h.lasting(now), OtherDestination) {
+	if !hasChanged || slices.Contains(h.lasting(now), dropreason.OtherDestination) {
 		return
 	}
 	c.explainedUntil = now.Add(changeTime)
-	if r := h[OtherDestination]; r != nil && !r.hasEnded(now) && !r.hasEvent {
-		delete(h, OtherDestination) // the node may be the last to learn of the change
+	if r := h[dropreason.OtherDestination]; r != nil && !r.hasEnded(now) && !r.hasEvent {
+		delete(h, dropreason.OtherDestination) // the node may be the last to learn of the change
 	}
 }
 
@@ -97,7 +98,7 @@ func (c *inboundCounter) addReading(now time.Time, packets uint64, h history) {
 	case c.readAt.Before(c.explainedUntil):
 		c.excusedAt = now
 	default:
-		h.count(now, OtherDestination, packets-c.packets)
+		h.count(now, dropreason.OtherDestination, packets-c.packets)
 	}
 	c.packets = packets
 	c.readAt = now

@@ -10,14 +10,15 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/dropreason"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 )
 
 // dropOf returns the facts about the drops of one reason. The caller holds m.mu.
-func (m *Monitor) dropOf(now time.Time, p port, reason Reason, r *record) evidence.Drop {
+func (m *Monitor) dropOf(now time.Time, p port, reason dropreason.Reason, r *record) evidence.Drop {
 	facts := p.factsOf(now, reason, r)
 	facts.StationRejection, _ = m.cfg.Guests.DecisionOn(p.Attachment, r.newest())
-	if reason == ForeignAddress {
+	if reason == dropreason.ForeignAddress {
 		facts.AdoptionRejection = m.adoptionRejection(p, r.newest().Source)
 	}
 	facts.Port = m.describePort(p)
@@ -50,10 +51,10 @@ func (m *Monitor) describePort(p port) evidence.DropPort {
 }
 
 // factsOf returns the facts that follow from the port and its frames alone.
-func (p port) factsOf(now time.Time, reason Reason, r *record) *evidence.DropFacts {
+func (p port) factsOf(now time.Time, reason dropreason.Reason, r *record) *evidence.DropFacts {
 	sample := r.newest()
 	addr := sample.Source
-	if reason == OtherDestination {
+	if reason == dropreason.OtherDestination {
 		addr = sample.Destination
 	}
 	facts := &evidence.DropFacts{
@@ -110,7 +111,7 @@ func (m *Monitor) adoptionRejection(p port, addr netip.Addr) string {
 func (m *Monitor) readClusterNetwork(a state.Attachment) {
 	isDue := false
 	m.update(a, func(w *watch) {
-		isDue = w.cluster == nil && (w.history[Forwarded] != nil || w.history[ForeignAddress] != nil || len(w.findings) > 0)
+		isDue = w.cluster == nil && (w.history[dropreason.Forwarded] != nil || w.history[dropreason.ForeignAddress] != nil || len(w.findings) > 0)
 	})
 	if !isDue {
 		return

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/audit"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/dropreason"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/droprules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/sampler"
 )
 
@@ -27,7 +29,7 @@ const (
 )
 
 // history holds what was dropped of an attachment's frames.
-type history map[Reason]*record
+type history map[dropreason.Reason]*record
 
 // record holds the drops of one reason.
 type record struct {
@@ -57,15 +59,15 @@ type sender struct {
 	vlan int
 }
 
-func senderOf(reason Reason, s sampler.Sample) sender {
-	if reason == OtherDestination {
+func senderOf(reason dropreason.Reason, s sampler.Sample) sender {
+	if reason == dropreason.OtherDestination {
 		return sender{addr: s.Destination}
 	}
 	return sender{s.SourceMAC, s.Source, s.VLAN}
 }
 
 // count adds dropped frames.
-func (h history) count(now time.Time, reason Reason, frames uint64) {
+func (h history) count(now time.Time, reason dropreason.Reason, frames uint64) {
 	if h[reason] == nil {
 		h[reason] = &record{}
 	}
@@ -85,27 +87,27 @@ func (h history) add(now time.Time, p port, s sampler.Sample) {
 	if reason == "" {
 		return
 	}
-	isClaimed := h.hasSource(s.Source, ForeignAddress)
+	isClaimed := h.hasSource(s.Source, dropreason.ForeignAddress)
 	// The node keeps asking a guest for an address that it has claimed, and trace asks all hosts for a forwarded one. The
 	// answers are not the workload's traffic. In IPv6 they go to all nodes.
 	answersProbe := s.ClaimsSource() && s.Destination.IsUnspecified() || s.Protocol == sampler.Advertisement && s.Destination.IsMulticast()
-	if reason == ForeignAddress && answersProbe && (isClaimed || p.isBehindRouter(s.Source) && !p.IsOpenToAdoption()) {
+	if reason == dropreason.ForeignAddress && answersProbe && (isClaimed || p.isBehindRouter(s.Source) && !p.IsOpenToAdoption()) {
 		return
 	}
-	if reason == Forwarded && isClaimed {
-		reason = ForeignAddress // the workload has claimed the address as its own
+	if reason == dropreason.Forwarded && isClaimed {
+		reason = dropreason.ForeignAddress // the workload has claimed the address as its own
 	}
 	h.addSample(now, p, reason, s)
 }
 
 // hasSource reports whether a sample of one of the reasons is from an address.
-func (h history) hasSource(addr netip.Addr, among ...Reason) bool {
-	return slices.ContainsFunc(among, func(reason Reason) bool {
+func (h history) hasSource(addr netip.Addr, among ...dropreason.Reason) bool {
+	return slices.ContainsFunc(among, func(reason dropreason.Reason) bool {
 		return h[reason] != nil && slices.ContainsFunc(h[reason].samples, func(s sampler.Sample) bool { return s.Source == addr })
 	})
 }
 
-func (h history) addSample(now time.Time, p port, reason Reason, s sampler.Sample) {
+func (h history) addSample(now time.Time, p port, reason dropreason.Reason, s sampler.Sample) {
 	h.count(now, reason, 1)
 	if s.ClaimsSource() {
 		h[reason].claimed = s.Source
@@ -118,7 +120,7 @@ func (h history) addSample(now time.Time, p port, reason Reason, s sampler.Sampl
 }
 
 // keep makes a sample the newest one. It replaces that of the same sender, or else the oldest one if there are too many.
-func (r *record) keep(p port, reason Reason, s sampler.Sample, seen audit.Sighting) {
+func (r *record) keep(p port, reason dropreason.Reason, s sampler.Sample, seen audit.Sighting) {
 	from := senderOf(reason, s)
 	if r.summaries == nil {
 		r.summaries = map[sender]audit.Sighting{}
@@ -138,7 +140,7 @@ func (r *record) keep(p port, reason Reason, s sampler.Sample, seen audit.Sighti
 
 // prune forgets old drops, and frames whose sender has become allowed.
 func (h history) prune(now time.Time, p port) {
-	maps.DeleteFunc(h, func(_ Reason, r *record) bool { return now.Sub(r.last) > forgetTime })
+	maps.DeleteFunc(h, func(_ dropreason.Reason, r *record) bool { return now.Sub(r.last) > forgetTime })
 	h.pruneAllowed(p)
 }
 
@@ -159,24 +161,24 @@ func (h history) pruneAllowed(p port) {
 	}
 }
 
-func (p port) stillDrops(reason Reason, s sampler.Sample) bool {
-	if reason == OtherDestination {
+func (p port) stillDrops(reason dropreason.Reason, s sampler.Sample) bool {
+	if reason == dropreason.OtherDestination {
 		return p.dropsInbound(s)
 	}
 	return p.reasonFor(s) != ""
 }
 
 // settled returns the reasons whose drops can be reported, in a fixed order.
-func (h history) settled(now time.Time) []Reason {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(h)), func(reason Reason) bool {
+func (h history) settled(now time.Time) []dropreason.Reason {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(h)), func(reason dropreason.Reason) bool {
 		return len(h[reason].samples) > 0 && !h[reason].isFinding && now.Sub(h[reason].began) < settleTime
 	})
 }
 
 // lasting returns the reasons whose drops go on, except those that healthy workloads have too.
-func (h history) lasting(now time.Time) []Reason {
-	return slices.DeleteFunc(h.settled(now), func(reason Reason) bool {
-		return !reason.IsWorthEvent(true) || !h[reason].isLasting(now)
+func (h history) lasting(now time.Time) []dropreason.Reason {
+	return slices.DeleteFunc(h.settled(now), func(reason dropreason.Reason) bool {
+		return !droprules.IsWorthEvent(reason, true) || !h[reason].isLasting(now)
 	})
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/reconcile"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/dropreason"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/sampler"
 )
@@ -31,7 +32,7 @@ type Config struct {
 	// Sample is sampler.Run.
 	Sample func(context.Context, sampler.Port, func(s sampler.Sample, isFirst bool)) error
 	// TakeFiltered returns what an attachment's nftables rules have dropped since the last call.
-	TakeFiltered func(state.Attachment) map[Reason]uint64
+	TakeFiltered func(state.Attachment) map[dropreason.Reason]uint64
 	// CountInbound returns for each MAC address how many packets for other IP addresses were dropped.
 	CountInbound func(context.Context, []net.HardwareAddr) ([]uint64, error)
 	// ClusterNetwork is podif.ClusterNetwork.

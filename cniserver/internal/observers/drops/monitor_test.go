@@ -22,8 +22,8 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/dropreason"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/droprules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/sampler"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -46,7 +46,7 @@ type testNode struct {
 
 	lock            sync.Mutex
 	lease           string
-	filtered        map[Reason]uint64
+	filtered        map[dropreason.Reason]uint64
 	inbound         uint64
 	rejection       string
 	events          []string
@@ -104,7 +104,7 @@ func (n *testNode) config(store *state.Store, log *slog.Logger) Config {
 		ClusterNetwork: func(state.Attachment, []state.Attachment) ([]netip.Addr, []netip.Prefix, error) {
 			return []netip.Addr{netip.MustParseAddr("10.244.1.5")}, nil, nil
 		},
-		TakeFiltered: func(state.Attachment) (taken map[Reason]uint64) {
+		TakeFiltered: func(state.Attachment) (taken map[dropreason.Reason]uint64) {
 			n.locked(func() { taken, n.filtered = n.filtered, nil })
 			return taken
 		},
@@ -228,7 +228,7 @@ func TestEventNamesFurtherMACUnlessGuestsHaveRejectedIt(t *testing.T) {
 
 func TestEventForFilteredFrames(t *testing.T) {
 	runNode(t, func(n *testNode) {
-		n.locked(func() { n.filtered = map[Reason]uint64{DHCPRelay: 1, NeighborRate: 5000} })
+		n.locked(func() { n.filtered = map[dropreason.Reason]uint64{dropreason.DHCPRelay: 1, dropreason.NeighborRate: 5000} })
 		time.Sleep(2 * countInterval)
 		n.want("after one message and one burst", 0, 1, "DHCPMessageDropped")
 	})
@@ -310,7 +310,7 @@ func TestStalledSwitchDelaysNoOtherReport(t *testing.T) {
 			}
 		}
 		time.Sleep(10 * time.Second)
-		n.locked(func() { n.filtered = map[Reason]uint64{DHCPRelay: 1} })
+		n.locked(func() { n.filtered = map[dropreason.Reason]uint64{dropreason.DHCPRelay: 1} })
 		time.Sleep(2 * countInterval)
 		n.want("after a minute", 0, 1, "DHCPMessageDropped")
 	})
@@ -371,7 +371,7 @@ func TestLastingFilteredFramesAreAProblem(t *testing.T) {
 	runNode(t, func(n *testNode) {
 		time.Sleep(reportInterval + time.Second) // the counters have just been read
 		for range 62 {
-			n.locked(func() { n.filtered = map[Reason]uint64{DHCPServer: 1} })
+			n.locked(func() { n.filtered = map[dropreason.Reason]uint64{dropreason.DHCPServer: 1} })
 			time.Sleep(time.Second)
 		}
 		n.want("after a minute", 1, 1, "DHCPMessageDropped")
@@ -380,10 +380,10 @@ func TestLastingFilteredFramesAreAProblem(t *testing.T) {
 
 func TestSeriesExistBeforeTheFirstDrop(t *testing.T) {
 	runNode(t, func(n *testNode) {
-		series := make(chan prometheus.Metric, len(droprules.DropReasons()))
+		series := make(chan prometheus.Metric, len(dropreason.All()))
 		n.FrameCounter().Collect(series)
-		if len(series) != len(droprules.DropReasons()) {
-			n.t.Errorf("got %d series, want %d", len(series), len(droprules.DropReasons()))
+		if len(series) != len(dropreason.All()) {
+			n.t.Errorf("got %d series, want %d", len(series), len(dropreason.All()))
 		}
 	})
 }

@@ -12,43 +12,10 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/ovnversion"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/droprules"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/dropreason"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/addrspan"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/sampler"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
-)
-
-// Reason says why frames are dropped.
-type Reason = droprules.DropReason
-
-// These are the reasons of port security.
-const (
-	VLANTag          = droprules.DropVLANTag
-	ForeignMAC       = droprules.DropForeignMAC
-	VirtualMAC       = droprules.DropVirtualMAC
-	UnknownStation   = droprules.DropUnknownStation
-	ForeignMACInARP  = droprules.DropForeignMACInARP
-	VirtualMACInARP  = droprules.DropVirtualMACInARP
-	ForeignAddress   = droprules.DropForeignAddress
-	AddressFamily    = droprules.DropAddressFamily
-	OtherProtocol    = droprules.DropOtherProtocol
-	Forwarded        = droprules.DropForwarded
-	OtherDestination = droprules.DropOtherDestination
-)
-
-// These are the reasons of the node's nftables rules.
-const (
-	EndedLease          = droprules.DropEndedLease
-	SiblingAddress      = droprules.DropSiblingAddress
-	NodeAddress         = droprules.DropNodeAddress
-	DHCPServer          = droprules.DropDHCPServer
-	DHCPRelay           = droprules.DropDHCPRelay
-	InvalidDHCP         = droprules.DropInvalidDHCP
-	RouterAdvertisement = droprules.DropRouterAdvertisement
-	HiddenHeader        = droprules.DropHiddenHeader
-	DHCPRate            = droprules.DropDHCPRate
-	NeighborRate        = droprules.DropNeighborRate
-	NeighborAnswerRate  = droprules.DropNeighborAnswerRate
 )
 
 // bridgeGroupPrefix begins the addresses of STP, LACP and LLDP, which no switch forwards.
@@ -151,44 +118,44 @@ func (p port) isBehindRouter(addr netip.Addr) bool {
 }
 
 // reasonFor returns why port security drops a frame. It returns "" if the frame passes, or if no user would miss it.
-func (p port) reasonFor(s sampler.Sample) Reason {
+func (p port) reasonFor(s sampler.Sample) dropreason.Reason {
 	allowed := p.allowed()
 	isOwnMAC := allowed.HasMAC(s.SourceMAC)
 	switch {
 	case allowed.Allows(s):
 		return ""
 	case !s.Tagged && !isOwnMAC && isVirtualMAC(s.SourceMAC): // VRRP over IPv6 is link-local, but no noise
-		return VirtualMAC
+		return dropreason.VirtualMAC
 	case p.isNoise(s):
 		return ""
 	case s.Tagged:
-		return VLANTag
+		return dropreason.VLANTag
 	case !isOwnMAC && p.MaxStations() > 0:
-		return UnknownStation
+		return dropreason.UnknownStation
 	case !isOwnMAC:
-		return ForeignMAC
+		return dropreason.ForeignMAC
 	case !s.Source.IsValid():
-		return OtherProtocol
+		return dropreason.OtherProtocol
 	case s.Source.Is4() && !p.HasIPv4(), s.Source.Is6() && !p.hasIPv6(s.SourceMAC):
-		return AddressFamily
+		return dropreason.AddressFamily
 	case s.ARPSenderMAC != "":
 		return p.reasonForARPSender(s)
 	case !s.ClaimsSource() && p.isBehindRouter(s.Source):
-		return Forwarded
+		return dropreason.Forwarded
 	}
-	return ForeignAddress
+	return dropreason.ForeignAddress
 }
 
 // reasonForARPSender is reasonFor for ARP or neighbor discovery that names another sender than its frame does.
-func (p port) reasonForARPSender(s sampler.Sample) Reason {
+func (p port) reasonForARPSender(s sampler.Sample) dropreason.Reason {
 	switch mac := s.ARPSenderMAC; {
 	case s.Protocol == sampler.Solicitation && !ovnversion.SolicitationCheck.IsIn(p.ovnVersion):
 	case !isVirtualMAC(mac):
-		return ForeignMACInARP
+		return dropreason.ForeignMACInARP
 	case !p.allowed().HasMAC(mac):
-		return VirtualMAC
+		return dropreason.VirtualMAC
 	case ovnversion.VirtualARP.IsMissingIn(p.ovnVersion):
-		return VirtualMACInARP
+		return dropreason.VirtualMACInARP
 	}
 	s.ARPSenderMAC = "" // the IP address must be allowed too
 	return p.reasonFor(s)

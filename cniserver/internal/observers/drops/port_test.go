@@ -11,6 +11,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/dropreason"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/droprules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/sampler"
@@ -69,7 +70,7 @@ func TestReasonsAndRemedies(t *testing.T) {
 	for name, c := range map[string]struct {
 		port   port
 		sample sampler.Sample
-		reason Reason
+		reason dropreason.Reason
 		remedy string
 	}{
 		"own address":              {pod, packetFrom("192.0.2.7"), "", ""},
@@ -80,41 +81,41 @@ func TestReasonsAndRemedies(t *testing.T) {
 		"learn: all":               {chooser, packetFrom("192.0.2.30"), "", ""},
 		"routed":                   {appliance, packetFrom("10.0.0.1"), "", ""},
 		"CARP on new OVN":          {onNewOVN, arp("192.0.2.7", virtualMAC), "", ""},
-		"CARP":                     {appliance, arp("192.0.2.7", virtualMAC), VirtualMACInARP, "upgrade OVN"},
-		"CARP without a grant":     {guest, arp("192.0.2.7", virtualMAC), VirtualMAC, "grant it virtualMACs"},
-		"VRRP over IPv6":           {pod, from(virtualMAC, "fe80::1"), VirtualMAC, "use_vmac"},
-		"CARP for another address": {onNewOVN, arp("192.0.2.30", virtualMAC), ForeignAddress, "virtual-ips"},
-		"PPPoE":                    {guest, sampler.Sample{SourceMAC: ownMAC}, OtherProtocol, "portSecurity: Audit"},
+		"CARP":                     {appliance, arp("192.0.2.7", virtualMAC), dropreason.VirtualMACInARP, "upgrade OVN"},
+		"CARP without a grant":     {guest, arp("192.0.2.7", virtualMAC), dropreason.VirtualMAC, "grant it virtualMACs"},
+		"VRRP over IPv6":           {pod, from(virtualMAC, "fe80::1"), dropreason.VirtualMAC, "use_vmac"},
+		"CARP for another address": {onNewOVN, arp("192.0.2.30", virtualMAC), dropreason.ForeignAddress, "virtual-ips"},
+		"PPPoE":                    {guest, sampler.Sample{SourceMAC: ownMAC}, dropreason.OtherProtocol, "portSecurity: Audit"},
 		"QEMU's RARP":              {guest, sampler.Sample{SourceMAC: ownMAC, Protocol: sampler.RARP}, "", ""},
 		"an untranslated RST":      {guest, sampler.Sample{SourceMAC: ownMAC, Protocol: sampler.TCPEnd, Source: netip.MustParseAddr("172.17.0.2")}, "", ""},
-		"NLB":                      {guest, arp("192.0.2.30", "03:bf:c0:00:02:1e"), ForeignMACInARP, "static ARP entry"},
-		"tag":                      {guest, sampler.Sample{SourceMAC: ownMAC, Tagged: true, VLAN: 20}, VLANTag, `"vlanID": 20`},
-		"nested VM":                {guest, from(otherMAC, "0.0.0.0"), ForeignMAC, `"stations":1`},
-		"macvlan in a pod":         {pod, from(otherMAC, "0.0.0.0"), ForeignMAC, "portSecurity: Audit"},
-		"static station":           {appliance, from(otherMAC, "192.0.2.30"), UnknownStation, "by DHCP"},
-		"a router as neighbor":     {appliance, packetFrom("192.0.2.30"), ForeignAddress, "virtual-ips"},
-		"a router's ARP":           {appliance, arp("10.0.0.1", ""), ForeignAddress, "arp_announce"},
-		"ARP without a prefix":     {pod, arp("10.0.0.1", ""), ForeignAddress, "routedPrefixes"},
-		"learn: off":               {learnOff, packetFrom("192.0.2.30"), ForeignAddress, `"learn": "auto"`},
-		"IPv6 with learn: off":     {learnOff, packetFrom("2001:db8::1"), AddressFamily, `"learn": "auto"`},
-		"forwarded":                {pod, packetFrom("10.0.0.1"), Forwarded, "routedPrefixes"},
-		"global IPv6":              {guest, packetFrom("2001:db8::1"), AddressFamily, `"ipv6": "auto"`},
+		"NLB":                      {guest, arp("192.0.2.30", "03:bf:c0:00:02:1e"), dropreason.ForeignMACInARP, "static ARP entry"},
+		"tag":                      {guest, sampler.Sample{SourceMAC: ownMAC, Tagged: true, VLAN: 20}, dropreason.VLANTag, `"vlanID": 20`},
+		"nested VM":                {guest, from(otherMAC, "0.0.0.0"), dropreason.ForeignMAC, `"stations":1`},
+		"macvlan in a pod":         {pod, from(otherMAC, "0.0.0.0"), dropreason.ForeignMAC, "portSecurity: Audit"},
+		"static station":           {appliance, from(otherMAC, "192.0.2.30"), dropreason.UnknownStation, "by DHCP"},
+		"a router as neighbor":     {appliance, packetFrom("192.0.2.30"), dropreason.ForeignAddress, "virtual-ips"},
+		"a router's ARP":           {appliance, arp("10.0.0.1", ""), dropreason.ForeignAddress, "arp_announce"},
+		"ARP without a prefix":     {pod, arp("10.0.0.1", ""), dropreason.ForeignAddress, "routedPrefixes"},
+		"learn: off":               {learnOff, packetFrom("192.0.2.30"), dropreason.ForeignAddress, `"learn": "auto"`},
+		"IPv6 with learn: off":     {learnOff, packetFrom("2001:db8::1"), dropreason.AddressFamily, `"learn": "auto"`},
+		"forwarded":                {pod, packetFrom("10.0.0.1"), dropreason.Forwarded, "routedPrefixes"},
+		"global IPv6":              {guest, packetFrom("2001:db8::1"), dropreason.AddressFamily, `"ipv6": "auto"`},
 
-		"link-local peer":            {pod, packetTo("fe80::1", "fe80::2", "UDP"), AddressFamily, `"ipv6": "auto"`},
-		"search for such a peer":     {pod, packetTo("fe80::1", "ff02::1:ff00:2", sampler.Solicitation), AddressFamily, `"ipv6": "auto"`},
+		"link-local peer":            {pod, packetTo("fe80::1", "fe80::2", "UDP"), dropreason.AddressFamily, `"ipv6": "auto"`},
+		"search for such a peer":     {pod, packetTo("fe80::1", "ff02::1:ff00:2", sampler.Solicitation), dropreason.AddressFamily, `"ipv6": "auto"`},
 		"upkeep of a neighbor":       {pod, packetTo("fe80::1", "fe80::2", sampler.Solicitation), "", ""},
 		"derived link-local address": {withIPv6(pod, ""), packetFrom("fe80::ff:fe00:7"), "", ""},
 		"learned link-local address": {withIPv6(guest, ""), packetFrom("fe80::7"), "", ""},
 		"a virtual MAC's link-local": {withIPv6(appliance, ""), from(virtualMAC, "fe80::200:5eff:fe00:133"), "", ""},
 		"a bridge's link-local":      {withIPv6(guest, ""), from(otherMAC, "fe80::1"), "", ""},
-		"other link-local address":   {withIPv6(pod, ""), packetFrom("fe80::1"), ForeignAddress, "send from fe80::ff:fe00:7"},
-		"forged advertisement":       {withIPv6(pod, ""), discovery(sampler.Advertisement, otherMAC), ForeignMACInARP, "in neighbor discovery"},
-		"VRRP's advertisement":       {withIPv6(appliance, "25.03.0"), discovery(sampler.Advertisement, virtualMAC), VirtualMACInARP, "send neighbor discovery"},
+		"other link-local address":   {withIPv6(pod, ""), packetFrom("fe80::1"), dropreason.ForeignAddress, "send from fe80::ff:fe00:7"},
+		"forged advertisement":       {withIPv6(pod, ""), discovery(sampler.Advertisement, otherMAC), dropreason.ForeignMACInARP, "in neighbor discovery"},
+		"VRRP's advertisement":       {withIPv6(appliance, "25.03.0"), discovery(sampler.Advertisement, virtualMAC), dropreason.VirtualMACInARP, "send neighbor discovery"},
 		"VRRP with a backport":       {withIPv6(appliance, "25.03.3-4.el9"), discovery(sampler.Advertisement, virtualMAC), "", ""},
 		"solicitation on 24.09.3":    {withIPv6(pod, "24.09.3"), discovery(sampler.Solicitation, otherMAC), "", ""},
 		"solicitation on 25.03.2":    {withIPv6(pod, "25.03.2"), discovery(sampler.Solicitation, otherMAC), "", ""},
-		"solicitation on 24.03.10":   {withIPv6(pod, "24.03.10"), discovery(sampler.Solicitation, otherMAC), ForeignMACInARP, "own MAC"},
-		"solicitation on 26.03.0":    {withIPv6(pod, "26.03.0"), discovery(sampler.Solicitation, otherMAC), ForeignMACInARP, "own MAC"},
+		"solicitation on 24.03.10":   {withIPv6(pod, "24.03.10"), discovery(sampler.Solicitation, otherMAC), dropreason.ForeignMACInARP, "own MAC"},
+		"solicitation on 26.03.0":    {withIPv6(pod, "26.03.0"), discovery(sampler.Solicitation, otherMAC), dropreason.ForeignMACInARP, "own MAC"},
 	} {
 		got := c.port.reasonFor(c.sample)
 		if got != c.reason {

@@ -17,6 +17,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/metrics"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/dropreason"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/droprules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
@@ -29,7 +30,7 @@ const firstProblemPause, longestProblemPause = time.Minute, 30 * time.Minute
 // problem is the one problem that drops cause in an attachment's entry. Its text doesn't follow later samples.
 type problem struct {
 	// reason is "" while there is no problem.
-	reason   Reason
+	reason   dropreason.Reason
 	recorded entryproblem.Problem
 	// ended counts the earlier problems, and notBefore is when the next may begin.
 	ended     int
@@ -65,7 +66,7 @@ func (m *Monitor) report(ctx context.Context, a state.Attachment) error {
 func (m *Monitor) takeEvents(now time.Time, p port, h history) (events []event) {
 	for _, reason := range h.settled(now) {
 		r := h[reason]
-		if r.hasEvent || !reason.IsWorthEvent(r.isLasting(now)) {
+		if r.hasEvent || !droprules.IsWorthEvent(reason, r.isLasting(now)) {
 			continue
 		}
 		sample := r.newest()
@@ -85,7 +86,7 @@ func (m *Monitor) takeEvents(now time.Time, p port, h history) (events []event) 
 
 // updateProblem keeps a problem for as long as drops are an outage.
 func (m *Monitor) updateProblem(now time.Time, p port, w *watch) {
-	outages := slices.DeleteFunc(w.history.lasting(now), func(reason Reason) bool {
+	outages := slices.DeleteFunc(w.history.lasting(now), func(reason dropreason.Reason) bool {
 		return droprules.DropImpact(evidence.Drop{Reason: string(reason), Facts: p.factsOf(now, reason, w.history[reason])}) != finding.Outage
 	})
 	switch old := w.problem; {
@@ -139,9 +140,9 @@ func ForOlderCommands(drops []evidence.Drop) *evidence.Forwarded {
 	for _, d := range drops {
 		switch {
 		case d.Ended:
-		case Reason(d.Reason) == Forwarded:
+		case dropreason.Reason(d.Reason) == dropreason.Forwarded:
 			return &evidence.Forwarded{Source: d.Samples[len(d.Samples)-1].Source, Time: d.Last}
-		case Reason(d.Reason) == OtherDestination:
+		case dropreason.Reason(d.Reason) == dropreason.OtherDestination:
 			return &evidence.Forwarded{Time: d.Last}
 		}
 	}
@@ -174,7 +175,7 @@ func (m *Monitor) LastingDrops() prometheus.Collector {
 
 // createSeries starts the counts of an attachment's network at zero. Prometheus sees no increase in a series' first value.
 func (m *Monitor) createSeries(a state.Attachment) {
-	for _, reason := range droprules.DropReasons() {
+	for _, reason := range dropreason.All() {
 		m.frames.WithLabelValues(a.Segment().Label(), string(reason))
 	}
 }

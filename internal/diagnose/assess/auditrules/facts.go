@@ -12,6 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/audit"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/dropreason"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/droprules"
@@ -29,7 +30,7 @@ const AuditAnswerTime = time.Minute
 func dropOf(p evidence.AuditedPort, reason string, s audit.Sample) evidence.Drop {
 	addr := addressIn(reason, s)
 	facts := &evidence.DropFacts{Port: p.DropPort, Claimed: s.Claimed, OffLink: slices.Contains(p.OffLink, addr)}
-	if droprules.DropReason(reason) == droprules.DropForeignAddress {
+	if dropreason.Reason(reason) == dropreason.ForeignAddress {
 		facts.AdoptionRejection = p.AdoptionRejections[addr]
 	}
 	return evidence.Drop{Reason: reason, Samples: []evidence.Frame{evidence.Frame(s.Frame)}, Facts: facts}
@@ -37,7 +38,7 @@ func dropOf(p evidence.AuditedPort, reason string, s audit.Sample) evidence.Drop
 
 // addressIn returns the address in a sample that is on the workload's side.
 func addressIn(reason string, s audit.Sample) netip.Addr {
-	if droprules.DropReason(reason) == droprules.DropOtherDestination {
+	if dropreason.Reason(reason) == dropreason.OtherDestination {
 		return s.Destination
 	}
 	return s.Source
@@ -47,7 +48,7 @@ func addressIn(reason string, s audit.Sample) netip.Addr {
 func AuditedAddresses(p evidence.AuditedPort, findings map[string]audit.Finding) []netip.Addr {
 	var drops []evidence.Drop
 	for reason, f := range findings {
-		if f.Incomplete || !droprules.DropReason(reason).IsKnown() {
+		if f.Incomplete || !dropreason.Reason(reason).IsKnown() {
 			continue
 		}
 		for _, s := range f.Samples {
@@ -138,7 +139,7 @@ func (f AuditFacts) nics() (nics []auditedNIC) {
 		_, nic.hasNodeAnswered = f.Ports[r.Pod.Spec.NodeName]
 		for i := range nic.senders {
 			s := &nic.senders[i]
-			if nic.port == nil || s.isIncomplete || s.First.IsZero() || !droprules.DropReason(s.reason).IsKnown() {
+			if nic.port == nil || s.isIncomplete || s.First.IsZero() || !dropreason.Reason(s.reason).IsKnown() {
 				continue
 			}
 			s.drop = new(droprules.NewCase(dropOf(*nic.port, s.reason, s.Sample), evidence.Evidence{Subject: r.Pod, Node: &evidence.Node{Holders: nic.port.Holders}}))

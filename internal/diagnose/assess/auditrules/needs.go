@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/dropreason"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/droprules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/propose"
@@ -83,11 +84,11 @@ func (nic auditedNIC) judge(s auditedSender, claims addressClaims) auditVerdict 
 		return toReview("%s", c.AdoptionRejection)
 	case len(c.WantedAddrs()) > 0:
 		return nic.judgeAddress(c, claims)
-	case c.Reason == droprules.DropForeignMAC, c.Reason == droprules.DropUnknownStation:
+	case c.Reason == dropreason.ForeignMAC, c.Reason == dropreason.UnknownStation:
 		return nic.judgeStation(c)
-	case c.Reason == droprules.DropVirtualMAC:
+	case c.Reason == dropreason.VirtualMAC:
 		return judgeVirtualMAC(c)
-	case c.Reason == droprules.DropAddressFamily && !slices.Contains(c.Stations, s.SourceMAC):
+	case c.Reason == dropreason.AddressFamily && !slices.Contains(c.Stations, s.SourceMAC):
 		return toReview("the interface lacks the IP family of %s; trace shows how to enable it", c.Addr)
 	}
 	return asTraced(NeedsAuditMode, c)
@@ -177,7 +178,7 @@ func (nic auditedNIC) addressesToAdopt(isIPv6 bool) int {
 func (nic auditedNIC) judgeStation(c *droprules.Case) auditVerdict {
 	clients := slices.Clone(c.Stations)
 	for _, s := range nic.senders {
-		if droprules.DropReason(s.reason) == c.Reason && s.Protocol == protocolDHCP && !slices.Contains(clients, s.SourceMAC) {
+		if dropreason.Reason(s.reason) == c.Reason && s.Protocol == protocolDHCP && !slices.Contains(clients, s.SourceMAC) {
 			clients = append(clients, s.SourceMAC)
 		}
 	}
@@ -220,7 +221,7 @@ func (f AuditFacts) claims() addressClaims {
 }
 
 func (s auditedSender) isClaim() bool {
-	return droprules.DropReason(s.reason) == droprules.DropForeignAddress && s.Claimed && s.Source.IsGlobalUnicast()
+	return dropreason.Reason(s.reason) == dropreason.ForeignAddress && s.Claimed && s.Source.IsGlobalUnicast()
 }
 
 // possibleRivals returns those of Others that have claimed an address which a chosen workload of another namespace uses.

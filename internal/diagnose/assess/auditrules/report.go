@@ -15,9 +15,9 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/audit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/dropreason"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/droprules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/propose"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/grants/granttext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/addrspan"
@@ -226,8 +226,8 @@ func (nic auditedNIC) addRequest(needed map[string]string, requested granttext.P
 // what returns the part of a sender's frames that port security doesn't allow.
 func (s auditedSender) what() string {
 	addr := addressIn(s.reason, s.Sample)
-	switch droprules.DropReason(s.reason) {
-	case droprules.DropForeignMAC, droprules.DropUnknownStation, droprules.DropVirtualMAC, droprules.DropForeignMACInARP, droprules.DropVirtualMACInARP:
+	switch dropreason.Reason(s.reason) {
+	case dropreason.ForeignMAC, dropreason.UnknownStation, dropreason.VirtualMAC, dropreason.ForeignMACInARP, dropreason.VirtualMACInARP:
 		mac := cmp.Or(s.ARPSenderMAC, s.SourceMAC)
 		if addr.IsGlobalUnicast() {
 			return mac + " with " + addr.String()

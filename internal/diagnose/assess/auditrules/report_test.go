@@ -15,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/audit"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/dropreason"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/droprules"
@@ -23,7 +24,7 @@ import (
 
 // auditCase is a guest that has claimed a free address, unless a test changes that.
 type auditCase struct {
-	reason       droprules.DropReason
+	reason       dropreason.Reason
 	sample       audit.Sample
 	isIncomplete bool
 	port         evidence.AuditedPort
@@ -32,7 +33,7 @@ type auditCase struct {
 
 func newAuditCase(namespace string) *auditCase {
 	addr := netip.MustParseAddr("192.0.2.20")
-	c := &auditCase{reason: droprules.DropForeignAddress, review: evidence.GrantReview{Refusal: new(""), LacksGrant: true}}
+	c := &auditCase{reason: dropreason.ForeignAddress, review: evidence.GrantReview{Refusal: new(""), LacksGrant: true}}
 	c.sample = audit.Sample{Frame: audit.Frame{SourceMAC: "02:00:00:00:00:01", Source: addr}, Sighting: audit.Sighting{First: time.Now(), Claimed: true}}
 	c.port = evidence.AuditedPort{Pod: "db", Holders: map[netip.Addr]string{addr: ""}, DropPort: evidence.DropPort{
 		NIC: evidence.NIC{Network: "lan"}, Namespace: namespace, NADKey: "default/lan", IsVM: true, IsWatched: true, IsAudited: true, HasDHCP: true,
@@ -55,7 +56,7 @@ func auditFactsOf(cases ...*auditCase) AuditFacts {
 }
 
 func (c *auditCase) becomeRouter() {
-	c.reason = droprules.DropForwarded
+	c.reason = dropreason.Forwarded
 	c.sample.Claimed = false
 	c.sample.Source = netip.MustParseAddr("198.51.100.7")
 	c.port.OffLink = []netip.Addr{c.sample.Source}
@@ -63,7 +64,7 @@ func (c *auditCase) becomeRouter() {
 }
 
 func (c *auditCase) becomeHypervisor() {
-	c.reason = droprules.DropForeignMAC
+	c.reason = dropreason.ForeignMAC
 	c.sample.Protocol = protocolDHCP
 }
 
@@ -84,7 +85,7 @@ func TestAuditGrantsOnlyWhatIsChecked(t *testing.T) {
 		"balancer":           {func(c *auditCase) { c.sample.Claimed = false }, NeedsReview, 0},
 		"unknown subnet":     {func(c *auditCase) { c.port.Subnets = nil }, NeedsReview, 0},
 		"too many senders":   {func(c *auditCase) { c.isIncomplete = true }, NeedsAuditMode, 0},
-		"static nested host": {func(c *auditCase) { c.reason = droprules.DropForeignMAC }, NeedsAuditMode, 0},
+		"static nested host": {func(c *auditCase) { c.reason = dropreason.ForeignMAC }, NeedsAuditMode, 0},
 		"router":             {(*auditCase).becomeRouter, NeedsAnnotation, 0},
 		"nested DHCP client": {(*auditCase).becomeHypervisor, NeedsAnnotation, 0},
 	} {
@@ -101,7 +102,7 @@ func TestAuditGrantsOnlyWhatIsChecked(t *testing.T) {
 
 // TestAuditGrantsNoRole includes the reasons that only a forged entry can have.
 func TestAuditGrantsNoRole(t *testing.T) {
-	for _, reason := range append(droprules.DropReasons(), "unknown") {
+	for _, reason := range append(dropreason.All(), "unknown") {
 		c := newAuditCase("shop")
 		c.reason = reason
 		f := auditFactsOf(c)

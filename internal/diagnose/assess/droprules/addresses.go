@@ -13,6 +13,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/dropreason"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/propose"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
@@ -26,10 +27,10 @@ import (
 // ExplainOtherInterface explains a frame that has an address of another interface of the workload. No grant is meant for that.
 func (c Case) ExplainOtherInterface() (e Explanation, isOwn bool) {
 	const ownAddress = "port security drops the frames from %s, which is the workload's own address on %s"
-	isAboutSource := c.Reason == DropForwarded || c.Reason == DropForeignAddress || c.Reason == DropAddressFamily && c.Addr.IsGlobalUnicast()
+	isAboutSource := c.Reason == dropreason.Forwarded || c.Reason == dropreason.ForeignAddress || c.Reason == dropreason.AddressFamily && c.Addr.IsGlobalUnicast()
 	for _, other := range c.OtherNICs {
 		switch {
-		case (c.Reason == DropForeignMAC || c.Reason == DropUnknownStation) && c.Sample.SourceMAC == other.MAC:
+		case (c.Reason == dropreason.ForeignMAC || c.Reason == dropreason.UnknownStation) && c.Sample.SourceMAC == other.MAC:
 			cause := fmt.Sprintf("port security drops the frames from %s, which is the MAC address of the workload's other NIC, as in a bond", other.MAC)
 			return ExplainedBy(cause, "use one NIC without a bond, since both depend on the same node", c.auditMode("")...), true
 		case isAboutSource && slices.Contains(other.Addrs, c.Addr):

@@ -11,6 +11,7 @@ import (
 	"slices"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/audit"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/dropreason"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/propose"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
@@ -22,7 +23,7 @@ type Case struct {
 	evidence.DropFacts
 	evidence.DropPort
 	propose.Grantee
-	Reason DropReason
+	Reason dropreason.Reason
 	// Sample is the newest one, and addr is its address as in DropFacts. Both are zero for drops that are only counted.
 	Sample evidence.Frame
 	Addr   netip.Addr
@@ -41,20 +42,20 @@ func ExplainedBy(cause, step string, others ...finding.Remedy) Explanation {
 }
 
 // HasFacts is false for the Drop of an older daemon, and for a reason that only a newer one knows.
-func HasFacts(d evidence.Drop) bool { return d.Facts != nil && DropReason(d.Reason).IsKnown() }
+func HasFacts(d evidence.Drop) bool { return d.Facts != nil && dropreason.Reason(d.Reason).IsKnown() }
 
 // NewCase gathers what is known about a Drop, which must have Facts.
 func NewCase(d evidence.Drop, e evidence.Evidence) Case {
 	port := d.Facts.Port
 	e.Namespace = port.Namespace
 	e.NADKey = port.NADKey
-	c := Case{DropFacts: *d.Facts, DropPort: port, Reason: DropReason(d.Reason), Owners: propose.OwnersAround(port, e)}
+	c := Case{DropFacts: *d.Facts, DropPort: port, Reason: dropreason.Reason(d.Reason), Owners: propose.OwnersAround(port, e)}
 	c.Grantee = propose.Grantee{Evidence: e, Network: port.Network, KnownSubnets: slices.Concat(port.Subnets, c.Review.Subnets), IsGuest: port.IsVM, Privileges: port.Granted}
 	if len(d.Samples) > 0 {
 		c.Sample = d.Samples[len(d.Samples)-1]
 	}
 	c.Addr = c.Sample.Source
-	if c.Reason == DropOtherDestination {
+	if c.Reason == dropreason.OtherDestination {
 		c.Addr = c.Sample.Destination
 	}
 	return c
@@ -78,9 +79,9 @@ func (c Case) WantedAddrs() []netip.Addr {
 		return nil
 	}
 	switch {
-	case c.Reason == DropForeignAddress && !c.OffLink:
+	case c.Reason == dropreason.ForeignAddress && !c.OffLink:
 		return append([]netip.Addr{c.Addr}, c.FurtherSources...)
-	case c.Reason == DropForeignAddress, c.Reason == DropForwarded, c.Reason == DropOtherDestination, c.IsMulticastCluster():
+	case c.Reason == dropreason.ForeignAddress, c.Reason == dropreason.Forwarded, c.Reason == dropreason.OtherDestination, c.IsMulticastCluster():
 		return []netip.Addr{c.Addr}
 	}
 	return nil
@@ -90,7 +91,7 @@ func (c Case) WantedAddrs() []netip.Addr {
 func (c Case) Request() *podnet.Static {
 	free := c.Owners.Free(c.WantedAddrs())
 	switch {
-	case c.Reason == DropVirtualMAC && len(c.VirtualIPs) > 0:
+	case c.Reason == dropreason.VirtualMAC && len(c.VirtualIPs) > 0:
 		privileges := podnet.Privileges{VirtualMACs: []string{c.VirtualMAC()}}
 		return &podnet.Static{Virtual: c.VirtualIPs[:1], Appliance: &podnet.Appliance{Privileges: privileges}}
 	case len(c.WantedAddrs()) == 0:
@@ -114,7 +115,7 @@ func AddressesToCheck(drops []evidence.Drop) (addrs []netip.Addr) {
 			addrs = append(addrs, wanted[0])
 			further = append(further, wanted[1:]...)
 		}
-		if c.Reason == DropVirtualMAC && c.Gateway.IsValid() {
+		if c.Reason == dropreason.VirtualMAC && c.Gateway.IsValid() {
 			addrs = append(addrs, c.Gateway)
 		}
 	}
@@ -147,7 +148,7 @@ const maxDropNotice = 250
 func DropNotice(d evidence.Drop) (reason, message string) {
 	c := NewCase(d, evidence.Evidence{})
 	e := c.Explain()
-	reason = c.Reason.FindingReason(c.IsVM)
+	reason = FindingReason(c.Reason, c.IsVM)
 	if len(e.Remedies) == 1 && len(e.Remedies[0].Changes) == 0 && c.Request() == nil {
 		return reason, fmt.Sprintf("%s: %s", e.Cause, e.Remedies[0].Text)
 	}
@@ -178,7 +179,7 @@ func Reviewed(d evidence.Drop, c *evidence.Controller) evidence.Drop {
 
 // IsDropOver reports whether drops need no remedy any more. A guest whose only address is dropped may just have given up.
 func IsDropOver(d evidence.Drop) bool {
-	isCutOff := HasFacts(d) && DropReason(d.Reason) == DropForeignAddress && d.Facts.Port.IsWatched && !d.Facts.Port.HasAddress
+	isCutOff := HasFacts(d) && dropreason.Reason(d.Reason) == dropreason.ForeignAddress && d.Facts.Port.IsWatched && !d.Facts.Port.HasAddress
 	return d.Ended && !isCutOff
 }
 
@@ -186,7 +187,7 @@ func IsDropOver(d evidence.Drop) bool {
 // has received, whose source is another host.
 func SentSamples(report *audit.Report) (sent []audit.Sample) {
 	for reason, f := range report.Findings {
-		if DropReason(reason) != DropOtherDestination {
+		if dropreason.Reason(reason) != dropreason.OtherDestination {
 			sent = append(sent, f.Samples...)
 		}
 	}

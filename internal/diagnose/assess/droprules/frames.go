@@ -11,6 +11,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/ovnversion"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/trunk"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/dropreason"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/propose"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/grants/granttext"
@@ -116,7 +117,7 @@ func (c Case) RemedyForVirtualMAC() finding.Remedy {
 // IsMulticastCluster reports whether the workload maps an address to a multicast MAC address.
 func (c Case) IsMulticastCluster() bool {
 	mac, err := net.ParseMAC(c.Sample.ARPSenderMAC)
-	return c.Reason == DropForeignMACInARP && err == nil && mac[0]&1 == 1 && !c.Addr.IsLinkLocalUnicast()
+	return c.Reason == dropreason.ForeignMACInARP && err == nil && mac[0]&1 == 1 && !c.Addr.IsLinkLocalUnicast()
 }
 
 func explainForeignMACInARP(c Case) Explanation {

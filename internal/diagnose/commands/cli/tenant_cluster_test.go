@@ -16,9 +16,9 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/trunk"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/dropreason"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/tracesocket"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/droprules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -157,7 +157,7 @@ func serveDaemons(t *testing.T) string {
 		n.Check = &evidence.Check{}
 		n.Ports = &evidence.PortUsage{Count: 1}
 		port := evidence.DropPort{Namespace: q.Namespace, NADKey: q.NADKey, HasAddress: true, Subnets: subnets}
-		for _, reason := range []droprules.DropReason{droprules.DropForeignAddress, droprules.DropDHCPServer} {
+		for _, reason := range []dropreason.Reason{dropreason.ForeignAddress, dropreason.DHCPServer} {
 			facts := &evidence.DropFacts{Port: port, Review: evidence.GrantReview{Refusal: new("")}}
 			n.Drops = append(n.Drops, evidence.Drop{Reason: string(reason), Samples: []evidence.Frame{{Source: addr}}, Facts: facts})
 		}

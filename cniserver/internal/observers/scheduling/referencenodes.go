@@ -1,7 +1,7 @@
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package offering
+package scheduling
 
 import (
 	"context"
@@ -16,6 +16,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/offering"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/noderesource"
 )
 
@@ -46,7 +47,7 @@ func isConnected(r noderesource.Report) bool {
 // referenceNodes reads the Leases and Nodes of other nodes for all testers.
 type referenceNodes struct {
 	cfg    Config
-	api    Leases
+	api    offering.Leases
 	leases readings[*coordinationv1.LeaseList]
 	nodes  readings[*corev1.NodeList]
 }

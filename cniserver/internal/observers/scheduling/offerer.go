@@ -1,7 +1,7 @@
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package offering
+package scheduling
 
 import (
 	"context"
@@ -14,30 +14,15 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/fields"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/portlimit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/offering"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/noderesource"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/outcome"
 )
-
-// API is the part of the Kubernetes API that an Offerer uses. It should also implement Leases.
-type API interface {
-	// FollowNADs calls changed for each NAD, then synced, and then changed for each change until ctx ends. nad is nil if it was
-	// deleted. A NAD that names none of our resources may be treated as if it didn't exist.
-	FollowNADs(ctx context.Context, changed func(namespace, name string, nad *unstructured.Unstructured), synced func()) error
-	// FollowNodes calls changed for each version of the Nodes that match the selectors, until ctx ends.
-	FollowNodes(ctx context.Context, selected metav1.ListOptions, changed func(*corev1.Node)) error
-	// ListNodes returns one page of Nodes. Like ListPodsOn, it must not answer from a cache that may lag behind.
-	ListNodes(context.Context, metav1.ListOptions) (*corev1.NodeList, error)
-	// PatchNodeStatus applies a JSON merge patch to a Node's subresource status.
-	PatchNodeStatus(ctx context.Context, node string, patch []byte) error
-	// ListPodsOn returns the pods that are bound to a node.
-	ListPodsOn(ctx context.Context, node string) (*corev1.PodList, error)
-}
 
 // Workloads is what reachability.Monitor knows from the node's workloads.
 type Workloads interface {
@@ -50,7 +35,7 @@ type Config struct {
 	Node, ClusterID, PluginType string
 	// NoProbes leaves the decision to the bridge mappings and the port limit.
 	NoProbes bool
-	API      API
+	API      offering.API
 	// ClusterSize is podapi.Writer.ClusterSize.
 	ClusterSize func(context.Context) int
 	// Rooms is portlimit.Gate.Rooms.
@@ -81,7 +66,7 @@ type Offerer struct {
 // New returns an Offerer. The caller must call Run.
 func New(cfg Config) *Offerer {
 	changed := make(signal, 1)
-	leases, hasLeases := cfg.API.(Leases)
+	leases, hasLeases := cfg.API.(offering.Leases)
 	if !hasLeases {
 		leases = nodesAsLeases{cfg.API}
 	}

@@ -1,7 +1,7 @@
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package offering makes a node offer an extended resource for each segment that a NAD asks for, unless the node has no bridge for
+// Package scheduling makes a node offer an extended resource for each segment that a NAD asks for, unless the node has no bridge for
 // it, is full, is cut off from it, or can't attach pods at all. Package noderesource has the names and the format.
 //
 // # Running pods
@@ -26,4 +26,4 @@
 //
 // Proofs and challenges are on one Lease for each node, and the Node changes only with the result. Many programs watch all Nodes,
 // and kubernetes-nmstate applies a node's policies again when any of its labels changes.
-package offering
+package scheduling

@@ -1,7 +1,7 @@
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package offering
+package scheduling
 
 import (
 	"context"
@@ -16,25 +16,15 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/offering"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/noderesource"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/backoff"
 )
 
-// Leases is the part of the Kubernetes API that has the nodes' Leases, which are all in one namespace.
-type Leases interface {
-	// FollowLeases calls changed for each version of the Leases that match a label selector, until ctx ends. lease is nil if it
-	// was deleted or no longer matches.
-	FollowLeases(ctx context.Context, selector string, changed func(name string, lease *coordinationv1.Lease)) error
-	// ListLeases returns one page of Leases. It must not answer from a cache that may lag behind.
-	ListLeases(context.Context, metav1.ListOptions) (*coordinationv1.LeaseList, error)
-	// PutLease creates a Lease, or replaces its labels, annotations and owners. If lease is nil, it deletes any of that name.
-	PutLease(ctx context.Context, name string, lease *coordinationv1.Lease) error
-}
-
 // leaseWriter is the only writer of the node's Lease. Its pauses and failures don't delay the Node.
 type leaseWriter struct {
 	cfg     Config
-	api     Leases
+	api     offering.Leases
 	pace    *pace
 	name    string
 	changed signal
@@ -42,7 +32,7 @@ type leaseWriter struct {
 	present, wanted atomic.Pointer[coordinationv1.Lease]
 }
 
-func newLeaseWriter(cfg Config, api Leases, pace *pace) *leaseWriter {
+func newLeaseWriter(cfg Config, api offering.Leases, pace *pace) *leaseWriter {
 	return &leaseWriter{cfg: cfg, api: api, pace: pace, name: noderesource.LeasePrefix + cfg.Node, changed: make(signal, 1)}
 }
 
@@ -115,7 +105,7 @@ func isUpToDate(present, wanted *coordinationv1.Lease) bool {
 }
 
 // nodesAsLeases serves a program that embeds the daemon with the API of v0.7.0, which has no Leases. Its tests stay on the Nodes.
-type nodesAsLeases struct{ API }
+type nodesAsLeases struct{ offering.API }
 
 func asLease(node *corev1.Node) *coordinationv1.Lease {
 	return &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Name: noderesource.LeasePrefix + node.Name, Annotations: node.Annotations}}

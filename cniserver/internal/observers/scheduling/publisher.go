@@ -1,7 +1,7 @@
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package offering
+package scheduling
 
 import (
 	"context"
@@ -16,6 +16,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/portlimit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/offering"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/noderesource"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/panics"
@@ -122,7 +123,7 @@ func (p *publisher) publish(ctx context.Context) error {
 	p.reports = reports
 	p.site.adjustPace(reports)
 	p.lease.want(reports.Lease(node))
-	if _, hasLeases := p.cfg.API.(Leases); hasLeases {
+	if _, hasLeases := p.cfg.API.(offering.Leases); hasLeases {
 		reports = reports.ForNode(node)
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)

@@ -1,7 +1,7 @@
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package offering
+package scheduling
 
 import (
 	"context"
@@ -14,6 +14,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/version"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/offering"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/noderesource"
 )
 
@@ -72,7 +73,7 @@ func indispensableOn(node *corev1.Node, pods []corev1.Pod) []corev1.ResourceName
 
 // demand is what the node's pods request. It is read only when a quantity depends on it.
 type demand struct {
-	api       API
+	api       offering.API
 	requested amounts
 	// indispensable are the resources that stay on the Node even if they are withheld.
 	indispensable []corev1.ResourceName

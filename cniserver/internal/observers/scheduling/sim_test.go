@@ -1,7 +1,7 @@
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package offering
+package scheduling
 
 import (
 	"context"
@@ -21,6 +21,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/portlimit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/offering"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/testonly/simnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/noderesource"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/outcome"
@@ -135,9 +136,9 @@ func (c *simCluster) checkNeverWithheld() {
 
 func (n *simNode) restart() {
 	n.stop()
-	var api API = n.cluster.api
+	var api offering.API = n.cluster.api
 	if n.hasNoLeases {
-		api = struct{ API }{api}
+		api = struct{ offering.API }{api}
 	}
 	o := New(Config{
 		Node: n.name, ClusterID: "cluster", PluginType: "ovn-dhcp", NoProbes: n.noProbes, ClusterSize: n.cluster.api.size,
