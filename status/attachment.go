@@ -15,6 +15,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/leaseend"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/leaserules"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/observer"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/podend"
@@ -85,6 +86,9 @@ type Attachment struct {
 	Binding string `json:"binding,omitempty"`
 	// Reachability says whether packets of full size pass between the attachment and the site, apart from policies.
 	Reachability string `json:"reachability,omitempty"`
+	// DisabledObservers names those of the observers audit, drops, problems and site-probes that are turned off on the node.
+	// What they would find is missing.
+	DisabledObservers []string `json:"disabledObservers,omitempty"`
 	// Stations are the further DHCP clients behind the NIC of a virtual machine.
 	Stations []Station `json:"stations,omitempty"`
 	Problems []Problem `json:"problems,omitempty"`
@@ -243,6 +247,9 @@ func newAttachment(record assess.Record) Attachment {
 	if e.DHCP.Answer != nil {
 		a.AnsweredBy = podnet.AnswerOVN
 	}
+	for _, name := range record.DisabledObservers {
+		a.DisabledObservers = append(a.DisabledObservers, string(name))
+	}
 	a.AddFindings(assess.Recorded(record))
 	a.setAudit(record)
 	if a.Lease == podnet.StateOpen && a.Address == "" && leaserules.HasLostLease(e) {
@@ -357,7 +364,20 @@ const (
 )
 
 func (a Attachment) reachability(measured sitereport.Report) string {
+	if !a.checksReachability() {
+		measured.Verdict = sitereport.Unknown
+	}
 	return string(assess.AttachmentVerdict(measured.Verdict, a.portUse(), a.Findings))
+}
+
+// checksReachability reports whether the node has both observers that Reachable rests on. The probes test the segment, and only
+// the inspection notices that one workload's interface is down.
+func (a Attachment) checksReachability() bool {
+	return !a.isOff(observer.SiteProbes) && !a.isOff(observer.Problems)
+}
+
+func (a Attachment) isOff(name observer.Name) bool {
+	return slices.Contains(a.DisabledObservers, string(name))
 }
 
 func (a Attachment) portUse() assess.PortUse {

@@ -17,6 +17,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/leaseend"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/observer"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/addrspan"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
@@ -203,14 +204,14 @@ func (t *table) row(a Attachment) []string {
 		port = ""
 	}
 	if a.Audit != nil && port != SecurityDisabled {
-		port = "audit:" + a.Audit.State
+		port = "audit:" + a.auditCell()
 	}
 	if a.Standby {
 		port = "standby"
 	}
 	row := []string{a.Namespace, a.Pod, a.Node, a.Network, a.MAC, strings.Join(addresses, ","), lease, timeLeft(a, t.now()), port}
 	if t.wide {
-		row = append(row, a.Binding, a.Gateway, a.Server, a.Port, a.Reachability)
+		row = append(row, a.Binding, a.Gateway, a.Server, a.Port, a.reachabilityCell())
 	}
 	var problems []string
 	for _, p := range a.Problems {
@@ -234,11 +235,38 @@ func (t *table) row(a Attachment) []string {
 		}
 	}
 	problems = append(problems, a.Audit.olderFindings(t.now())...)
+	problems = append(problems, a.turnedOffNotes()...)
 	row = append(row, strings.Join(problems, ", "))
 	for i := range row {
 		row[i] = cmp.Or(podnet.Printable(row[i]), "-")
 	}
 	return row
+}
+
+// turnedOff takes the place of a value that a disabled observer would have found. It has no space, so that the columns can be split.
+const turnedOff = "turned-off"
+
+func (a Attachment) auditCell() string {
+	if a.Audit.State == AuditPending && a.isOff(observer.Audit) {
+		return turnedOff
+	}
+	return a.Audit.State
+}
+
+func (a Attachment) reachabilityCell() string {
+	if a.Reachability == ReachabilityUnknown && !a.checksReachability() {
+		return turnedOff
+	}
+	return a.Reachability
+}
+
+// turnedOffNotes returns the text that keeps the column PROBLEMS from looking complete, or nothing.
+func (a Attachment) turnedOffNotes() []string {
+	names := slices.DeleteFunc(slices.Clone(a.DisabledObservers), func(name string) bool { return name == string(observer.Audit) && a.Audit == nil })
+	if len(names) == 0 {
+		return nil
+	}
+	return []string{"(turned off: " + strings.Join(names, ", ") + ")"}
 }
 
 func (t *table) End(unread []string) error {

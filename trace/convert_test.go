@@ -25,6 +25,7 @@ func checkFields(t *testing.T, released, facts reflect.Type) {
 	case released == facts:
 	case released.Kind() != facts.Kind():
 		t.Errorf("%v has become %v", released, facts)
+	case released.Kind() == reflect.String:
 	case released.Kind() == reflect.Struct:
 		for field := range released.Fields() {
 			other, ok := facts.FieldByName(field.Name)
@@ -54,5 +55,12 @@ func TestDiagnoseReadsReleasedTypes(t *testing.T) {
 	}
 	if packets := Packets(e); len(packets) != 1 || packets[0].Finding().Verdict != OK {
 		t.Errorf("got %+v, want an answered DHCPINFORM", packets)
+	}
+}
+
+func TestDiagnoseConcludesNothingFromAnEmptyAnswer(t *testing.T) {
+	e := Evidence{Node: &Node{Name: "node1", DisabledObservers: []string{"trace"}}}
+	if f := e.At(PlaceVSwitch, "node1"); f.Verdict != Unknown || !strings.Contains(f.Evidence, "turned off") {
+		t.Errorf("got %+v", f)
 	}
 }

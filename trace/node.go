@@ -18,6 +18,8 @@ import (
 // Node is what the daemon of the pod's node knows. Its errors are texts, "" for none.
 type Node struct {
 	Name string `json:"name"`
+	// DisabledObservers names the observers that are turned off on the node. With "trace" among them, the other fields are empty.
+	DisabledObservers []string `json:"disabledObservers,omitempty"`
 	// Unprivileged says which privileges the daemon lacks to attach pods.
 	Unprivileged string `json:"unprivileged,omitempty"`
 	// PluginError says why the container runtime doesn't find the CNI plugin.

@@ -60,6 +60,8 @@ type Placement struct {
 	Taken map[string]map[corev1.ResourceName]int64
 	// GuestNode has a running pod of the same VM, which KubeVirt's anti-affinity keeps a migration's target away from.
 	GuestNode string
+	// SchedulingOff has the nodes on which the observer scheduling is known to be turned off.
+	SchedulingOff map[string]bool
 }
 
 // OtherWorkloads returns those in the controller's answer, if there is one.

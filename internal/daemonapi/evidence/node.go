@@ -213,9 +213,12 @@ const (
 	StepLast         = "close record"
 )
 
+// IsTraceOff reports whether the observer trace is turned off, so that the answer's empty fields mean nothing. n may be nil.
+func (n *Node) IsTraceOff() bool { return n != nil && n.DisabledObservers.Has(observer.Trace) }
+
 // HasSurveyed reports whether the node could send its requests to find the DHCP servers.
 func (n *Node) HasSurveyed() bool {
-	return n.VSwitchError == "" && n.MappingError == "" && n.Servers.Error == ""
+	return !n.IsTraceOff() && n.VSwitchError == "" && n.MappingError == "" && n.Servers.Error == ""
 }
 
 // HasNeighbor reports whether the host that the question has named has answered the node.

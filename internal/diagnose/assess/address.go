@@ -49,7 +49,7 @@ func checkAddress(a *attachment) Result {
 		return warning(podevent.AddressChanging, "the guest has begun a new DHCP exchange, and its port keeps %s meanwhile", a.address()).
 			advise("nothing; the port is pinned again when the guest has a lease, or goes on using the address")
 	case a.entry.DHCP.State == podnet.StateOpen && len(a.openRanges()) > 0:
-		return a.unusedLease()
+		return a.withAdoptionCaveat(a.unusedLease())
 	case a.entry.DHCP.State == podnet.StateOpen:
 		return a.withoutAddress("check that the guest runs a DHCP client; its port stays open until its address is confirmed (docs/guides/virtual-machines.md)", "%s is leased for the guest, but the guest was not yet seen to use it", a.entry.Leased().Addr())
 	case a.Node != nil && a.Node.Address.IsValid() && !slices.Contains(a.entry.AllAddrs(), a.Node.Address):

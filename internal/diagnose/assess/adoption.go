@@ -104,7 +104,7 @@ func (a *attachment) adoptionLease() (f Result, applies bool) {
 	case a.address().IsValid() || a.entry.DHCP.State == "" || !a.entry.Adoption.Open:
 		return Result{}, false
 	}
-	return a.awaitedGuest(), true
+	return a.withAdoptionCaveat(a.awaitedGuest()), true
 }
 
 // awaitedGuest is the finding about a guest that has no address, on a network with a range that is open to adoption.

@@ -10,6 +10,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/audit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/leaserules"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/observer"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
@@ -65,12 +66,17 @@ func (a *attachment) auditFindings() (findings []Result) {
 	switch {
 	case state.Grant == nil:
 		return nil
+	case state.Report == nil && a.isOff(observer.Audit):
+		findings = append(findings, unknown("granted, but port security stays enforced, because %s", ObserverIsOff(observer.Audit)).forLackOf(observer.Audit))
 	case state.Report == nil:
 		findings = append(findings, warning(podevent.AuditPending, "granted, but port security is enforced until the node is ready").
 			advise("if this lasts, see the node daemon's log; the mode needs v0.6.0 there, all of the node's filters, and no virtual function"))
-	case a.Node == nil:
-		findings = append(findings, unknown(notAsked))
-	case len(a.Node.WouldDrop) > 0:
+	case a.daemonAnswer() == nil:
+		findings = append(findings, a.withoutNode())
+	case a.Node == nil && len(state.Report.WouldDrop) > 0:
+		findings = append(findings, warning(podevent.AuditNotReady, "Enforce would have dropped frames (%s)", strings.Join(state.Report.WouldDrop, ", ")).
+			advise("see the frames with kubectl ovn-dhcp audit, because "+ObserverIsOff(observer.Trace)))
+	case a.Node != nil && len(a.Node.WouldDrop) > 0:
 		for _, d := range a.Node.WouldDrop {
 			findings = append(findings, a.dropResult(d, "this passes now, but with Enforce: ").withImpact(finding.Advice))
 		}

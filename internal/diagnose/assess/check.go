@@ -12,7 +12,7 @@ import (
 func (a *attachment) check() (*evidence.Check, Result) {
 	switch {
 	case a.Node == nil:
-		return nil, unknown(notAsked)
+		return nil, a.withoutNode()
 	case !a.Node.Attached:
 		return nil, pending("the pod is not attached yet")
 	case a.Node.VSwitchError != "":

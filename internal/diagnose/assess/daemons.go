@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/observer"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/dependency"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
@@ -30,6 +31,8 @@ type DaemonPod struct {
 	IsReady bool
 	// IsFailing says that the process runs, but fails its readiness probe.
 	IsFailing bool
+	// DisabledObservers are those that its arguments turn off.
+	DisabledObservers observer.Set
 }
 
 // DaemonAnswer is the result of asking a daemon for its dependencies. It is the zero value for an older daemon.

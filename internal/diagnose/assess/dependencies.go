@@ -128,8 +128,8 @@ type tracedDaemon struct {
 
 func (a *attachment) nodeDaemon() tracedDaemon {
 	d := tracedDaemon{finding.PlaceDaemon, podevent.NodeDaemonNotReady, dependenciesAfter(a.NodeError)}
-	if a.Node != nil && a.Node.Name == a.node {
-		d.dependencies = a.Node.Dependencies
+	if answer := a.daemonAnswer(); answer != nil && answer.Name == a.node {
+		d.dependencies = answer.Dependencies
 	}
 	return d
 }
@@ -178,7 +178,7 @@ func (a *attachment) attributeToDaemons(results Results) Results {
 	if vswitch := results.at(finding.PlaceVSwitch); vswitch.hasFailed() { // The trace may be the first to notice a stall.
 		results.attributeTo(vswitch, func(r Result) bool { return slices.Contains(placesAtSite, r.Place) })
 	}
-	if a.Node == nil && results.at(finding.PlaceDaemon).hasFailed() {
+	if a.daemonAnswer() == nil && results.at(finding.PlaceDaemon).hasFailed() {
 		results.withoutNodeReports()
 	}
 	if failed := faultsDelayingPolicies(a.nodeDaemon().dependencies, a.controller().dependencies); len(failed) > 0 {

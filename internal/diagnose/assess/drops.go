@@ -12,6 +12,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/observer"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/dropreason"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/droprules"
@@ -21,12 +22,13 @@ import (
 )
 
 // nodeReportsDrops reports whether the node has said what is dropped. Otherwise, Events are the best evidence.
-func (a *attachment) nodeReportsDrops() bool { return a.Node != nil && a.Node.Drops != nil }
+func (a *attachment) nodeReportsDrops() bool {
+	return a.Node != nil && a.Node.Drops != nil && !a.isOff(observer.Drops)
+}
 
 // dropFindings returns the findings about dropped frames. None is a failure, because the attachment's other traffic passes.
 func (a *attachment) dropFindings() (findings []Result) {
-	if apierrors.IsForbidden(a.NodeError) {
-		r := unknown(notAsked)
+	if r, isUnchecked := a.uncheckedDrops(); isUnchecked {
 		r.Place = finding.PlaceDrops
 		return []Result{r}
 	}
@@ -53,6 +55,17 @@ func (a *attachment) dropFindings() (findings []Result) {
 		findings[i].Place = finding.PlaceDrops
 	}
 	return findings
+}
+
+// uncheckedDrops says why nothing is known about dropped frames, if a right or an observer is missing.
+func (a *attachment) uncheckedDrops() (r Result, isUnchecked bool) {
+	switch {
+	case a.hasEntry && a.isOff(observer.Drops):
+		return turnedOff(observer.Drops), true
+	case a.hasEntry && a.emptyAnswer != nil, apierrors.IsForbidden(a.NodeError):
+		return a.withoutNode(), true
+	}
+	return Result{}, false
 }
 
 // dropResult returns the finding about one Drop. intro begins its observation.

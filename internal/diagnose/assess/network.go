@@ -26,6 +26,7 @@ func CheckAt(e evidence.Evidence, placeName, node string) tracerow.Row {
 
 func checkAt(e evidence.Evidence, placeName, node string) Result {
 	a := &attachment{Evidence: &e, layout: localnet{}, node: node}
+	a.setAsideEmptyAnswer()
 	a.conf = nadconfig.Read(podnet.NADName(e.NADKey), e.NADConfig, e.PluginType).Conf
 	for _, p := range places(a.layout) {
 		if p.name == placeName && slices.Contains(placesWithoutPod, placeName) {

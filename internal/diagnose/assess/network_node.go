@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/observer"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/siterules"
@@ -32,6 +33,7 @@ func (c *comparedNetwork) on(node CheckedNode) networkNode {
 	}
 	pod := *c.whole
 	pod.Evidence = &e
+	pod.setAsideEmptyAnswer()
 	pod.node = node.Name
 	pod.silentNodes = c.silent[node.site().Peer] - 1
 	return networkNode{node, c, &pod}
@@ -44,6 +46,10 @@ func (n networkNode) trace() NodeTrace {
 	case daemon.Verdict == Skipped:
 		return t
 	case daemon.hasFailed() || n.Answer == nil:
+	case n.Answer.IsTraceOff():
+		for _, column := range n.network.columns() {
+			t.Checks = append(t.Checks, n.pod.placed(column.Place, turnedOff(observer.Trace).showing("")))
+		}
 	case !n.network.isLayer2() && n.ControlPlane && !n.Required && n.Answer.MappingError != "":
 		t.Checks = append(t.Checks, n.pod.placed(finding.PlaceMapping, skipped("a control plane node without the bridge mapping").showing("none")))
 		return t
@@ -55,6 +61,9 @@ func (n networkNode) trace() NodeTrace {
 		t.Checks = append(t.Checks, n.pod.placed(finding.PlaceController, zone.showing("")))
 	}
 	t.Verdict = slices.MinFunc(t.Checks, func(a, b NetworkCheck) int { return CompareVerdicts(a.Verdict, b.Verdict) }).Verdict
+	if t.Verdict == Unknown && n.Answer.IsTraceOff() {
+		t.TurnedOff = observer.Trace
+	}
 	return t
 }
 

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/observer"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/uplink"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
@@ -143,7 +144,7 @@ func (n *NetworkFacts) LeftOut(nodes []CheckedNode) (out []*CheckedNode) {
 	serverOffers := slices.ContainsFunc(nodes, CheckedNode.hasOffer)
 	neighborReplies := slices.ContainsFunc(nodes, func(node CheckedNode) bool { return len(node.neighbors()) > 0 })
 	for i, node := range nodes {
-		if node.Answer == nil || node.Answer.VSwitchError != "" {
+		if node.Answer == nil || node.Answer.IsTraceOff() || node.Answer.VSwitchError != "" {
 			continue
 		}
 		onVLAN := node.Answer.Bridge != ""
@@ -176,7 +177,9 @@ type NodeTrace struct {
 	Name string
 	// Verdict is the worst one of the checks, or Skipped for a node that isn't meant to have the network.
 	Verdict Verdict
-	Checks  []NetworkCheck
+	// TurnedOff names the observer without which the node was not checked, unless something has failed there anyway.
+	TurnedOff observer.Name
+	Checks    []NetworkCheck
 }
 
 // NetworkCheck is the result of one check. Its remedies never name the node, so that nodes with one fault form one group.
@@ -190,7 +193,7 @@ type NetworkCheck struct {
 
 // IsAboutSite reports whether the check depends on what Needs lists.
 func (c NetworkCheck) IsAboutSite() bool {
-	return c.Place == finding.PlaceServer || c.Place == finding.PlaceHop
+	return c.TurnedOff == "" && (c.Place == finding.PlaceServer || c.Place == finding.PlaceHop)
 }
 
 // Topic names what was checked, for people. The check of the uplink's MTU also finds one that is missing or has no link.
@@ -285,7 +288,7 @@ func compareNodes(now time.Time, network *NetworkFacts, nodes []CheckedNode) *co
 	c.silent = map[netip.Addr]int{}
 	c.whole.conf = network.Conf
 	for _, node := range nodes {
-		if node.Answer == nil || disturbs(node.Answer.Dependencies.Failing(), finding.PlaceGateway) {
+		if node.Answer == nil || node.Answer.IsTraceOff() || disturbs(node.Answer.Dependencies.Failing(), finding.PlaceGateway) {
 			continue
 		}
 		c.add(node.Answer, !c.lacksNodePort(node.Name))

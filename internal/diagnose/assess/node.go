@@ -12,6 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/observer"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/podend"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/podnic"
@@ -110,21 +111,22 @@ func (a *attachment) isUnselected() bool {
 
 func checkDaemon(a *attachment) Result {
 	const otherNode = "the daemon that answers is that of node %s, and not that of %s"
+	answer := a.daemonAnswer()
 	switch node := a.node; {
 	case apierrors.IsForbidden(a.NodeError):
 		return unknown("not asked: %v", a.NodeError)
-	case a.Node == nil && otherType(*a.Evidence) != "":
+	case answer == nil && otherType(*a.Evidence) != "":
 		return unknown("not asked: the network's type names no daemon of this installation")
-	case a.Node == nil:
+	case answer == nil:
 		return failed(podevent.NodeDaemonNotReady, "the daemon of node %s does not answer: %v", node, a.NodeError).advise(a.reachDaemon())
-	case a.Node.Name != node && a.hasEntry: // The daemon of the pod's node has attached it, so the question has gone astray.
-		return failed(podevent.TraceMisdirected, otherNode, a.Node.Name, node).advise("run this command on the pod's node, or name that node's --node-socket")
-	case a.Node.Name != node:
-		return failed(podevent.NodeDaemonNotReady, otherNode, a.Node.Name, node).advise("correct the daemon's --node-name, or run this command on the pod's node")
-	case a.Node.Unprivileged != "":
-		return failed(podevent.NodeDaemonNotReady, "%s", a.Node.Unprivileged).advise("give the daemon's container these capabilities")
+	case answer.Name != node && a.hasEntry: // The daemon of the pod's node has attached it, so the question has gone astray.
+		return failed(podevent.TraceMisdirected, otherNode, answer.Name, node).advise("run this command on the pod's node, or name that node's --node-socket")
+	case answer.Name != node:
+		return failed(podevent.NodeDaemonNotReady, otherNode, answer.Name, node).advise("correct the daemon's --node-name, or run this command on the pod's node")
+	case answer.Unprivileged != "":
+		return failed(podevent.NodeDaemonNotReady, "%s", answer.Unprivileged).advise("give the daemon's container these capabilities")
 	}
-	return answering(a.Node.Dependencies)
+	return answering(answer.Dependencies)
 }
 
 const notAsked = "no information from the node's daemon"
@@ -132,7 +134,7 @@ const notAsked = "no information from the node's daemon"
 func checkVSwitch(a *attachment) Result {
 	switch {
 	case a.Node == nil:
-		return unknown(notAsked)
+		return a.withoutNode()
 	case a.Node.VSwitchError != "":
 		return failed(podevent.OpenVSwitchUnavailable, "%s", a.Node.VSwitchError).
 			advise("check that ovsdb-server and ovs-vswitchd are running on the node; their logs are in /var/log/openvswitch")
@@ -143,7 +145,7 @@ func checkVSwitch(a *attachment) Result {
 func checkMapping(a *attachment) Result {
 	switch {
 	case a.Node == nil:
-		return unknown(notAsked)
+		return a.withoutNode()
 	case a.conf == nil:
 		return pending("the network's configuration is not known")
 	case a.Node.MappingError != "":
@@ -181,7 +183,7 @@ func checkCall(a *attachment) Result {
 	case a.Node == nil && a.hasEntry:
 		return ok("has reached the node daemon: the pod's annotation lists this network")
 	case a.Node == nil:
-		return unknown(notAsked)
+		return a.withoutNode()
 	case a.add == nil && a.isStarting() && len(a.record.Events) > 0:
 		return failed(podevent.FailedCreatePodSandBox, "no call for this network has reached the daemon since it started, and the kubelet reports: %s", a.record.Events[0].Message).
 			advise("correct what the kubelet reports; it tries again by itself")
@@ -255,6 +257,11 @@ func wrongType(e evidence.Evidence) Result {
 
 // CheckInbound checks whether packets from outside hosts are taken away before they reach OVN.
 func CheckInbound(e evidence.Evidence) Results {
+	if e.Subject != nil && e.Node.IsTraceOff() {
+		r := turnedOff(observer.Trace)
+		r.Place = finding.PlaceNodePorts
+		return Results{r}
+	}
 	if e.Subject == nil || e.Node == nil || e.Node.NodePorts == nil {
 		return nil
 	}

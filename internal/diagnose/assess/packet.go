@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/observer"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/tracerow"
@@ -32,6 +33,8 @@ type Packet struct {
 	course course
 	// isLinkSound says that another packet of the same trace was answered.
 	isLinkSound bool
+	// isTraceOff says that the node sends no packet, because its observer trace is turned off.
+	isTraceOff bool
 }
 
 // course is the way that a packet is meant to take through OVN.
@@ -82,6 +85,7 @@ func Packets(e evidence.Evidence) []Packet {
 	isLinkSound := slices.ContainsFunc(packets, func(p Packet) bool { return p.reply != nil && p.reply.Error == "" })
 	for i := range packets {
 		packets[i].isLinkSound = isLinkSound
+		packets[i].isTraceOff = e.Node.IsTraceOff()
 	}
 	return packets
 }
@@ -186,6 +190,9 @@ func (p Packet) Finding() tracerow.Row { return CheckPacket(p).Row() }
 // CheckPacket says what has become of a packet.
 func CheckPacket(p Packet) Result {
 	f := p.finding()
+	if p.isTraceOff && !f.isFinding() {
+		f = f.alsoSeen("%s", ObserverIsOff(observer.Trace)).forLackOf(observer.Trace)
+	}
 	f.Place = p.Name
 	return f
 }

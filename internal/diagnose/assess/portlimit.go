@@ -28,7 +28,7 @@ const movePods = "move pods on this VLAN or overlay to other nodes; docs/referen
 func checkPortLimit(a *attachment) Result {
 	switch {
 	case a.Node == nil:
-		return unknown(notAsked)
+		return a.withoutNode()
 	case a.add != nil && a.add.NodeFull:
 		return a.addFailure()
 	case a.Node.Ports == nil:

@@ -34,7 +34,7 @@ func checkGateway(a *attachment) Result {
 	j := a.measured()
 	switch {
 	case a.Node == nil:
-		return unknown(notAsked)
+		return a.withoutNode()
 	case a.guestIsElsewhere() && j.Reason != podevent.SiteUnreachable && j.Reason != podevent.HostSilent:
 		return skipped(guestElsewhere)
 	case a.hasLostIPv4():
@@ -113,7 +113,7 @@ func checkMTU(a *attachment) Result {
 	j := a.measured()
 	switch {
 	case a.Node == nil:
-		return unknown(notAsked)
+		return a.withoutNode()
 	case a.Node.Bottleneck != nil:
 		return checkBottleneck(a)
 	case j.Reason == podevent.LargePacketsLost && j.Verdict == sitereport.Reachable:

@@ -15,6 +15,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/audit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/leaserules"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/observer"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/podend"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
@@ -35,6 +36,8 @@ type Record struct {
 	// NodeProblems and PortProblems are what the node daemon and the controller find now.
 	NodeProblems, PortProblems []entryproblem.Problem
 	Audit                      audit.State
+	// DisabledObservers are those that the node daemon has listed in the entry.
+	DisabledObservers observer.Set
 	// Events are the warnings on the pod. They only explain the entry, or give advice. The exception is a controller that is
 	// too old to write its problems into the entry.
 	Events []Event
@@ -45,9 +48,10 @@ func RecordOf(pod *corev1.Pod, nadKey string, e podnet.Entry) Record {
 	annotation := podnet.AnnotationKeyOf(pod).Value(pod)
 	return Record{
 		Pod: pod, NADKey: nadKey, Entry: e,
-		NodeProblems: entryproblem.Trim(entryproblem.Node.Read(annotation)[nadKey].Problems),
-		PortProblems: entryproblem.Trim(entryproblem.Controller.Read(annotation)[nadKey].Problems),
-		Audit:        audit.Read(annotation)[nadKey],
+		NodeProblems:      entryproblem.Trim(entryproblem.Node.Read(annotation)[nadKey].Problems),
+		PortProblems:      entryproblem.Trim(entryproblem.Controller.Read(annotation)[nadKey].Problems),
+		Audit:             audit.Read(annotation)[nadKey],
+		DisabledObservers: observer.DisabledIn(annotation)[nadKey],
 	}
 }
 

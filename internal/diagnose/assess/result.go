@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/observer"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/tracerow"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 )
@@ -29,6 +30,8 @@ const (
 type Result struct {
 	Place   string
 	Verdict Verdict
+	// TurnedOff names the observer without which the check was not made.
+	TurnedOff observer.Name
 	finding.Finding
 }
 
@@ -37,7 +40,7 @@ type Results []Result
 
 // Row returns the result in its released form.
 func (r Result) Row() tracerow.Row {
-	return tracerow.Row{Place: r.Place, Verdict: r.Verdict, Evidence: r.Message(), Remedy: r.Advice()}
+	return tracerow.Row{Place: r.Place, Verdict: r.Verdict, Evidence: r.Message(), Remedy: r.Advice(), TurnedOff: r.TurnedOff}
 }
 
 // Rows returns the results in their released form.

@@ -17,6 +17,7 @@ import (
 	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/noderesource"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/observer"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/podend"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
@@ -103,7 +104,11 @@ func (a *attachment) shortage(requests map[corev1.ResourceName]int64, node *core
 	nadOf := map[corev1.ResourceName]string{a.NADResource: podnet.NADName(a.NADKey)}
 	for _, name := range slices.Sorted(maps.Keys(requests)) {
 		offer := noderesource.OfferOf(node, name)
-		if why := WhyNotOffered(offer); why != "" {
+		why := WhyNotOffered(offer)
+		if why != "" && a.Placement.SchedulingOff[node.Name] {
+			why = TurnedOff
+		}
+		if why != "" {
 			return NotOffered(name, nadOf[name], why), true
 		}
 		if offer.Quantity-a.Placement.Taken[node.Name][name] < requests[name] {
@@ -153,7 +158,7 @@ func (a *attachment) unscheduled() Result {
 			excluded.Add(unfitReason{text: why}, node.Name)
 		} else if o, isShort := a.shortage(requests, node); isShort {
 			short.Add(o, node.Name)
-			awaitsTest = awaitsTest || lacksOnlyTest(p, requests, node)
+			awaitsTest = awaitsTest || !p.SchedulingOff[node.Name] && lacksOnlyTest(p, requests, node)
 		} else {
 			free = append(free, node.Name)
 		}
@@ -219,6 +224,9 @@ func checkRequest(a *attachment) Result {
 	if networkRequests(a.Subject)[a.NADResource] > 0 {
 		return ok("the pod requests %s", a.NADResource)
 	}
+	if a.isOff(observer.Scheduling) { // With the request, the pod could not run on this node.
+		return turnedOff(observer.Scheduling)
+	}
 	remedy := "add it to the resources.limits of a container, or install the network resources injector for all pods"
 	switch {
 	case trunk.IsVLAN(a.Interface):
@@ -234,6 +242,8 @@ func checkRequest(a *attachment) Result {
 const (
 	// NotReported says that a node has no ready daemon, or that this doesn't know the resource.
 	NotReported noderesource.Reason = "NotReported"
+	// TurnedOff says that the node's observer scheduling is turned off. It appears only in texts.
+	TurnedOff noderesource.Reason = "turned off"
 	// NodeNotReady says that a node gets no new workloads, whatever resources its Node still has.
 	NodeNotReady noderesource.Reason = "NodeNotReady"
 	// Cordoned says the same of a node that is marked as unschedulable.
@@ -270,6 +280,7 @@ var notOfferedReasons = map[noderesource.Reason]unfitReason{
 	noderesource.Testing:        {"the first test of the network is under way", "wait for a minute"},
 	noderesource.DaemonNotReady: {"the node daemon can't attach pods", `repair what "kubectl ovn-dhcp health" names for that node`},
 	NotReported:                 {"the node daemon is missing, is not ready, or has not reported on it", "check that the node has a ready daemon, and that a network has this name in its annotation " + noderesource.NADAnnotation},
+	TurnedOff:                   {"the observer scheduling is turned off", "turn that observer on, or remove the network's annotation " + noderesource.NADAnnotation + " and the workloads' requests (docs/guides/scheduling.md)"},
 	NodeNotReady:                {"the node is not ready", "see the node's conditions: kubectl describe node"},
 	Cordoned:                    {"the node is cordoned", "when the node is fit for workloads, run kubectl uncordon"},
 	ControlPlane:                {"the node has the taint of the control plane", "run the workload on a worker node, or let it tolerate the taint"},

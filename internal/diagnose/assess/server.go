@@ -76,7 +76,7 @@ func (a *attachment) macText() string {
 func (a *attachment) servers() Result {
 	switch {
 	case a.Node == nil:
-		return unknown(notAsked)
+		return a.withoutNode()
 	case a.conf == nil || a.Node.MappingError != "" || a.Node.VSwitchError != "":
 		return pending("the network can't be reached")
 	case a.Node.Servers.Error != "":

@@ -11,6 +11,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/observer"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/tracerow"
@@ -211,7 +212,9 @@ type attachment struct {
 	layout layout
 	// node is the name of the node whose daemon should have answered.
 	node string
-	conf *podnet.NetConf // nil if it can't be read
+	// emptyAnswer takes the place of Node if the observer trace is turned off there.
+	emptyAnswer *evidence.Node
+	conf        *podnet.NetConf // nil if it can't be read
 	// entry is the attachment's entry in the pod's annotation, if there is one.
 	entry    podnet.Entry
 	hasEntry bool
@@ -225,6 +228,7 @@ type attachment struct {
 
 func attachmentOf(now time.Time, e evidence.Evidence) *attachment {
 	a := &attachment{Evidence: &e, now: now, layout: layoutOf(&e)}
+	a.setAsideEmptyAnswer()
 	if e.Subject != nil {
 		a.node = e.Subject.Spec.NodeName
 		a.entry, a.hasEntry, a.entryErr = podnet.AnnotationKeyOf(e.Subject).Entry(e.Subject, e.NADKey)
@@ -263,8 +267,11 @@ func (a *attachment) unexplainedFailure() (f Result, broken bool) {
 	case a.add != nil && a.add.Ended.IsZero() && a.now.Sub(a.add.Began) > longAdd:
 		return a.slowAdd(), true
 	case a.Node == nil && !a.address().IsValid() && (!a.hasGuest() || a.entry.DHCP.State == "") && !a.awaitsHotplug() && !a.guestIsElsewhere():
-		return failed(podevent.NotAttached, "the CNI plugin has not given the interface an address").
-			advise("see the pod's Events, or have a user who may ask the daemons run this command"), true
+		r := failed(podevent.NotAttached, "the CNI plugin has not given the interface an address")
+		if a.emptyAnswer != nil {
+			return r.alsoSeen("the cause is not checked, because %s", ObserverIsOff(observer.Trace)).advise("see the pod's Events, and the node daemon's log"), true
+		}
+		return r.advise("see the pod's Events, or have a user who may ask the daemons run this command"), true
 	}
 	return Result{}, false
 }

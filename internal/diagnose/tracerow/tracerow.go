@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/observer"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -35,6 +37,8 @@ type Row struct {
 	Evidence string  `json:"evidence"`
 	// Remedy says what to do, "" for nothing.
 	Remedy string `json:"remedy,omitempty"`
+	// TurnedOff names the observer without which the check was not made. The verdict is then Unknown.
+	TurnedOff observer.Name `json:"turnedOff,omitempty"`
 }
 
 // Stop returns the first row that Failed, nil if there is none.
@@ -52,11 +56,14 @@ func Text(rows []Row) string { return Lines(Relevant(rows)) + Summary(rows) }
 
 // Summary returns the line that ends a diagnosis, or "" if it stops somewhere.
 func Summary(rows []Row) string {
+	off := slices.DeleteFunc(slices.Clone(rows), func(r Row) bool { return r.TurnedOff == "" })
 	switch {
 	case Stop(rows) != nil:
 		return ""
-	case slices.ContainsFunc(rows, func(r Row) bool { return r.Place == finding.PlaceGateway && r.Verdict == Unknown }):
+	case slices.ContainsFunc(rows, func(r Row) bool { return r.Place == finding.PlaceGateway && r.Verdict == Unknown && r.TurnedOff == "" }):
 		return "nothing has failed, but the node could not confirm that the workload reaches the physical network\n"
+	case len(off) > 0:
+		return fmt.Sprintf("nothing has failed, but the node has %s turned off\n", plaintext.Count(len(off), "check"))
 	case slices.ContainsFunc(rows, func(r Row) bool { return r.Verdict != OK && r.Verdict != Skipped }):
 		return "nothing has failed\n"
 	}
@@ -88,6 +95,9 @@ func Columns(r Row) string {
 	mark := string(r.Verdict)
 	if r.Verdict == Failed {
 		mark = "FAILED"
+	}
+	if r.TurnedOff != "" {
+		mark = "off"
 	}
 	return fmt.Sprintf("  %-8s %-20s ", mark, r.Place)
 }

@@ -14,6 +14,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/audit"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/observer"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/dropreason"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
@@ -42,6 +43,8 @@ type AuditedWorkload struct {
 	Network string `json:"network"`
 	// State is the same as in status.
 	State string `json:"state"`
+	// TurnedOff says that State stays pending, because the node's observer audit is turned off.
+	TurnedOff bool `json:"turnedOff,omitempty"`
 	// Needs is the hardest need of WouldDrop.
 	Needs AuditNeed `json:"needs,omitempty"`
 	// Watched is nil if the node has not begun to watch, or is too old to say.
@@ -142,7 +145,16 @@ func (f AuditFacts) describe(r assess.Record) AuditedWorkload {
 		w.Notes = append(w.Notes, err.Error())
 	}
 	report := r.Audit.Report
+	for _, name := range []observer.Name{observer.Problems, observer.SiteProbes} {
+		if w.State == assess.AuditReady && r.DisabledObservers.Has(name) {
+			w.Notes = append(w.Notes, "check that it has had its usual traffic: an outage can go unnoticed, because "+assess.ObserverIsOff(name))
+			break
+		}
+	}
 	switch {
+	case report == nil && r.DisabledObservers.Has(observer.Audit):
+		w.TurnedOff = true
+		w.Notes = append(w.Notes, "port security stays enforced, because "+assess.ObserverIsOff(observer.Audit))
 	case report == nil:
 		w.Notes = append(w.Notes, "port security is still enforced; if that lasts, use trace")
 	case !report.Watch.Since.IsZero() && assess.LacksNodeDaemon(related):

@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/sets"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/observer"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/dependency"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
@@ -49,6 +50,8 @@ type ListedAttachment struct {
 	// IsUnmeasured says that nothing shows whether the attachment reaches the site.
 	IsUnmeasured bool
 	Findings     []finding.Finding
+	// DisabledObservers are those that its entry lists.
+	DisabledObservers []string
 }
 
 func (a ListedAttachment) subject() finding.Subject {
@@ -76,6 +79,8 @@ type Health struct {
 	Workloads WorkloadCounts `json:"workloads"`
 	// Dependencies has the lists of the daemons that were asked, by their pods.
 	Dependencies map[string]dependency.States `json:"dependencies,omitempty"`
+	// DisabledObservers has the nodes on which an observer is turned off, by its name. They don't change the state.
+	DisabledObservers map[observer.Name][]string `json:"disabledObservers,omitempty"`
 	// Networks are sorted with the worst first.
 	Networks []NetworkHealth `json:"networks"`
 	// Resources are those that NADs name for scheduling.
@@ -101,6 +106,7 @@ func OfCluster(c Cluster) Health {
 		Unread:    append([]string{}, c.Unread...),
 	}
 	h.addDaemons(c)
+	h.addDisabledObservers(c)
 	h.addResources(c)
 	h.addNADs(c)
 	h.addObjects(c)

@@ -9,8 +9,10 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/noderesource"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/observer"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
@@ -24,6 +26,20 @@ type ResourceHealth struct {
 	CannotStartOn []string `json:"cannotStartOn,omitempty"`
 	// NotOfferedBy has the other nodes, by their reason.
 	NotOfferedBy map[noderesource.Reason][]string `json:"notOfferedBy,omitempty"`
+	// TurnedOffOn has those of them that are NotReported because their observer scheduling is turned off.
+	TurnedOffOn []string `json:"turnedOffOn,omitempty"`
+}
+
+// Reasons returns NotOfferedBy for people, in which the nodes of TurnedOffOn have a reason of their own.
+func (r ResourceHealth) Reasons() map[noderesource.Reason][]string {
+	if len(r.TurnedOffOn) == 0 {
+		return r.NotOfferedBy
+	}
+	reasons := maps.Clone(r.NotOfferedBy)
+	reasons[assess.TurnedOff] = r.TurnedOffOn
+	reasons[assess.NotReported] = slices.DeleteFunc(slices.Clone(reasons[assess.NotReported]), sets.New(r.TurnedOffOn...).Has)
+	maps.DeleteFunc(reasons, func(_ noderesource.Reason, nodes []string) bool { return len(nodes) == 0 })
+	return reasons
 }
 
 // addResources adds the resources that NADs name. A node without one is no fault, since it may not be meant to have the VLAN.
@@ -68,12 +84,13 @@ func offersOn(nodes []*corev1.Node, daemons *assess.Daemons, names []corev1.Reso
 		isDown := slices.ContainsFunc(node.Status.Conditions, func(c corev1.NodeCondition) bool {
 			return c.Type == corev1.NodeReady && c.Status != corev1.ConditionTrue
 		})
+		isTurnedOff := daemons.DisabledOn(node.Name).Has(observer.Scheduling)
 		isServed := daemons.MayServe(node.Name)
 		canStart := isServed && (daemons == nil || daemons.ZoneProblem(node.Name) == "")
 		for i := range resources {
 			r := &resources[i]
 			offer := reports.Offer(node, r.Name)
-			if !isServed && offer.Withheld != noderesource.DaemonNotReady {
+			if isTurnedOff || !isServed && offer.Withheld != noderesource.DaemonNotReady {
 				offer = noderesource.Offer{Quantity: offer.Quantity} // The report may be outdated.
 			}
 			why := assess.WhyNotOffered(offer)
@@ -84,6 +101,9 @@ func offersOn(nodes []*corev1.Node, daemons *assess.Daemons, names []corev1.Reso
 				why = assess.Cordoned
 			case why == "" && assess.IsReservedForControlPlane(node.Spec.Taints):
 				why = assess.ControlPlane
+			}
+			if why == assess.NotReported && isTurnedOff {
+				r.TurnedOffOn = append(r.TurnedOffOn, node.Name)
 			}
 			if why != "" {
 				r.NotOfferedBy[why] = append(r.NotOfferedBy[why], node.Name)
@@ -109,8 +129,9 @@ func (h *Health) addMissingOffer(r ResourceHealth, nads []ReportedObject) {
 		return
 	}
 	var all assess.UnfitNodes
-	for _, why := range slices.Sorted(maps.Keys(r.NotOfferedBy)) {
-		all.Add(assess.NotOffered(r.Name, nads[0].Namespace+"/"+nads[0].Name, why), r.NotOfferedBy[why]...)
+	reasons := r.Reasons()
+	for _, why := range slices.Sorted(maps.Keys(reasons)) {
+		all.Add(assess.NotOffered(r.Name, nads[0].Namespace+"/"+nads[0].Name, why), reasons[why]...)
 	}
 	for _, nad := range nads {
 		h.Findings = append(h.Findings, all.Explain(nad.findingOf(podevent.NoNodeForNetwork, "no node offers its resource, so workloads that request it can't start or migrate")))

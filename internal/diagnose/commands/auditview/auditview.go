@@ -83,6 +83,9 @@ func (t Text) workloads() string {
 		if w.Watched != nil && w.Watched.GapCount > 0 {
 			gaps = fmt.Sprintf("%d (%s)", w.Watched.GapCount, humanSeconds(w.Watched.MissedSeconds))
 		}
+		if w.TurnedOff {
+			w.State = "turned-off"
+		}
 		return [][]string{{w.State, watched, gaps, string(w.Needs)}}
 	})
 }
@@ -222,7 +225,7 @@ func (t Text) summary() string {
 	if ready > 0 && len(watched) == ready {
 		text += ", watched for at least " + humanSeconds(slices.Min(watched))
 	}
-	text += ".\n"
+	text += ".\n" + t.turnedOff()
 	if len(t.Grants) > 0 {
 		text += fmt.Sprintf("Proposed NetworkGrants: %d. To see them, add -o yaml.\n", len(t.Grants))
 	}
@@ -244,13 +247,25 @@ func (t Text) BesideGrants() (text string) {
 	if left > 0 {
 		text += fmt.Sprintf("A grant is not enough for %d of %d interfaces. To see why, leave out -o.\n", left, len(t.Workloads))
 	}
-	if unseen := t.count(func(w auditrules.AuditedWorkload) bool { return w.Needs == "" && w.State != assess.AuditReady }); unseen > 0 {
+	if unseen := t.count(func(w auditrules.AuditedWorkload) bool {
+		return w.Needs == "" && w.State != assess.AuditReady && !w.TurnedOff
+	}); unseen > 0 {
 		text += fmt.Sprintf("It is not known yet what %d of %d interfaces use. To see which, leave out -o.\n", unseen, len(t.Workloads))
 	}
+	text += t.turnedOff()
 	if t.OmitsPrivileges {
 		text += omittedPrivileges
 	}
 	return text
+}
+
+// turnedOff returns the line that counts the interfaces which no node watches, or "".
+func (t Text) turnedOff() string {
+	off := t.count(func(w auditrules.AuditedWorkload) bool { return w.TurnedOff })
+	if off == 0 {
+		return ""
+	}
+	return fmt.Sprintf("The observer audit is turned off for %d of %d interfaces, so port security stays enforced there.\n", off, len(t.Workloads))
 }
 
 func (t Text) count(matches func(auditrules.AuditedWorkload) bool) int {

@@ -22,6 +22,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/capture"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/tracesocket"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/commands/captureview"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/commands/kubeuser"
 )
@@ -106,12 +107,20 @@ func (d daemons) controller(ctx context.Context, node string, q evidence.Questio
 
 // hasZones reports whether the daemons' pods show that each node is a zone.
 func (d daemons) hasZones(ctx context.Context) bool {
-	if d.hidden != nil {
-		return false
+	pods := d.readPods(ctx)
+	return pods != nil && pods.HasZones
+}
+
+// readPods returns the state of the daemons' pods, or nil if they can't be read. It asks no daemon.
+func (d daemons) readPods(ctx context.Context) *assess.Daemons {
+	if d.hidden != nil || d.namespace == "" {
+		return nil
 	}
 	h := newHealth()
-	err := d.api.EachDaemon(ctx, d.namespace, h.add)
-	return err == nil && h.HasZones
+	if d.api.EachDaemon(ctx, d.namespace, h.add) != nil {
+		return nil
+	}
+	return &h.Daemons
 }
 
 // exec asks a daemon, node or controller, in its pods on a node. Node "" stands for all.

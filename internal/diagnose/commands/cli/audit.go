@@ -21,6 +21,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/observer"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
@@ -204,6 +205,7 @@ const (
 
 var (
 	errTooOldForAudit = errors.New("its release is too old for this command")
+	errAuditTurnedOff = errors.New(assess.ObserverIsOff(observer.Audit))
 	errOtherNode      = errors.New("only the daemons of other nodes have answered")
 )
 
@@ -242,7 +244,7 @@ func forbiddenIn(err error) error {
 
 // isFinal reports whether it is useless to ask again.
 func isFinal(err error) bool {
-	return apierrors.IsForbidden(err) || errors.Is(err, errTooOldForAudit) || errors.Is(err, errOtherNode)
+	return apierrors.IsForbidden(err) || errors.Is(err, errTooOldForAudit) || errors.Is(err, errAuditTurnedOff) || errors.Is(err, errOtherNode)
 }
 
 // persist repeats the rounds, which return how many addresses are worth another try. It returns the errors of the last ones.
@@ -320,6 +322,9 @@ func (in *auditInquiry) askInTurn(ctx context.Context, node string, questions []
 		limited, cancel := context.WithTimeout(ctx, auditrules.AuditAnswerTime+askTimeout)
 		answer, err := in.askNode(limited, node, q.Question())
 		cancel()
+		if err == nil && answer.DisabledObservers.Has(observer.Audit) { // The entries are about to lose their reports.
+			return errAuditTurnedOff
+		}
 		if err != nil || answer.Audit == nil {
 			return cmp.Or(err, errTooOldForAudit)
 		}

@@ -108,6 +108,7 @@ func (h *health) add(pod *corev1.Pod) {
 	}
 	node := daemonNode(pod)
 	if pod.Labels[kubeuser.AppLabel] == kubeuser.NodeApp {
+		p.DisabledObservers = disabledObserversOf(pod)
 		h.Nodes[node] = append(h.Nodes[node], p)
 		h.HasZones = h.HasZones || formOf(pod) == installation.Interconnect
 		return

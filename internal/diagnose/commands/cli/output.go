@@ -93,16 +93,22 @@ func gapsIn(result any) (gaps []string) {
 }
 
 func withGap(gaps []string, subject string, rows []tracerow.Row) []string {
-	var places []string
+	var unknown, off []string
 	for _, row := range rows {
-		if row.Verdict == tracerow.Unknown {
-			places = append(places, row.Place)
+		switch {
+		case row.TurnedOff != "":
+			off = append(off, row.Place)
+		case row.Verdict == tracerow.Unknown:
+			unknown = append(unknown, row.Place)
 		}
 	}
-	if len(places) == 0 {
-		return gaps
+	if len(unknown) > 0 {
+		gaps = append(gaps, subject+": not checked: "+strings.Join(unknown, ", "))
 	}
-	return append(gaps, subject+": not checked: "+strings.Join(places, ", "))
+	if len(off) > 0 {
+		gaps = append(gaps, subject+": turned off: "+strings.Join(off, ", "))
+	}
+	return gaps
 }
 
 func rowsOf(checks []netcheck.Check) (rows []tracerow.Row) {

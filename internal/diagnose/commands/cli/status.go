@@ -18,6 +18,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/observer"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/podend"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
@@ -52,15 +53,25 @@ func listAttachments(ctx context.Context, from cluster, o statusOptions, printer
 	l := newLister(ctx, from, o)
 	hasMatched := false
 	isChosen := networkMatcher(ctx, from, o.network)
+	var unchecked uncheckedAttachments
 	wanted := func(a status.Attachment) bool {
-		matches := isChosen(a.Network)
-		hasMatched = hasMatched || matches
-		return matches && (!o.troubled || !a.Works())
+		if !isChosen(a.Network) {
+			return false
+		}
+		hasMatched = true
+		if !o.troubled || !a.Works() {
+			return true
+		}
+		if unchecked.add(a) && o.watch {
+			printLine(os.Stderr, "Warning: problems may be missing, because %s", unchecked.cause())
+		}
+		return false
 	}
 	if o.watch {
 		printWarnings(o.missingObjects(ctx, from))
 		return l.watch(o.namespace, o.node, wanted, printer)
 	}
+	defer func() { printWarnings(unchecked.warnings()) }()
 	if o.address != nil {
 		return errors.Join(printer.Print(l.attachmentsOfHolders(o.holders, o.node, wanted)), printer.End(l.unread))
 	}
@@ -373,7 +384,7 @@ func (l *lister) placementOf(pod *corev1.Pod) *evidence.Placement {
 	if time.Since(l.nodesReadAt) < healthLasts {
 		return l.placement
 	}
-	p := &evidence.Placement{}
+	p := &evidence.Placement{SchedulingOff: l.daemons().NodesWithout(observer.Scheduling)}
 	p.NodesError = api.EachNode(l.ctx, "", func(node *corev1.Node) { p.Nodes = append(p.Nodes, node) })
 	if p.NodesError != nil {
 		l.miss("nodes, so a pod that no node can take may show no problem: %v", p.NodesError)

@@ -72,7 +72,7 @@ func checkAttachments(ctx context.Context, from cluster, d daemons, o traceOptio
 	if err := d.locate(ctx); err != nil {
 		return nil, err
 	}
-	placement := readPlacement(ctx, d.api, pod)
+	placement := d.readPlacement(ctx, pod)
 	aboutLabels := conncheck.Question{PluginType: d.pluginType, Labels: selectorLabels(ctx, d.api, d.namespace)}
 	var traces []traceview.Attachment
 	for _, key := range keys {
@@ -97,7 +97,7 @@ func checkAttachments(ctx context.Context, from cluster, d daemons, o traceOptio
 			Assessment: slices.Concat(checks, packets).Findings(),
 			Notes:      conncheck.LabelNotes(ctx, from, aboutLabels, pod, key),
 		})
-		addWhatTheAPIKnows(ctx, d, e, &traces[len(traces)-1])
+		addWhatTheAPIKnows(ctx, from, d, e, &traces[len(traces)-1])
 	}
 	return traces, nil
 }
@@ -231,18 +231,22 @@ func withoutThoseOfOVNKubernetes(ctx context.Context, from cluster, pod *corev1.
 	return ours, nil
 }
 
-// addWhatTheAPIKnows completes the trace of a user who may not ask the daemons with what status shows.
-func addWhatTheAPIKnows(ctx context.Context, d daemons, e evidence.Evidence, t *traceview.Attachment) {
+// addWhatTheAPIKnows completes a trace with what status shows, if the user may not ask the daemons, or if the node's observer
+// trace is turned off.
+func addWhatTheAPIKnows(ctx context.Context, from cluster, d daemons, e evidence.Evidence, t *traceview.Attachment) {
 	isForbidden := apierrors.IsForbidden(e.NodeError) || apierrors.IsForbidden(e.ControllerError) // The other may have no pod.
-	if !isForbidden || e.Node != nil || e.Controller != nil {
+	t.NotAsked = isForbidden && e.Node == nil && e.Controller == nil
+	if !t.NotAsked && !e.Node.IsTraceOff() {
 		return
 	}
-	t.NotAsked = true
-	l := newLister(ctx, d.api, statusOptions{daemonNamespace: d.namespace})
+	if d.api != nil {
+		from = d.api
+	}
+	l := newLister(ctx, from, statusOptions{daemonNamespace: d.namespace})
 	l.begin(e.Namespace)
 	for _, a := range l.attachments(e.Subject, func(a status.Attachment) bool { return a.Network == e.NADKey }) {
 		t.Status = new(a.At(time.Now()))
 		t.Assessment = assess.WithListed(t.Assessment, t.Status.Findings)
 	}
-	t.PoliciesUnread = l.policies.isUnread
+	t.PoliciesUnread = t.NotAsked && l.policies.isUnread
 }

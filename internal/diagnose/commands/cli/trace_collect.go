@@ -18,6 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/util/sets"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/observer"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plugintype"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/cudn"
@@ -27,7 +28,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/droprules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/siterules"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/commands/kubeuser"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/commands/netcheck"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -127,19 +127,20 @@ func namedResource(ctx context.Context, from cluster, nadKey string) corev1.Reso
 	return nadconfig.NamedResource(nad.GetAnnotations())
 }
 
-// readPlacement returns the value of Evidence.Placement. It reads nothing for a pod that has a node. api is nil for a directory.
-func readPlacement(ctx context.Context, api *kubeuser.User, pod *corev1.Pod) *evidence.Placement {
-	if api == nil || !assess.AwaitsPlacement(pod) {
+// readPlacement returns the value of Evidence.Placement. It reads nothing for a pod that has a node.
+func (d daemons) readPlacement(ctx context.Context, pod *corev1.Pod) *evidence.Placement {
+	if d.api == nil || !assess.AwaitsPlacement(pod) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	p := &evidence.Placement{}
-	p.NodesError = api.EachNode(ctx, "", func(node *corev1.Node) { p.Nodes = append(p.Nodes, node) })
+	p.NodesError = d.api.EachNode(ctx, "", func(node *corev1.Node) { p.Nodes = append(p.Nodes, node) })
 	if p.NodesError != nil {
 		return p
 	}
-	p.PodsError = api.EachPod(ctx, "", "", func(pods []corev1.Pod) error {
+	p.SchedulingOff = d.readPods(ctx).NodesWithout(observer.Scheduling)
+	p.PodsError = d.api.EachPod(ctx, "", "", func(pods []corev1.Pod) error {
 		for i := range pods {
 			assess.CountRequests(p, &pods[i], pod)
 		}
@@ -193,10 +194,11 @@ func findWorkingNode(ctx context.Context, d daemons, e evidence.Evidence) string
 	limited, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	d.pluginType = e.PluginType
-	all, _ := d.nodesFor(limited, &netcheck.Network{Evidence: e}, nodeFlags{timeout: askTimeout}) // without them, more causes remain
+	network := &netcheck.Network{Evidence: e}
+	all, _ := d.nodesFor(limited, network, nodeFlags{timeout: askTimeout}) // without them, more causes remain
 	own := slices.IndexFunc(all, func(n netcheck.Node) bool { return n.Name == e.Node.Name })
 	nodes := slices.DeleteFunc(slices.Clone(all), func(n netcheck.Node) bool {
-		return n.Name == e.Node.Name || n.Daemon == "" || n.Err != nil || n.ControlPlane
+		return n.Name == e.Node.Name || n.Daemon == "" || n.Err != nil || n.ControlPlane || network.Daemons.DisabledOn(n.Name).Has(observer.Trace)
 	})
 	nodes = nodes[:min(len(nodes), nodesToCompare)]
 

@@ -16,6 +16,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/sets"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/observer"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/healthrules"
@@ -40,7 +41,7 @@ type Screen struct {
 
 // Text returns the findings, the summary and the table of networks.
 func (s Screen) Text() string {
-	head := append(s.summary(), s.resources()...)
+	head := slices.Concat(s.summary(), s.cutEnds(s.turnedOff()), s.resources())
 	unread := s.listed("not read", s.Unread)
 	for i, line := range unread {
 		unread[i] = s.fit(line, s.Width) // An error has its cause at the end.
@@ -116,6 +117,31 @@ func (s Screen) summary() []string {
 		"Workloads:  " + workloads,
 		"Objects:    " + cmp.Or(strings.Join(objects, ", "), noObjects),
 	}
+}
+
+// turnedOff returns one line with the observers that are turned off, or nothing. Those of the same nodes are named together.
+func (s Screen) turnedOff() []string {
+	var groups []string
+	left := slices.Sorted(maps.Keys(s.DisabledObservers))
+	for len(left) > 0 {
+		nodes := s.DisabledObservers[left[0]]
+		var together observer.Set
+		for _, name := range left {
+			if slices.Equal(s.DisabledObservers[name], nodes) {
+				together = append(together, name)
+			}
+		}
+		left = slices.DeleteFunc(left, together.Has)
+		names := together.String()
+		if slices.Equal(together, observer.All()) {
+			names = "all"
+		}
+		groups = append(groups, names+" on "+plaintext.Count(len(nodes), "node"))
+	}
+	if len(groups) == 0 {
+		return nil
+	}
+	return []string{"Observers:  turned off: " + strings.Join(groups, "; ")}
 }
 
 // unmeasured returns the lines that keep "healthy" from claiming more than was observed.
@@ -284,8 +310,9 @@ func (s Screen) resources() (lines []string) {
 		if len(r.CannotStartOn) > 0 {
 			line += fmt.Sprintf("; still offered by %s, where pods can't start: cordon %s", s.nodeNames(r.CannotStartOn), itOrThem(r.CannotStartOn))
 		}
-		for _, why := range slices.Sorted(maps.Keys(r.NotOfferedBy)) {
-			line += fmt.Sprintf("; not by %s (%s)", s.nodeNames(r.NotOfferedBy[why]), why)
+		reasons := r.Reasons()
+		for _, why := range slices.Sorted(maps.Keys(reasons)) {
+			line += fmt.Sprintf("; not by %s (%s)", s.nodeNames(reasons[why]), why)
 		}
 		lines = append(lines, line)
 	}

@@ -140,7 +140,7 @@ func (r *run) ask(ctx context.Context, node *Node) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	delete(r.clients, q.Network.Client)
-	if node.Answer != nil && node.Answer.MappingError == "" {
+	if node.Answer != nil && !node.Answer.IsTraceOff() && node.Answer.MappingError == "" {
 		r.noteServers(q, node.Answer.Servers.Servers)
 	}
 	r.done++

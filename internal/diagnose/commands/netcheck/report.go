@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/observer"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/tracerow"
@@ -37,8 +38,10 @@ type Report struct {
 type NodeReport struct {
 	Node string `json:"node"`
 	// Verdict is the worst one of the findings, or assess.Skipped for a node that isn't meant to have the network.
-	Verdict  assess.Verdict `json:"verdict"`
-	Findings []Check        `json:"findings"`
+	Verdict assess.Verdict `json:"verdict"`
+	// TurnedOff names the observer without which the node was not checked. The verdict is then assess.Unknown.
+	TurnedOff observer.Name `json:"turnedOff,omitempty"`
+	Findings  []Check       `json:"findings"`
 }
 
 // Check is the result of one check.
@@ -59,7 +62,7 @@ func Diagnose(network *Network, nodes []Node) Report {
 		checked: checked, time: now,
 	}
 	for _, node := range checked.Nodes {
-		report.Nodes = append(report.Nodes, NodeReport{node.Name, node.Verdict, rowsOf(node.Checks)})
+		report.Nodes = append(report.Nodes, NodeReport{node.Name, node.Verdict, node.TurnedOff, rowsOf(node.Checks)})
 	}
 	return report
 }
@@ -85,13 +88,26 @@ func (r Report) Err() error {
 	if counts[assess.Skipped] == len(r.Nodes) {
 		return fmt.Errorf("network %s: no node was checked", r.Network)
 	}
+	if counts[assess.Skipped]+counts[turnedOff] == len(r.Nodes) {
+		return fmt.Errorf("network %s: no node was checked, because the observer trace is turned off", r.Network)
+	}
 	return nil
+}
+
+// turnedOff is what the text has in place of the verdict of a node that was not checked for lack of an observer.
+const turnedOff assess.Verdict = "turned off"
+
+func (n NodeReport) shownVerdict() assess.Verdict {
+	if n.TurnedOff != "" {
+		return turnedOff
+	}
+	return n.Verdict
 }
 
 func (r Report) counts() map[assess.Verdict]int {
 	counts := map[assess.Verdict]int{}
 	for _, node := range r.Nodes {
-		counts[node.Verdict]++
+		counts[node.shownVerdict()]++
 	}
 	return counts
 }

@@ -68,7 +68,7 @@ func (r Report) table(onlyProblems bool) string {
 	}
 	fmt.Fprintln(w, strings.Join(cells, "\t"))
 	for _, row := range rows {
-		cells = []string{plaintext.Line(row.Node), mark(row.Verdict)}
+		cells = []string{plaintext.Line(row.Node), mark(row.shownVerdict())}
 		for _, c := range r.checked.Columns {
 			cells = append(cells, row.cell(c.Place))
 		}
@@ -81,7 +81,7 @@ func (r Report) table(onlyProblems bool) string {
 // cell returns a node's value at a place, with a mark if it is the reason for a problem.
 func (n NodeReport) cell(place string) string {
 	i := slices.IndexFunc(n.Findings, func(f Check) bool { return f.Place == place })
-	if i < 0 {
+	if i < 0 || n.Findings[i].TurnedOff != "" {
 		return "-"
 	}
 	value := plaintext.Shorten(plaintext.Escape(n.Findings[i].Value), maxValue)
@@ -97,7 +97,7 @@ func (n NodeReport) cell(place string) string {
 func (r Report) summary() string {
 	counts := r.counts()
 	var parts []string
-	for _, verdict := range []assess.Verdict{assess.OK, assess.Warning, assess.Unknown, assess.Failed, assess.Skipped} {
+	for _, verdict := range []assess.Verdict{assess.OK, assess.Warning, assess.Unknown, assess.Failed, assess.Skipped, turnedOff} {
 		if counts[verdict] > 0 {
 			parts = append(parts, fmt.Sprintf("%d %s", counts[verdict], verdict))
 		}
@@ -141,12 +141,17 @@ func (r Report) problems() (all []*problem) {
 				continue
 			}
 			key := [4]string{c.Place, string(c.Verdict), c.Reason, c.Advice()}
+			if c.TurnedOff != "" {
+				key = [4]string{string(c.TurnedOff)} // One note stands for all the checks of an observer.
+			}
 			if groups[key] == nil {
 				groups[key] = &problem{NetworkCheck: c}
 				all = append(all, groups[key])
 			}
 			p := groups[key]
-			p.nodes = append(p.nodes, node.Name)
+			if len(p.nodes) == 0 || p.nodes[len(p.nodes)-1] != node.Name {
+				p.nodes = append(p.nodes, node.Name)
+			}
 			p.varies = p.varies || p.Message() != c.Message()
 		}
 	}
@@ -155,6 +160,9 @@ func (r Report) problems() (all []*problem) {
 }
 
 func (p *problem) heading() string {
+	if p.TurnedOff != "" {
+		return fmt.Sprintf("%s: %s on %s", turnedOff, p.TurnedOff, plaintext.FirstFew(p.nodes, maxNamed))
+	}
 	if len(p.nodes) == 0 {
 		return fmt.Sprintf("%s: %s", mark(p.Verdict), p.Topic())
 	}

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plaintext"
@@ -30,7 +31,8 @@ type Attachment struct {
 	Notes []string `json:"notes,omitempty"`
 	// Assessment is the conclusion from all checks.
 	Assessment []finding.Finding `json:"assessment"`
-	// NotAsked says that the user may not ask the daemons. Status then has the attachment as status lists it.
+	// NotAsked says that the user may not ask the daemons. Status then has the attachment as status lists it, and
+	// also if the node's observer trace is turned off.
 	NotAsked bool               `json:"notAsked,omitempty"`
 	Status   *status.Attachment `json:"status,omitempty"`
 	// PoliciesUnread says that such a user could not read the policies either, so that an invalid one may block the pod.
@@ -65,7 +67,7 @@ func (t Attachment) Text(now time.Time, width int) string {
 	for _, note := range t.Notes {
 		text += plaintext.Wrap("note: ", note, width)
 	}
-	return text + t.unaskedLines(width) + t.summary()
+	return text + t.recordedLine(width) + t.unaskedLine() + t.summary()
 }
 
 // findingsText returns findings and the heading of the checks below them, or "" if there is no finding.
@@ -132,28 +134,37 @@ func (t Attachment) summary() string {
 // except for that of the NAD, which needs another right.
 func (t Attachment) shown(rows []tracerow.Row) []tracerow.Row {
 	return slices.DeleteFunc(slices.Clone(rows), func(row tracerow.Row) bool {
-		return t.NotAsked && row.Verdict == assess.Unknown && row.Place != finding.PlaceNetwork
+		return t.NotAsked && row.Verdict == assess.Unknown && row.TurnedOff == "" && row.Place != finding.PlaceNetwork
 	})
 }
 
-// unaskedLines returns the lines that take the place of the checks which need the daemons.
-func (t Attachment) unaskedLines(width int) (text string) {
-	if !t.NotAsked {
+// recordedLine returns what status knows, for a trace that lacks the node's answer.
+func (t Attachment) recordedLine(width int) string {
+	a := t.Status
+	if a == nil || a.MAC == "" {
 		return ""
 	}
-	if a := t.Status; a != nil && a.MAC != "" {
-		recorded := fmt.Sprintf("MAC address %s, reachability: %s", a.MAC, a.Reachability)
-		if a.Audit != nil {
-			recorded += ", audit mode: " + a.Audit.State
-		}
-		text = plaintext.Wrap("last recorded: ", recorded, width)
+	recorded := fmt.Sprintf("MAC address %s, reachability: %s", a.MAC, a.Reachability)
+	if a.Audit != nil {
+		recorded += ", audit mode: " + a.Audit.State
+	}
+	if len(a.DisabledObservers) > 0 {
+		recorded += "; turned off: " + strings.Join(a.DisabledObservers, ", ")
+	}
+	return plaintext.Wrap("last recorded: ", recorded, width)
+}
+
+// unaskedLine returns the line that takes the place of the checks which need the daemons.
+func (t Attachment) unaskedLine() string {
+	if !t.NotAsked {
+		return ""
 	}
 	all := slices.Concat(t.Findings, t.Packets)
 	unchecked := plaintext.Count(len(all)-len(t.shown(all)), "step")
 	if t.PoliciesUnread {
 		unchecked += ", including the policies"
 	}
-	return text + fmt.Sprintf("not checked: %s, for lack of rights such as pods/exec on the daemons\n", unchecked)
+	return fmt.Sprintf("not checked: %s, for lack of rights such as pods/exec on the daemons\n", unchecked)
 }
 
 // Changes returns the text of what has changed since some earlier traces, or "" if no check has.
