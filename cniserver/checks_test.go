@@ -5,43 +5,43 @@ package cniserver
 
 import (
 	"log/slog"
-	"slices"
-	"sync"
+	"path/filepath"
 	"testing"
+	"time"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/ipv6"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/reconcile"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/testonly/simnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
-
-// checkOf returns one row of a server's table of checks. The server needs only the components that this row uses.
-func checkOf(t *testing.T, s *Server, name reconcile.Name) reconcile.Check {
-	t.Helper()
-	s.ipv6 = &ipv6.Tracker{}
-	checks := s.checks()
-	i := slices.IndexFunc(checks, func(c reconcile.Check) bool { return c.Name == name })
-	if i < 0 {
-		t.Fatalf("there is no check %q", name)
-	}
-	return checks[i]
-}
-
-// runChecks runs a reconciler with some checks on a server's attachments until the test ends.
-func runChecks(t *testing.T, s *Server, checks ...reconcile.Check) *reconcile.Reconciler {
-	r := reconcile.New(s.attachments, slog.New(slog.DiscardHandler))
-	r.Register(checks...)
-	var running sync.WaitGroup
-	t.Cleanup(running.Wait)
-	running.Go(func() { _ = r.Run(t.Context()) })
-	return r
-}
 
 // TestChecksAreComplete checks that each check has the required fields, and a name of its own.
 func TestChecksAreComplete(t *testing.T) {
 	seen := map[reconcile.Name]bool{}
-	for _, c := range (&Server{attacher: &attacher{ipv6: &ipv6.Tracker{}}}).checks() {
+	for _, c := range newUnstartedServer(t).checks() {
 		if c.Name == "" || seen[c.Name] || c.Run == nil || c.Failure == "" {
 			t.Errorf("check %q is incomplete, or its name is taken", c.Name)
 		}
 		seen[c.Name] = true
+	}
+}
+
+// newUnstartedServer returns a server for the node on which the test runs.
+func newUnstartedServer(t *testing.T) *Server {
+	t.Helper()
+	s, err := New(testConfig(t.TempDir(), simNodeName, simnet.NewAPI(0, simnet.Noise{}), slog.New(slog.DiscardHandler)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = s.stateLock.Close() })
+	return s
+}
+
+// testConfig returns the defaults of the command node, with paths that lead to no real Open vSwitch.
+func testConfig(dir, node string, pods Pods, log *slog.Logger) Config {
+	return Config{
+		Socket: filepath.Join(dir, "socket"), StateDir: dir, NodeName: node, ClusterID: "cluster", PluginType: wire.OVNKubernetes,
+		AnnotationKey: podnet.Annotation, OVSDB: "unix:" + filepath.Join(dir, "db.sock"), AddTimeout: 45 * time.Second, InstallTimeout: 20 * time.Second,
+		Pods: pods, Log: log,
 	}
 }

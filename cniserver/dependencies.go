@@ -14,17 +14,15 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/cnierr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/addplan"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/portlimit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/dependency"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
 const (
-	// A program on the node is asked for its state at the first interval, and at the second while it fails.
-	dependencyInterval = 5 * time.Second
-	dependencyRetry    = time.Second
+	// dependencyRetry replaces dependency.PollInterval while a program fails.
+	dependencyRetry = time.Second
 	// dependencyTimeout is long, because ovn-controller doesn't answer while it computes flows.
 	dependencyTimeout = 20 * time.Second
 )
@@ -45,7 +43,7 @@ func (s *Server) follow(name dependency.Name, check func(context.Context) error)
 			limited, cancel := context.WithTimeout(ctx, dependencyTimeout)
 			err := check(limited)
 			cancel()
-			pause := dependencyInterval
+			pause := dependency.PollInterval
 			switch {
 			case errors.Is(err, errUnchecked):
 				use.Forget()
@@ -77,15 +75,15 @@ func (s *Server) checkOVNController(ctx context.Context) error {
 	if err != nil {
 		return errUnchecked
 	}
-	status, err := s.ports.AskOVNController(ctx, "connection-status")
+	status, err := s.portLimit.AskOVNController(ctx, "connection-status")
 	isHidden := errors.Is(err, portlimit.ErrNoSocket) || errors.Is(err, os.ErrPermission)
-	if isHidden && s.ports.OVNVersion() == "" && chassis.HasController() {
+	if isHidden && s.portLimit.OVNVersion() == "" && chassis.HasController() {
 		return errUnchecked // An installation need not give the daemon access to the socket.
 	}
 	if err := connectionFault(status, err); err != nil {
 		return err
 	}
-	if status, _ := s.ports.AskOVNController(ctx, "debug/status"); status == "paused" {
+	if status, _ := s.portLimit.AskOVNController(ctx, "debug/status"); status == "paused" {
 		return errors.New("ovn-controller is paused")
 	}
 	return nil
@@ -144,30 +142,20 @@ func (s *Server) dependenciesFor(namespace, pod string) dependency.States {
 	return all
 }
 
-// withCause puts the first of the PortFaults before the error of an ADD that has waited in vain.
-// An ADD gets the errors of the API and the disk itself, and the list's may name another tenant's pod.
-func withCause(err error, all dependency.States) error {
-	causes := all.PortFaults()
-	if len(causes) == 0 || !errors.Is(err, context.DeadlineExceeded) {
+// Ready returns an error, which says why, while the server doesn't run, lacks capabilities, or can't see the network
+// namespaces of running pods. It also does while something that the server depends on fails or has yet to answer, such as
+// Open vSwitch, ovn-controller or its disk. A restart repairs none of these, so the error is not for a liveness probe.
+func (s *Server) Ready(ctx context.Context) error {
+	if !s.serving.Load() {
+		return errors.New("CNI calls are not served")
+	}
+	if err := s.checkCanAttach(); err != nil {
 		return err
 	}
-	// Error: the node daemon has no working ovn-controller
-	// Error: the node daemon has no working ovs-vswitchd
-	// Error: the node daemon can't use the database of Open vSwitch
-	// Error: the node daemon has no usable chassis
-	// Remedy: Repair Open vSwitch or ovn-controller on the pod's node.
-	err = fmt.Errorf("the node daemon %s: %s; %w", causes[0].Name.Problem(), causes[0].LastError, err)
-	return cnierr.WithReason(cmp.Or(causes[0].Name.Reason(), podevent.NodeDaemonNotReady), err)
+	return s.dependencies.Readiness().Err()
 }
 
-// withOVNControllerState adds what the node knows to the error of a port that OVN has not installed, unless withCause will.
-func withOVNControllerState(err error, all dependency.States) error {
-	known := all.Only(dependency.OVNController)
-	if len(known) == 0 || len(all.PortFaults()) > 0 || !errors.Is(err, context.DeadlineExceeded) {
-		return err
-	}
-	if silence := time.Since(known[0].LastSuccess); silence > 2*dependencyInterval {
-		return fmt.Errorf("%w; ovn-controller has not answered for %v", err, silence.Round(time.Second))
-	}
-	return fmt.Errorf("%w; ovn-controller is connected, and needs the port from the controller and ovn-northd", err)
+// checkCanAttach returns an error while the daemon lacks capabilities, or can't see the network namespace of a running pod.
+func (s *Server) checkCanAttach() error {
+	return cmp.Or(addplan.CheckCapabilities(s.missing), s.attacher.CheckNetnsVisible())
 }

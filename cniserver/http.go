@@ -17,6 +17,7 @@ import (
 
 	"github.com/containernetworking/cni/pkg/types"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/cnicall"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/cnierr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/panics"
@@ -27,13 +28,20 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/tracesocket"
 )
 
+// These constants limit the size and duration of requests.
+const (
+	maxRequest     = 4 << 20          // bytes of a request
+	maxHeader      = 16 << 10         // bytes of its header
+	receiveTimeout = 10 * time.Second // for a request to arrive
+)
+
 // httpServer returns the server for CNI calls and the requests of the trace command. Ending ctx cancels the calls.
 // Captures end earlier, with running.
 func (s *Server) httpServer(ctx, running context.Context) *http.Server {
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST "+tracesocket.Path, s.serveTrace)
-	mux.Handle("POST "+tracesocket.CapturePath, tracesocket.CaptureHandler(running, s.captures.Capture))
-	mux.Handle(daemondump.Route, daemondump.Handler(s.evidence.Dump))
+	mux.Handle("POST "+tracesocket.CapturePath, tracesocket.CaptureHandler(running, s.hooks.Commands.Capture))
+	mux.Handle(daemondump.Route, daemondump.Handler(s.hooks.Commands.Dump))
 	mux.Handle("/", s)
 	return &http.Server{
 		Handler:           mux,
@@ -54,10 +62,12 @@ func (s *Server) serveTrace(w http.ResponseWriter, r *http.Request) {
 }
 
 func (s *Server) answer(ctx context.Context, q evidence.Question) evidence.Node {
-	answer := evidence.Node{Name: s.cfg.NodeName}
+	var answer evidence.Node
 	if !q.OnlyDependencies {
-		answer = s.evidence.Answer(ctx, q)
+		answer = s.hooks.Commands.Answer(ctx, q)
 	}
+	answer.Name = s.cfg.NodeName
+	answer.DisabledObservers = s.disabled
 	answer.Dependencies = s.dependenciesFor(q.Namespace, q.Pod)
 	return answer
 }
@@ -107,22 +117,22 @@ func (s *Server) handleRequest(to *cniResponse) error {
 		// Remedy: Check that the CNI plugin and the node daemon are the same version.
 		return cnierr.WithCode(types.ErrDecodingFailure, fmt.Errorf("read the CNI call: %w", err))
 	}
-	c, err := parseCall(request)
+	c, err := cnicall.Parse(request)
 	if err != nil {
 		return err
 	}
 	started := time.Now()
-	ctx, notes := withCallNotes(to.r.Context())
-	err = s.attachments.Panics.Try("call", c.key(), func() error { return s.dispatchCall(ctx, c, to) })
+	ctx, notes := cnicall.WithNotes(to.r.Context())
+	err = s.attachments.Panics.Try("call", c.Key(), func() error { return s.dispatchCall(ctx, c, to) })
 	if panics.Is(err) {
 		s.bugs.reportCall(c, err)
 	}
-	if c.command == "ADD" {
-		s.attachments.Contain("call", c.key(), func() { s.recordStart(ctx, c, notes.network, started, err) })
+	if c.Command == "ADD" {
+		s.attachments.Contain("call", c.Key(), func() { s.hooks.Add.Ended(ctx, c, notes.Network, started, err) })
 	}
 	took := time.Since(started)
-	s.metrics.observeCall(c.command, took, err)
-	logCall(s.log, "CNI call", c, notes, took, err)
+	s.metrics.observeCall(c.Command, took, err)
+	cnicall.Log(s.log, "CNI call", c, notes, took, err)
 	return err
 }
 
@@ -143,14 +153,14 @@ func readRequest(w http.ResponseWriter, r *http.Request) (request wire.Request, 
 	return request, json.Unmarshal(data, &request)
 }
 
-func (s *Server) dispatchCall(ctx context.Context, c cniCall, to *cniResponse) error {
-	if c.command == "ADD" {
-		return s.handleAdd(ctx, c, to.deliverResult)
+func (s *Server) dispatchCall(ctx context.Context, c cnicall.Call, to *cniResponse) error {
+	if c.Command == "ADD" {
+		return s.attacher.Add(ctx, c, to.deliverResult)
 	}
-	do := map[string]func(context.Context, cniCall) error{"DEL": s.handleDel, "CHECK": s.handleCheck, "GC": s.collectGarbage, "STATUS": s.handleStatus}[c.command]
+	do := map[string]func(context.Context, cnicall.Call) error{"DEL": s.attacher.Del, "CHECK": s.attacher.Check, "GC": s.attacher.CollectGarbage, "STATUS": s.attacher.Status}[c.Command]
 	if do == nil {
 		// Remedy: Check the container runtime or Multus.
-		return cnierr.WithCode(types.ErrInvalidEnvironmentVariables, fmt.Errorf("CNI_COMMAND %q is not supported", c.command))
+		return cnierr.WithCode(types.ErrInvalidEnvironmentVariables, fmt.Errorf("CNI_COMMAND %q is not supported", c.Command))
 	}
 	if err := do(ctx, c); err != nil {
 		return err

@@ -4,8 +4,6 @@
 package cniserver
 
 import (
-	"context"
-	"fmt"
 	"slices"
 	"strconv"
 	"time"
@@ -49,8 +47,16 @@ func newServerMetrics() serverMetrics {
 // registerMetrics registers the server's metrics, and those that are read from its components. Leases are counted by physical
 // network: administrators define these, while tenants can create any number of networks.
 func (s *Server) registerMetrics(with prometheus.Registerer) error {
-	return metrics.Register(with, s.metrics.calls, s.metrics.steps, s.metrics.events, s.ports, s.drops.FrameCounter(), s.drops.LastingDrops(),
-		bynetwork.NewFindings("node", s.listFindings), s.infoMetric(), s.networkMetric(),
+	if err := metrics.Register(with, s.hooks.Metrics...); err != nil {
+		return err
+	}
+	return metrics.Register(with, s.metrics.calls, s.metrics.steps, s.metrics.events, s.portLimit, s.infoMetric(),
+		metrics.NewCensus("ovn_dhcp_ipam_node_disabled_observers", "Always 1, for each observer that is turned off on the node.",
+			[]string{"observer"}, func(one func(...string)) {
+				for _, name := range s.disabled {
+					one(string(name))
+				}
+			}),
 		metrics.NewCensus("ovn_dhcp_ipam_node_attachments", "Interfaces of the node's pods on DHCP networks, by state: adding (being set up), live (in use) or leaving (being removed).",
 			[]string{"state"}, func(one func(...string)) {
 				s.attachments.Survey(func(a state.Attachment) {
@@ -65,14 +71,6 @@ func (s *Server) registerMetrics(with prometheus.Registerer) error {
 					}
 				})
 			}),
-		metrics.NewCensus("ovn_dhcp_ipam_node_reachability", "Pod interfaces by physical network, and by whether that network answers the node's probes: reachable, unreachable or unknown.",
-			[]string{"physical_network", "verdict"}, func(one func(...string)) {
-				s.attachments.Survey(func(a state.Attachment) {
-					if result, _ := s.site.ResultOf(a); a.IsLive() {
-						one(a.Segment().Label(), string(result.Verdict))
-					}
-				})
-			}),
 		metrics.NewCensus("ovn_dhcp_ipam_node_unfiltered_attachments", "Pod interfaces that lack some of the node's nftables rules.",
 			[]string{"physical_network"}, func(one func(...string)) {
 				s.attachments.Survey(func(a state.Attachment) {
@@ -84,7 +82,7 @@ func (s *Server) registerMetrics(with prometheus.Registerer) error {
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "ovn_dhcp_ipam_node_waiting_adds",
 			Help: "Pod interfaces that are queued for creation while the node starts other pods.",
-		}, func() float64 { return float64(s.adds.waitingCount()) }))
+		}, func() float64 { return float64(s.attacher.WaitingAdds()) }))
 }
 
 // infoMetric returns the gauge by which alerts name a node, and find one without a daemon.
@@ -94,21 +92,6 @@ func (s *Server) infoMetric() prometheus.Collector {
 		Help:        "Always 1; the label names the node on which the daemon runs.",
 		ConstLabels: prometheus.Labels{bynetwork.NodeLabel: s.cfg.NodeName},
 	}, func() float64 { return 1 })
-}
-
-// networkMetric returns the gauge of reachability by network.
-func (s *Server) networkMetric() prometheus.Collector {
-	opts := prometheus.GaugeOpts{
-		Name: "ovn_dhcp_ipam_node_network_attachments",
-		Help: "Pod interfaces by network, and by whether the physical network answers the node's probes: reachable, unreachable or unknown.",
-	}
-	return bynetwork.NewCensus(opts, []string{"verdict"}, func(one func(bynetwork.Place, ...string)) {
-		s.attachments.Survey(func(a state.Attachment) {
-			if result, _ := s.site.ResultOf(a); a.IsLive() {
-				one(bynetwork.PlaceOf(s.subjectOf(a)), string(result.Verdict))
-			}
-		})
-	})
 }
 
 // leaseState returns the state of a live attachment's lease. A pod without IPv4 has lost it with its last IPv6 address.
@@ -130,19 +113,4 @@ func (m serverMetrics) observeCall(command string, took time.Duration, err error
 		code = cnierr.Convert(err).Code
 	}
 	m.calls.WithLabelValues(command, strconv.FormatUint(uint64(code), 10)).Observe(took.Seconds())
-}
-
-// timeStep runs or undoes a step, records its duration, and returns that duration.
-func (s *attacher) timeStep(ctx context.Context, key, action string, step addStep, work func() error) (took time.Duration, err error) {
-	began := time.Now()
-	err = s.runCatchingPanic(key, action+" "+step.name, work)
-	took = time.Since(began)
-	s.times.WithLabelValues(action, step.name).Observe(took.Seconds())
-	name := step.name
-	if action == "undo" {
-		name = "undo " + name
-	}
-	notes := callNotesOf(ctx)
-	notes.steps = append(notes.steps, fmt.Sprintf("%s %v", name, took.Round(10*time.Microsecond)))
-	return took, err
 }

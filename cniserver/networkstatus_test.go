@@ -15,6 +15,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/testonly/checktest"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/testonly/cnitest"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/networkstatus"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -59,10 +60,10 @@ func TestNetworkStatusUpdateIsRetried(t *testing.T) {
 	}
 	api := &flakyPods{Pods: cnitest.Pods{pod}}
 	writer := podapi.NewWriter(podapi.NewReader(api, "", "cluster"), attachments, nil, nil, log)
-	s := &Server{cfg: Config{UpdateNetworkStatus: true}, attacher: &attacher{attachments: attachments, pods: writer}}
+	s := &Server{cfg: Config{UpdateNetworkStatus: true}, attachments: attachments, pods: writer}
 	unlock, _ := attachments.TryLock(a.Key()) // the update must not need the lock
 	defer unlock()
-	runChecks(t, s, checkOf(t, s, checkNetworkStatus)).OnPodUpdate(pod)
+	checktest.Run(t, attachments, checktest.Named(t, s.ownChecks(), checkNetworkStatus)).OnPodUpdate(pod)
 	poll.Eventually(t, func() error {
 		api.mu.Lock()
 		defer api.mu.Unlock()

@@ -13,6 +13,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/cnicall"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
@@ -54,12 +55,12 @@ func (r *panicReporter) onPanic(subject string, bug error) {
 }
 
 // reportCall reports a panic of a CNI call that names a pod. The attachment needs no record.
-func (r *panicReporter) reportCall(c cniCall, bug error) {
-	name, uid, err := c.podName()
+func (r *panicReporter) reportCall(c cnicall.Call, bug error) {
+	name, uid, err := c.PodName()
 	if err != nil {
 		return
 	}
-	r.report(state.Attachment{ContainerID: c.containerID, IfName: c.ifname, Namespace: name.Namespace, Pod: name.Name, UID: uid}, bug)
+	r.report(state.Attachment{ContainerID: c.ContainerID, IfName: c.IfName, Namespace: name.Namespace, Pod: name.Name, UID: uid}, bug)
 }
 
 // report queues an Event, unless the attachment has had one recently. It doesn't block.

@@ -18,6 +18,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	ktypes "k8s.io/apimachinery/pkg/types"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/addplan"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/cnicall"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/testonly/simnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
@@ -285,26 +287,26 @@ func (w *cluster) add(c *client, l *launcher) netip.Addr {
 	ctx := framebudget.NewContext(w.t.Context(), d.frames)
 	conf, err := podnet.ParseNetConf([]byte(w.nad))
 	w.must(err)
-	in := planInput{call: cniCall{containerID: l.name, ifname: "net1", netns: l.node.stateDir}, conf: conf, pod: w.api.Pod(l.name), mac: c.nic.MAC, now: time.Now()}
-	in.request.NADKey = simNADKey
-	in.guest, err = d.pods.FindGuest(ctx, in.pod, in.call.ifname, in.request.Request, conf)
+	in := addplan.Input{Call: cnicall.Call{ContainerID: l.name, IfName: "net1", Netns: l.node.stateDir}, Conf: conf, Pod: w.api.Pod(l.name), MAC: c.nic.MAC, Now: time.Now()}
+	in.Request.NADKey = simNADKey
+	in.Guest, err = d.pods.FindGuest(ctx, in.Pod, in.Call.IfName, in.Request.Request, conf)
 	w.must(err)
-	a, _, err := plan(in)
+	a, _, err := addplan.Plan(in)
 	w.must(err)
 	if one := (podnet.Privileges{Stations: 1}); c.kind == stationGuest {
 		a.Static = &podnet.Static{Appliance: &podnet.Appliance{Privileges: one}, Grant: &podnet.Grant{Appliance: &podnet.ApplianceGrant{Privileges: one}}}
 	}
 	l.key = a.Key()
-	w.must(d.createRecord(ctx, a))
+	unlock, err := d.attachments.Lock(ctx, l.key, nil)
+	w.must(err)
+	defer unlock()
+	w.must(d.attacher.CreateRecord(ctx, a))
 	w.insist(func() error { return d.pods.PublishMAC(ctx, a) })
 	if a.Guest.Migrating {
 		w.must(d.leases.Acquire(ctx, a))
 	} else {
 		w.acquireFromNodePort(ctx, d, a)
 	}
-	unlock, err := d.attachments.Lock(ctx, l.key, nil)
-	w.must(err)
-	defer unlock()
 	w.must(d.guests.Track(ctx, a))
 	w.insist(func() error { return d.pods.PublishAddress(ctx, a) })
 	a.State, a.Reported = state.Live, true
@@ -314,7 +316,7 @@ func (w *cluster) add(c *client, l *launcher) netip.Addr {
 }
 
 // acquireFromNodePort gets an ADD's lease without a network namespace. The VM starts without a lease if that takes too long.
-func (w *cluster) acquireFromNodePort(ctx context.Context, d *Server, a *state.Add) {
+func (w *cluster) acquireFromNodePort(ctx context.Context, d simDaemon, a *state.Add) {
 	limited, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	lease, err := d.leases.Replace(limited, a.Attachment, dhcp.Lease{GuestIdentity: dhcpidentity.Encode(map[uint8][]byte{dhcpidentity.HostName: []byte(a.VM)})})

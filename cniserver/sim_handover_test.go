@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/conflicts"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/testonly/cnitest"
@@ -207,7 +208,7 @@ func TestHandoverKeepsCauseOfDecline(t *testing.T) {
 	for _, handOver := range handovers {
 		simulate(t, 1, usualNoise, func(s *simulation) {
 			w := s.addUnleasedGuest()
-			s.daemon.ovn.declines.add(w.record, dhcp.Lease{}, &conflictError{addr: s.NewAddr()})
+			s.daemon.declines.Add(w.record, dhcp.Lease{}, &conflicts.Error{Addr: s.NewAddr()})
 			s.awaitLeaseProblems(w, time.Minute, podevent.AddressInUse)
 			handOver(leaseUser{simulation: s, host: w.Host, vm: w})
 			time.Sleep(time.Minute)

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/addqueue"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/reconcile"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/observers/diag"
@@ -28,7 +29,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/sampler"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/oracle"
@@ -94,11 +94,7 @@ func (s *simulation) collectorWithFindings() *diag.Collector {
 	monitor := drops.NewMonitor(drops.Config{
 		Attachments: records, Lease: s.daemon.leases.Get, Reconciler: idle, Guests: s.daemon.guests, Log: s.log,
 		OVNVersion: func() string { return "" },
-		Sample: func(ctx context.Context, _ sampler.Port, _ func(sampler.Sample, bool)) error {
-			<-ctx.Done()
-			return nil
-		},
-		ClusterNetwork: func(state.Attachment, []state.Attachment) ([]netip.Addr, []netip.Prefix, error) { return nil, nil, nil },
+		Datapath:   noDrops,
 	})
 	idle.Register(monitor.Checks()...)
 	follow := func(a state.Attachment) {
@@ -302,11 +298,11 @@ func TestPromisedPaceOfReboot(t *testing.T) {
 
 // probeAllAsADDs runs the step of each VM's ADD that probes its adopted addresses, with the default timeout and in the ADD's queue.
 func (s *simulation) probeAllAsADDs(namespaces int) []error {
-	queues := &addQueues{limit: addsAtOnce, queues: map[string]*addQueue{}}
+	queues := addqueue.New()
 	add := func(namespace string, a state.Attachment) error {
 		ctx, cancel := framebudget.WithTimeout(framebudget.NewContext(s.t.Context(), s.daemon.frames), 45*time.Second)
 		defer cancel()
-		leave, err := queues.waitForTurn(ctx, namespace)
+		leave, err := queues.WaitForTurn(ctx, namespace)
 		if err != nil {
 			return err
 		}

@@ -11,10 +11,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/conflicts"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/testonly/simnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/seed"
 )
 
@@ -232,19 +232,9 @@ func TestPortReturnsFromUnusedLease(t *testing.T) {
 func TestLaterLeaseOfDeclinedAddressEndsConflict(t *testing.T) {
 	simulateLeaseUser(t, false, func(u leaseUser) {
 		declined := dhcp.Lease{Expires: u.leaseEnd().Add(-time.Minute)}
-		u.daemon.ovn.declines.add(u.vm.record, declined, &conflictError{addr: u.host.Addr()})
+		u.daemon.declines.Add(u.vm.record, declined, &conflicts.Error{Addr: u.host.Addr()})
 		u.DHCP.Renumber(u.host.MAC)
 		u.within(2*simLeaseTime, "the end of the address", func() bool { return !u.hasAddress() })
 		u.awaitLeaseProblems(u.vm, time.Minute, podevent.DHCPLeaseLost)
 	})
-}
-
-func TestNewcomerWaitsOnlyAnHourForDaemon(t *testing.T) {
-	ended := time.Now()
-	holder := podnet.Entry{Addrs: []netip.Prefix{netip.MustParsePrefix("192.0.2.10/24")}, DHCP: podnet.DHCPStatus{State: podnet.StateBound, Expires: ended}}
-	for after, want := range map[time.Duration]bool{-time.Minute: false, time.Minute: true, 59 * time.Minute: true, 61 * time.Minute: false} {
-		if got := awaitsDecision(ended.Add(after), holder, netip.Addr{}, nil); got != want {
-			t.Errorf("%v after the end of the holder's lease, the newcomer waits: %t, want %t", after, got, want)
-		}
-	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/leaserules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -27,8 +28,10 @@ import (
 
 func leaseProblemsIn(pod *corev1.Pod) string {
 	var reasons []string
-	recorded := findings{problems: entryproblem.Node.Read(pod.Annotations[podnet.Annotation])[simNADKey].Problems}
-	for _, p := range recorded.leaseProblems() {
+	for _, p := range entryproblem.Node.Read(pod.Annotations[podnet.Annotation])[simNADKey].Problems {
+		if !leaserules.IsAboutDHCPClient(p) {
+			continue
+		}
 		if p.Advisory {
 			p.Reason = "note:" + p.Reason
 		}

@@ -5,8 +5,6 @@ package cniserver
 
 import (
 	"cmp"
-	"context"
-	"net"
 	"net/netip"
 	"slices"
 	"strings"
@@ -18,8 +16,6 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/testonly/simnet"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
@@ -63,22 +59,8 @@ func TestSitesWithTwoRouters(t *testing.T) {
 	simulate(t, 4, failoverNoise, func(s *simulation) { s.testSite(oracle.Generate(s.seed, traits), tally) })
 }
 
-var surveyMAC = net.HardwareAddr{2, 0x73, 0, 0, 0, 1}
-
-// surveyServers stands in for diag.Collector.AskRelay, which needs Open vSwitch.
-func (s *simulation) surveyServers(ctx context.Context, on state.Segment) outcome.Result {
-	var answers []dhcp.ServerAnswer
-	err := s.node.Links().NodeAccessTo(on).WithLink(ctx, surveyMAC, func(link *dhcp.Link) (err error) {
-		ctx, cancel := context.WithTimeout(ctx, 3*pingTime)
-		defer cancel()
-		answers, err = dhcp.Survey(ctx, link, link.HardwareAddr())
-		return err
-	})
-	if err != nil {
-		return outcome.Untested
-	}
-	return outcome.Of(len(answers) > 0)
-}
+// surveyMAC is the MAC address from which the node looks for DHCP servers.
+var surveyMAC = podnet.DeriveMAC("cluster", simNodeName, "physnet", "survey of 0")
 
 // beginAdd does what the first record of an ADD causes.
 func (s *simulation) beginAdd() {

@@ -16,6 +16,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/testonly/simnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
@@ -119,7 +120,7 @@ func (s *simulation) countShowing(isFaulty bool) (entries, metrics int) {
 			entries++
 		}
 		a, _ := s.daemon.attachments.Get(w.record.Key())
-		if hasFindings := len(assess.Recorded(s.daemon.recordOf(a))) > 0; hasFindings == isFaulty {
+		if hasFindings := len(assess.Recorded(s.daemon.findings.RecordOf(a))) > 0; hasFindings == isFaulty {
 			metrics++
 		}
 	}
@@ -325,9 +326,9 @@ func TestSharedEventsTakeTurns(t *testing.T) {
 
 // plantProblem writes a problem into an entry, as if the monitor had found it earlier.
 func (s *simulation) plantProblem(w *simWorkload, p entryproblem.Problem) {
-	recorded, _ := s.daemon.monitor.recordedFor(w.record)
+	site := sitereport.ReportIn(s.podOf(w).Annotations[podnet.Annotation], simNADKey)
 	replace := func([]entryproblem.Problem) []entryproblem.Problem { return []entryproblem.Problem{p} }
-	if err := s.daemon.pods.UpdateProblems(s.t.Context(), w.record, replace, recorded.site, nil); err != nil {
+	if err := s.daemon.pods.UpdateProblems(s.t.Context(), w.record, replace, site, nil); err != nil {
 		s.t.Fatal(err)
 	}
 }

@@ -18,12 +18,12 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/vswitch"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/testonly/cnitest"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/testonly/simnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
-
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/seed"
 )
 
@@ -41,20 +41,22 @@ var usualNoise = simnet.Noise{FrameGap: 100 * time.Millisecond, FrameDelay: 10 *
 // simulation is a segment with one node.
 type simulation struct {
 	*simnet.Segment
-	t          *testing.T
-	seed       uint64
-	random     *rand.Rand
-	log        *slog.Logger
-	api        *simnet.API
-	node       *simnet.Node
-	nodeName   string
-	booted     time.Time
-	stateDir   string
-	datapath   *simDatapath
-	daemon     *Server
-	frameCap   int // The next daemon has this --max-frame-rate.
-	stopDaemon func()
-	workloads  []*simWorkload
+	t        *testing.T
+	seed     uint64
+	random   *rand.Rand
+	log      *slog.Logger
+	api      *simnet.API
+	node     *simnet.Node
+	nodeName string
+	booted   time.Time
+	stateDir string
+	datapath *simDatapath
+	daemon   simDaemon
+	frameCap int // The next daemon has this --max-frame-rate.
+	// disabledObservers is the next daemon's --disable-observers.
+	disabledObservers []string
+	stopDaemon        func()
+	workloads         []*simWorkload
 }
 
 // simWorkload is a pod or a guest on the node.
@@ -178,7 +180,7 @@ func (s *simulation) plug(complete func(*state.Attachment)) *simWorkload {
 	pod.Spec.NodeName = simNodeName
 	a := state.Attachment{
 		State: state.Live, Sequence: uint64(len(s.workloads) + 1), ContainerID: name, IfName: "net1", HostIfName: name,
-		Namespace: pod.Namespace, Pod: name, UID: pod.UID, Limits: &state.Limits{},
+		Namespace: pod.Namespace, Pod: name, UID: pod.UID, Limits: &state.Limits{}, SandboxKey: vswitch.SandboxKeyFor(pod, podnet.Bandwidth{}),
 		OnNetwork: state.OnNetwork{Network: "lan", NADKey: simNADKey, MAC: s.NewMAC().String(), PhysicalNetwork: "physnet", MTU: simnet.MTU},
 	}
 	complete(&a)

@@ -7,6 +7,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/reconcile"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/vswitch"
@@ -34,4 +35,17 @@ func (s *Server) upgradePort(ctx context.Context, a state.Attachment) (next time
 	a.SandboxKey = vswitch.SandboxKeyFor(pod, limits)
 	a.Limits = new(state.Limits(limits))
 	return reconcile.Done, s.attachments.Put(a.Key(), a)
+}
+
+// disableNodeEndIPStacks turns off the node's IP stack on the host-side interfaces of the pods that an older version has
+// attached.
+func (s *Server) disableNodeEndIPStacks() {
+	s.attachments.Survey(func(a state.Attachment) {
+		if a.State != state.Live {
+			return
+		}
+		if err := podif.DisableNodeEndIPStack(a); err != nil {
+			s.log.Warn("can't turn off the node's IP stack on the node's end of a pod's interface", "pod", a.Namespace+"/"+a.Pod, "ifname", a.IfName, "err", err)
+		}
+	})
 }

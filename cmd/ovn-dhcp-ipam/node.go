@@ -24,6 +24,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp/cnirpc"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/observer"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/trunk"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
@@ -48,7 +49,10 @@ func runNode(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	if from.kube != nil && *scheduling {
+	if !*scheduling {
+		cfg.DisabledObservers = append(cfg.DisabledObservers, string(observer.Scheduling))
+	}
+	if from.kube != nil {
 		cfg.NodeResources = from.kube.NodeResources(flags.namespace)
 	}
 	return flags.withNodeSettings(ctx, from, cfg, log, func(ctx context.Context) error {
@@ -90,6 +94,13 @@ func addNodeFlags(flags *common) *cniserver.Config {
 	flags.addMaxFrameRate(&cfg.MaxFrameRate)
 	flags.set.BoolVar(&cfg.Probe, "probe", false, probeUsage+"; applies to pods, not to virtual machines")
 	flags.set.BoolVar(&cfg.NoSiteProbes, "no-site-probes", false, "send no periodic probes to the physical network, so the node doesn't notice an unreachable network, even when a virtual machine migrates to it")
+	flags.set.Func("disable-observers", "comma-separated `names` of observers to turn off: "+observer.All().String()+". No pod or virtual machine needs an observer to get or keep its addresses", func(value string) error {
+		if value != "" {
+			cfg.DisabledObservers = append(cfg.DisabledObservers, strings.Split(value, ",")...)
+		}
+		_, err := observer.Parse(cfg.DisabledObservers)
+		return err
+	})
 	flags.set.BoolVar(&cfg.UpdateNetworkStatus, "update-network-status", false, "keep the addresses in Multus' network-status annotation current. The daemon needs permission to write that annotation, so use the chart value updateNetworkStatus or the kustomize component network-status instead of this flag")
 	flags.set.Func("trunk-namespaces", "comma-separated `namespaces` whose NADs every virtual machine may add to a VLAN trunk, besides the NADs of its own namespace. Use the value of Multus' setting globalNamespaces, or * if Multus doesn't isolate namespaces", func(value string) (err error) {
 		cfg.TrunkNamespaces, err = trunk.ParseSharedNamespaces(value)

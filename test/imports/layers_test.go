@@ -37,20 +37,26 @@ var layers = []layer{
 	{assess + "auditrules", assess + "healthrules", assess + "connrules"},
 	{"dhcp", "vfio", "nbdb", "sbdb", "trace", "status", "networks", "cniserver/watcher", "controller/policy"},
 
-	// The node daemon.
-	{core + "cnierr", core + "fault", core + "netdev", guests + "takeover", guests + "adoption"},
+	// The node daemon's core, and its work for guests.
+	{core + "cnierr", core + "fault", core + "netdev", core + "addqueue", guests + "takeover", guests + "adoption", "cniserver/internal/offering"},
 	{core + "state"},
-	{core + "cniresult", core + "reconcile", core + "sriov", observers + "starts"},
-	{observers + "drops", core + "podapi", core + "vswitch"},
+	{core + "cniresult", core + "reconcile", core + "sriov"},
+	{core + "cnicall"},
+	{core + "hooks", core + "podapi", core + "vswitch"},
 	{core + "hostaddr", core + "podif", core + "portlimit"},
 	{core + "links"},
 	{core + "filter", core + "probe"},
 	{core + "dhcpservers", core + "portsync"},
 	{core + "leases"},
-	{guests + "guestlease"},
-	{guests + "stations"},
-	{core + "announce", observers + "auditing", observers + "capturing", core + "ipv6", core + "leasewatch", observers + "scheduling", observers + "reachability", core + "static"},
-	{observers + "diag", guests + "guest"},
+	{guests + "guestlease", core + "addplan", core + "conflicts"},
+	{guests + "stations", core + "problems"},
+	{core + "announce", core + "ipv6", core + "leasewatch", core + "static"},
+	{guests + "guest"},
+	{core + "attach"},
+
+	// The node daemon's observers, and the package that connects them to the core.
+	{observers + "capturing", observers + "drops", observers + "inspection", observers + "reachability", observers + "scheduling", observers + "starts"},
+	{observers + "auditing", observers + "diag", observers + "findings"},
 	{"cniserver"},
 
 	// The controller.

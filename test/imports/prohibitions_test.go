@@ -28,6 +28,8 @@ const (
 	netlink  = "github.com/vishvananda/netlink"
 )
 
+var observersAndDiagnosis = []string{module + "cniserver/internal/observers", module + "internal/diagnose"}
+
 var prohibitions = []prohibition{
 	{
 		except:         []string{"cniserver/internal/core/netdev"}, // DisableChecksumOffload has the reason.
@@ -61,9 +63,9 @@ var prohibitions = []prohibition{
 		reason: "the diagnosis only explains, so the controller and the libraries can be read and used without it",
 	},
 	{
-		folders: []string{"cniserver/watcher", "cniserver/wire"},
-		banned:  []string{module + "internal/diagnose"},
-		reason:  "these libraries can be used without the node daemon and its diagnosis",
+		folders: []string{"cniserver/internal/core", "cniserver/internal/guests", "cniserver/internal/offering", "cniserver/watcher", "cniserver/wire"},
+		banned:  observersAndDiagnosis,
+		reason:  "the node's core reaches its observers only through package hooks, so that it can be read and run without them",
 	},
 	{
 		folders: []string{"internal/diagnose/assess", "trace", "status"},

@@ -84,6 +84,9 @@ func (n Name) Reason() string {
 	return ""
 }
 
+// PollInterval is how often the node daemon asks a working program on its node for its state.
+const PollInterval = 5 * time.Second
+
 // State is what a daemon knows about a dependency.
 type State struct {
 	Name Name `json:"name"`

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/dhcpservers"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/hooks"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/portsync"
@@ -20,7 +21,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/vswitch"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/vfio"
 )
@@ -33,18 +33,15 @@ type Manager struct {
 	keeper *dhcp.Keeper
 	// keeper6 holds the DHCPv6 leases. It is separate so that a DHCPv6 server that doesn't answer can't delay DHCPv4.
 	// Its records also have a folder of their own, where an older daemon without IPv6 doesn't look.
-	keeper6      *dhcp.Keeper
-	attachments  *state.Store
-	pods         *podapi.Writer
-	sync         portsync.Func
-	vswitch      *vswitch.Switch
-	interfaces   *podif.Interfaces
-	handoffs     *vfio.Handoffs
-	prober       *probe.Prober
-	siteOf       SiteOf
-	lastOffer    func(state.Segment) time.Time
-	onSlowOffer  func(state.Segment)
-	onUnanswered func(context.Context, *state.Add, evidence.Add)
+	keeper6     *dhcp.Keeper
+	attachments *state.Store
+	pods        *podapi.Writer
+	sync        portsync.Func
+	vswitch     *vswitch.Switch
+	interfaces  *podif.Interfaces
+	handoffs    *vfio.Handoffs
+	prober      *probe.Prober
+	hooks       *hooks.Add
 	// probe enables an ARP probe before a pod uses its address: see Config.Probe.
 	probe   bool
 	noTests bool
@@ -66,14 +63,8 @@ type Config struct {
 	Interfaces      *podif.Interfaces
 	Handoffs        *vfio.Handoffs
 	Prober          *probe.Prober
-	// SiteOf may be nil.
-	SiteOf SiteOf
-	// LastOffer returns roughly when the node has last heard an offer to any client. It may be nil.
-	LastOffer func(state.Segment) time.Time
-	// OnSlowOffer is called once for an ADD that has no lease after a few seconds. It may be nil.
-	OnSlowOffer func(state.Segment)
-	// OnUnanswered is called repeatedly for an ADD that has long been waiting for a DHCP server's first reply.
-	OnUnanswered func(context.Context, *state.Add, evidence.Add)
+	// Hooks may be nil.
+	Hooks *hooks.Add
 	// Probe makes the DHCP client check by ARP that an address is free before a pod uses it.
 	Probe bool
 	// NoTests keeps TestServer from posing as an unknown client.
@@ -84,25 +75,22 @@ type Config struct {
 // NewManager returns a Manager of the leases in cfg's keepers.
 func NewManager(cfg Config) *Manager {
 	m := &Manager{
-		Servers:      dhcpservers.NewTable(cfg.Keeper.Now),
-		noTests:      cfg.NoTests,
-		keeper:       cfg.Keeper,
-		keeper6:      cfg.Keeper6,
-		attachments:  cfg.Attachments,
-		pods:         cfg.Pods,
-		sync:         cfg.Sync,
-		vswitch:      cfg.Switch,
-		interfaces:   cfg.Interfaces,
-		handoffs:     cfg.Handoffs,
-		prober:       cfg.Prober,
-		siteOf:       cfg.SiteOf,
-		lastOffer:    cfg.LastOffer,
-		onSlowOffer:  cfg.OnSlowOffer,
-		onUnanswered: cfg.OnUnanswered,
-		probe:        cfg.Probe,
-		log:          cfg.Log,
-		exchanges:    state.Pacer{AtOnce: exchangesAtOnce, LongestTurn: longestExchangeTurn},
-		renewals:     state.Pacer{AtOnce: renewalsAtOnce, LongestTurn: longestRenewalTurn},
+		Servers:     dhcpservers.NewTable(cfg.Keeper.Now),
+		noTests:     cfg.NoTests,
+		keeper:      cfg.Keeper,
+		keeper6:     cfg.Keeper6,
+		attachments: cfg.Attachments,
+		pods:        cfg.Pods,
+		sync:        cfg.Sync,
+		vswitch:     cfg.Switch,
+		interfaces:  cfg.Interfaces,
+		handoffs:    cfg.Handoffs,
+		prober:      cfg.Prober,
+		hooks:       cmp.Or(cfg.Hooks, &hooks.None().Add),
+		probe:       cfg.Probe,
+		log:         cfg.Log,
+		exchanges:   state.Pacer{AtOnce: exchangesAtOnce, LongestTurn: longestExchangeTurn},
+		renewals:    state.Pacer{AtOnce: renewalsAtOnce, LongestTurn: longestRenewalTurn},
 	}
 	m.Servers.AddOwner(m)
 	return m

@@ -15,6 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/cnierr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/hooks"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/testonly/cnitest"
@@ -33,7 +34,7 @@ func TestReplacedIsNotOrphaned(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m := &Manager{keeper: keeper, attachments: attachments}
+	m := &Manager{keeper: keeper, attachments: attachments, hooks: &hooks.None().Add}
 	old := state.Attachment{State: state.Live, Sequence: 1, ContainerID: "old", IfName: "net1", Namespace: "ns", Pod: "p"}
 	next := old
 	next.Sequence, next.ContainerID = 2, "next"

@@ -91,9 +91,7 @@ func (m *Manager) testServerIfSlow(ctx context.Context, add *state.Add) (stop fu
 		if backoff.Sleep(ctx, min(slowOffer, serverTimeout(ctx))) != nil {
 			return
 		}
-		if m.onSlowOffer != nil {
-			m.onSlowOffer(a.Segment())
-		}
+		m.hooks.SlowOffer(a.Segment())
 		s, hasLease := m.latestServerOn(a.Segment())
 		pause := min(m.Servers.HastenTest(s).Sub(m.Now()), serverTimeout(ctx)/2)
 		if backoff.Sleep(ctx, pause) != nil {

@@ -17,14 +17,10 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/panics"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/dhcpreply"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
-
-// SiteOf returns what the node has last measured between an attachment and the site.
-type SiteOf func(state.Attachment) (sitereport.Verdict, entryproblem.Problem)
 
 // unansweredError is the error of an ADD to which no DHCP server has replied.
 type unansweredError struct {
@@ -92,7 +88,7 @@ func (m *Manager) explainSilence(a *state.Add, err error) error {
 	// Error: DHCP server … answers through the relay, but no offer arrives
 	// Remedy: Look for the pod's MAC address in the DHCP server's log. Enlarge a full DHCP pool, or register the MAC address if the server
 	// serves only known clients. If a reserved address is still leased to an old client, delete that lease.
-	return &unansweredError{err, add.DHCP.Unanswered, assess.OfAdd(a.VM, add).Observations[0].Text}
+	return &unansweredError{err, add.DHCP.Unanswered, m.hooks.ExplainSilence(a.VM, add)}
 }
 
 // describeUnanswered returns what the node knows about an ADD to which no server has replied so far.
@@ -100,11 +96,11 @@ func (m *Manager) describeUnanswered(a *state.Add) evidence.Add {
 	facts := &evidence.Unanswered{Wiring: evidence.WiringOf(a.Conf)}
 	m.addServerFacts(facts, a)
 	for _, other := range m.attachments.All() {
-		if m.siteOf == nil || !other.IsLive() || other.Segment() != a.Segment() {
+		if !other.IsLive() || other.Segment() != a.Segment() {
 			continue
 		}
 		facts.HasLeases = facts.HasLeases || other.LeasesIPv4() && !other.IsVM() && !other.HasFollowedEdit() // A pod can't start without one.
-		verdict, problem := m.siteOf(other)
+		verdict, problem := m.hooks.SiteOf(other)
 		facts.SiteAnswers = facts.SiteAnswers || verdict == sitereport.Reachable
 		if problem.Reason == podevent.SiteUnreachable {
 			facts.CutOff = entryproblem.Trim([]entryproblem.Problem{problem})[0]
@@ -131,7 +127,7 @@ func (m *Manager) addServerFacts(facts *evidence.Unanswered, a *state.Add) {
 	}
 }
 
-// reportWhileUnanswered calls Config.OnUnanswered every few seconds, from when an ADD has had no reply for longer than a working
+// reportWhileUnanswered calls the hook Waiting every few seconds, from when an ADD has had no reply for longer than a working
 // server takes. The exchange must use the context that it returns.
 func (m *Manager) reportWhileUnanswered(ctx context.Context, add *state.Add) (exchange context.Context, stop func()) {
 	const interval = 5 * time.Second
@@ -153,7 +149,7 @@ func (m *Manager) reportWhileUnanswered(ctx context.Context, add *state.Add) (ex
 			budget := framebudget.From(ctx)
 			isQueued := budget.HasQueue() || budget.IsBusy() && waiting.DHCP.Unanswered.AnsweringServer.IsValid()
 			if !isQueued && !m.mayWaitForPings(a.Segment(), began) { // Among many ADDs, a request can wait for its turn on the node or at the server.
-				m.onUnanswered(ctx, &a, waiting)
+				m.hooks.OnWaiting(ctx, &a, waiting)
 			}
 			_ = backoff.Sleep(reporting, interval)
 		}
@@ -169,7 +165,7 @@ const longestPinging = 20 * time.Second
 
 // mayWaitForPings reports whether a request may be waiting behind those of other clients, to which the server makes offers.
 func (m *Manager) mayWaitForPings(on state.Segment, began time.Time) bool {
-	return m.lastOffer != nil && time.Since(began) < longestPinging && m.lastOffer(on).After(began)
+	return time.Since(began) < longestPinging && m.hooks.LastOffer(on).After(began)
 }
 
 // explainMissingIPv4 adds a hint to the error of an ADD with IPv6 that got no reply from any DHCPv4 server, unless

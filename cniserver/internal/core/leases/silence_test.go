@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/hooks"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
@@ -45,9 +46,10 @@ func TestExplainSilence(t *testing.T) {
 		"any wording":                                    {restarted, sitereport.Unreachable, podevent.SiteUnreachable},
 		"no offer comes from 10.2.0.2 through the relay": {relayedAdd(), sitereport.Unknown, ""},
 	} {
-		m := &Manager{attachments: attachments, siteOf: func(state.Attachment) (sitereport.Verdict, entryproblem.Problem) {
+		m := managerWithRules(attachments)
+		m.hooks.SiteOf = func(state.Attachment) (sitereport.Verdict, entryproblem.Problem) {
 			return test.verdict, entryproblem.Problem{Reason: test.reason, Message: "any wording"}
-		}}
+		}
 		var silence error = &dhcp.SilenceError{Discovers: 9, Discarded: map[string]int{dhcpreply.ForAnotherClient: 16}}
 		err := m.explainSilence(test.add, silence)
 		f := assess.OfAdd(test.add.VM, evidence.Add{Step: evidence.StepAcquireLease, DHCP: ExchangeOf(test.add, err)})
@@ -62,4 +64,11 @@ func TestExplainSilence(t *testing.T) {
 			t.Errorf("a server that refuses is called silent: %v", err)
 		}
 	}
+}
+
+// managerWithRules returns a Manager that explains a silence as the daemon's does.
+func managerWithRules(attachments *state.Store) *Manager {
+	m := &Manager{attachments: attachments, hooks: &hooks.None().Add}
+	m.hooks.ExplainSilence = func(vm string, add evidence.Add) string { return assess.OfAdd(vm, add).Observations[0].Text }
+	return m
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/audit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/networkstatus"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/observer"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/keylock"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -29,6 +30,9 @@ import (
 // Writer writes to the pods' objects in the API: the attachments' entries in the annotation, and Events.
 type Writer struct {
 	*Reader
+	// DisabledObservers is written into each entry. It must not change once the Writer is in use.
+	DisabledObservers observer.Set
+
 	attachments *state.Store
 	// wallClock converts a time of the leases' clock to wall-clock time, which people and other programs see.
 	wallClock func(time.Time) time.Time
@@ -155,7 +159,7 @@ func (w *Writer) entrySetter(a state.Attachment, e podnet.Entry, report siterepo
 		if err != nil {
 			return annotation, err
 		}
-		return report.Write(annotation, a.NADKey)
+		return w.withObservations(annotation, a.NADKey, report)
 	}
 }
 
@@ -166,7 +170,7 @@ type ProblemUpdate func(inEntry []entryproblem.Problem) []entryproblem.Problem
 // The same write first applies before, unless that is nil.
 func (w *Writer) UpdateProblems(ctx context.Context, a state.Attachment, update ProblemUpdate, report sitereport.Report, before func(old string) (string, error)) error {
 	return ignoreNotFound(w.Annotate(ctx, a, func(old string) (string, error) {
-		annotation, err := report.Write(old, a.NADKey)
+		annotation, err := w.withObservations(old, a.NADKey, report)
 		if err == nil && before != nil {
 			annotation, err = before(annotation)
 		}
@@ -315,4 +319,13 @@ func (r *Reader) currentNetworkStatus(pod *corev1.Pod, a state.Attachment, value
 		return value
 	}
 	return networkstatus.Update(value, networkstatus.Interface{Name: a.IfName, MAC: e.MAC, Addrs: e.AllAddrs()})
+}
+
+// withObservations returns an annotation in which an entry has its reachability, and the list of disabled observers.
+func (w *Writer) withObservations(annotation, nadKey string, report sitereport.Report) (string, error) {
+	annotation, err := report.Write(annotation, nadKey)
+	if err != nil {
+		return annotation, err
+	}
+	return observer.WriteDisabled(annotation, nadKey, w.DisabledObservers)
 }

@@ -44,6 +44,8 @@ type Config struct {
 	// Nodes must be those that the Filters use. If FollowNodes is nil, no port enters audit mode.
 	Nodes       *Nodes
 	FollowNodes FollowNodes
+	// IsTurnedOff makes the Auditor ignore all grants. It then removes the report of each port in audit mode, so that the controller closes it.
+	IsTurnedOff bool
 	// FlushBridge makes a segment's physical bridge forget where it has seen MAC addresses.
 	FlushBridge func(state.Segment)
 	// RepeatAnnouncements has an attachment's addresses announced again at the next write of its record.
@@ -129,6 +131,9 @@ func (u *Auditor) Run(ctx context.Context) error {
 func (u *Auditor) onPodUpdate(pod *corev1.Pod, a state.Attachment) bool {
 	key := u.cfg.Pods.Annotation()
 	entry := audit.Read(key.Value(pod))[a.NADKey]
+	if u.cfg.IsTurnedOff {
+		entry.Grant = nil
+	}
 
 	u.mu.Lock()
 	defer u.mu.Unlock()

@@ -14,6 +14,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/filter"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/leases"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/links"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/portlimit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/probe"
@@ -51,6 +52,7 @@ type Collector struct {
 	ports          *portlimit.Gate
 	filters        *filter.Filters
 	drops          *drops.Monitor
+	hidesDrops     bool
 	site           *reachability.Monitor
 	prober         *probe.Prober
 	unleased       func(state.Segment) int
@@ -69,12 +71,15 @@ type Config struct {
 	Recent                *RecentAdds
 	Attachments           *state.Store
 	Switch                *vswitch.Switch
+	Links                 links.Opener
 	Leases                *leases.Manager
 	Ports                 *portlimit.Gate
 	Filters               *filter.Filters
 	Drops                 *drops.Monitor
 	Site                  *reachability.Monitor
 	Prober                *probe.Prober
+	// HidesDrops leaves dropped frames out of the answers, except the findings of audit mode.
+	HidesDrops bool
 	// Unleased returns evidence.NodeNetwork.Unleased.
 	Unleased func(state.Segment) int
 	// IgnoringServer returns the DHCP server that has lately answered others, but not an ADD, or the zero Addr.
@@ -95,12 +100,13 @@ func NewCollector(cfg Config) *Collector {
 		ports:          cfg.Ports,
 		filters:        cfg.Filters,
 		drops:          cfg.Drops,
+		hidesDrops:     cfg.HidesDrops,
 		site:           cfg.Site,
 		prober:         cfg.Prober,
 		unleased:       cfg.Unleased,
 		ignoringServer: cfg.IgnoringServer,
 		check:          cfg.Check,
-		surveyor:       &networkProber{clusterID: cfg.ClusterID, vswitch: cfg.Switch, node: cfg.Node},
+		surveyor:       &networkProber{clusterID: cfg.ClusterID, links: cfg.Links, node: cfg.Node},
 	}
 	if cfg.PluginDir != "" {
 		e.plugin = filepath.Join(cfg.PluginDir, cfg.PluginType)
@@ -127,12 +133,14 @@ func (c *Collector) Answer(ctx context.Context, q evidence.Question) (n evidence
 	if a.Segment() == segmentOf(q, a) {
 		n.MovedFrom = a.MovedFrom
 	}
-	if attached {
+	if attached && !c.hidesDrops {
 		n.Drops = c.drops.Trace(ctx, a)
 		n.DropsUnsettled = c.drops.IsUnsettled(a)
-		n.WouldDrop = c.drops.TraceFindings(a)
 		n.SamplingError = errorText(c.drops.SamplingFailure(a))
 		n.Forwarded = drops.ForOlderCommands(n.Drops)
+	}
+	if attached {
+		n.WouldDrop = c.drops.TraceFindings(a)
 	}
 	connecting, cancel := context.WithTimeout(ctx, sessionTimeout)
 	defer cancel()
@@ -155,7 +163,9 @@ func (c *Collector) Answer(ctx context.Context, q evidence.Question) (n evidence
 		all.Go(func() { n.UserspaceOVSVersion, _ = c.vswitch.UserspaceVersion(connecting) }) // It only adds a note to a finding.
 		n.Lease = c.leaseOf(a)
 		n.RenewalError = errorText(c.leases.RenewalError(a))
-		n.Dropped = c.recentlyUsedUnassignedAddress(a)
+		if !c.hidesDrops {
+			n.Dropped = c.recentlyUsedUnassignedAddress(a)
+		}
 		n.StationsUnseen = a.MaxStations() < a.Static.Privileges().Stations
 		all.Go(func() { n.OtherHolder = c.findOtherHolder(ctx, a) })
 		all.Go(func() { c.checkDroppedAddresses(ctx, a, &n) })
@@ -210,6 +220,14 @@ func (c *Collector) Answer(ctx context.Context, q evidence.Question) (n evidence
 		n.Elsewhere = c.surveyor.dhcpServersOnOtherVLANs(ctx, here, c.attachments.All())
 	}
 	return n
+}
+
+// AnswerOnlyAudit is Answer for the questions of the command audit. It says nothing to any other.
+func (c *Collector) AnswerOnlyAudit(ctx context.Context, q evidence.Question) evidence.Node {
+	if q.Audit == nil {
+		return evidence.Node{}
+	}
+	return c.Answer(ctx, q)
 }
 
 // segmentOf returns the VLAN or overlay that a request of the trace command names, or else the attachment's. The

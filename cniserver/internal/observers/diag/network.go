@@ -13,9 +13,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/links"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/vswitch"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/observers/reachability"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/uplink"
@@ -142,7 +142,7 @@ func (c *Collector) checkVLAN(ctx context.Context, q evidence.Question, n *evide
 // withNodeLink calls do with the node's own link to a VLAN or overlay. The frames count toward the node's limit on its
 // frame rate.
 func (s *networkProber) withNodeLink(ctx context.Context, on state.Segment, do func(context.Context, *dhcp.Link) error) error {
-	return s.vswitch.NodeAccessTo(on).WithLink(ctx, s.probeSourceMAC(on), func(link *dhcp.Link) error {
+	return s.links.NodeAccessTo(on).WithLink(ctx, s.probeSourceMAC(on), func(link *dhcp.Link) error {
 		return do(framebudget.For(ctx, on.Label(), ""), link)
 	})
 }
@@ -193,7 +193,7 @@ const (
 // networkProber finds out which DHCP servers and gateways answer on the node's VLANs and overlays.
 type networkProber struct {
 	clusterID string
-	vswitch   *vswitch.Switch
+	links     links.Opener
 	node      string
 	locks     keylock.Locks // by network
 	known     sync.Map      // segment to evidence.Servers, for probeCacheTTL

@@ -6,19 +6,14 @@ package diag
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"sync"
 	"time"
 
-	"github.com/containernetworking/cni/pkg/types"
 	ktypes "k8s.io/apimachinery/pkg/types"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/cnierr"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/leases"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/portlimit"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/attach"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -91,7 +86,7 @@ func (r *RecentAdds) AwaitTurn(ctx context.Context, args map[string]string, ifna
 func (r *RecentAdds) Begin(ctx context.Context, args map[string]string, ifname string, conf *podnet.NetConf, err error) {
 	add := newRecentAdd(ctx, args, ifname, conf)
 	if err != nil {
-		add.Add = DescribeFailure(&state.Add{Attachment: state.Attachment{UID: add.UID}}, "", err)
+		add.Add = attach.DescribeFailure(&state.Add{Attachment: state.Attachment{UID: add.UID}}, "", err)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -131,7 +126,7 @@ func (r *RecentAdds) EndStep(a *state.Add, name string, took time.Duration, err 
 		if err == nil {
 			return
 		}
-		failure := DescribeFailure(a, name, err)
+		failure := attach.DescribeFailure(a, name, err)
 		failure.UID = add.UID
 		failure.Began = add.Began
 		failure.VF = add.VF
@@ -141,22 +136,8 @@ func (r *RecentAdds) EndStep(a *state.Add, name string, took time.Duration, err 
 }
 
 // Waiting records the exchange of an ADD that no server has answered so far.
-func (r *RecentAdds) Waiting(a *state.Add, exchange *evidence.Exchange) {
-	r.update(a, func(add *evidence.Add) { add.DHCP = exchange })
-}
-
-// DescribeFailure returns what an error shows about an ADD that has just failed at a step, or for "" before its first one.
-func DescribeFailure(a *state.Add, step string, err error) evidence.Add {
-	now := time.Now()
-	failure := cnierr.Convert(leases.WithoutConclusion(err))
-	return evidence.Add{
-		UID: a.UID, Began: now, Ended: now, Step: step, MAC: a.MAC, Error: failure.Msg, Reason: cnierr.ReasonOf(err),
-		ReportedOnPod:    new(errors.Is(err, cnierr.ErrReportedOnPod)),
-		InvalidSelection: new(selection.IsBlamed(err)),
-		InvalidConfig:    step == "" && failure.Code == types.ErrInvalidNetworkConfig,
-		NodeFull:         errors.Is(err, portlimit.ErrFull),
-		DHCP:             leases.ExchangeOf(a, err),
-	}
+func (r *RecentAdds) Waiting(_ context.Context, a *state.Add, facts evidence.Add) {
+	r.update(a, func(add *evidence.Add) { add.DHCP = facts.DHCP })
 }
 
 func (r *RecentAdds) update(a *state.Add, change func(*evidence.Add)) {

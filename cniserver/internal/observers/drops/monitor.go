@@ -29,6 +29,17 @@ type Config struct {
 	Reconciler *reconcile.Reconciler
 	// OVNVersion returns the version of the node's ovn-controller, or "" if it isn't known.
 	OVNVersion func() string
+	Datapath
+	// IsTurnedOff makes the Monitor create no Events, and watch only the ports whose samples Guests or audit mode needs.
+	IsTurnedOff bool
+	Guests      Guests
+	// Event records an Event on an attachment's pod. mac is the further MAC address that it is about, or "".
+	Event func(ctx context.Context, a state.Attachment, mac, eventType, reason, message string)
+	Log   *slog.Logger
+}
+
+// Datapath has the functions by which a Monitor reads the kernel and Open vSwitch.
+type Datapath struct {
 	// Sample is sampler.Run.
 	Sample func(context.Context, sampler.Port, func(s sampler.Sample, isFirst bool)) error
 	// TakeFiltered returns what an attachment's nftables rules have dropped since the last call.
@@ -37,10 +48,6 @@ type Config struct {
 	CountInbound func(context.Context, []net.HardwareAddr) ([]uint64, error)
 	// ClusterNetwork is podif.ClusterNetwork.
 	ClusterNetwork func(a state.Attachment, others []state.Attachment) ([]netip.Addr, []netip.Prefix, error)
-	Guests         Guests
-	// Event records an Event on an attachment's pod. mac is the further MAC address that it is about, or "".
-	Event func(ctx context.Context, a state.Attachment, mac, eventType, reason, message string)
-	Log   *slog.Logger
 }
 
 // Guests decides which further addresses and stations a guest may have.
@@ -94,7 +101,7 @@ func NewMonitor(cfg Config) *Monitor {
 // address that it soon passes on.
 func (m *Monitor) follow(ctx context.Context, a state.Attachment) error {
 	m.startOrStopWatching(ctx, a)
-	if a.State != state.Live {
+	if !m.needsWatch(a) {
 		return nil
 	}
 	p := m.portOf(a)
@@ -108,16 +115,20 @@ func (m *Monitor) follow(ctx context.Context, a state.Attachment) error {
 	return nil
 }
 
+func (m *Monitor) needsWatch(a state.Attachment) bool {
+	return a.State == state.Live && (!m.cfg.IsTurnedOff || a.IsOpenToAdoption() || a.IsAudited())
+}
+
 func (m *Monitor) startOrStopWatching(ctx context.Context, a state.Attachment) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	key := a.Key()
-	if w := m.watches[key]; w != nil && (a.State != state.Live || a.HostIfName != w.hostIfName) {
+	if w := m.watches[key]; w != nil && (!m.needsWatch(a) || a.HostIfName != w.hostIfName) {
 		w.stopSampling()
 		w.endAudit()
 		delete(m.watches, key)
 	}
-	if a.State != state.Live || m.watches == nil || m.watches[key] != nil {
+	if !m.needsWatch(a) || m.watches == nil || m.watches[key] != nil {
 		return
 	}
 	sampling, stop := context.WithCancel(context.WithoutCancel(ctx))
@@ -213,7 +224,7 @@ func (m *Monitor) Checks() []reconcile.Check {
 func (m *Monitor) isUnwatched(a state.Attachment) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return a.State == state.Live && m.watches[a.Key()] == nil
+	return m.needsWatch(a) && m.watches[a.Key()] == nil
 }
 
 // whileLive makes the Run of a check that reads counters once in each countInterval.

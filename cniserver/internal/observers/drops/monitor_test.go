@@ -85,36 +85,38 @@ func (n *testNode) config(store *state.Store, log *slog.Logger) Config {
 			n.locked(func() { lease.Addr = netip.MustParsePrefix(n.lease) })
 			return lease, true
 		},
-		Sample: func(ctx context.Context, p sampler.Port, report func(sampler.Sample, bool)) error {
-			if p.Inbound {
-				<-ctx.Done()
-				return nil
-			}
-			for {
-				select {
-				case s := <-n.wire:
-					report(s, true)
-				case err := <-n.failure:
-					return err
-				case <-ctx.Done():
+		Datapath: Datapath{
+			Sample: func(ctx context.Context, p sampler.Port, report func(sampler.Sample, bool)) error {
+				if p.Inbound {
+					<-ctx.Done()
 					return nil
 				}
-			}
-		},
-		ClusterNetwork: func(state.Attachment, []state.Attachment) ([]netip.Addr, []netip.Prefix, error) {
-			return []netip.Addr{netip.MustParseAddr("10.244.1.5")}, nil, nil
-		},
-		TakeFiltered: func(state.Attachment) (taken map[dropreason.Reason]uint64) {
-			n.locked(func() { taken, n.filtered = n.filtered, nil })
-			return taken
-		},
-		CountInbound: func(ctx context.Context, _ []net.HardwareAddr) (counts []uint64, _ error) {
-			var isStalled bool
-			n.locked(func() { counts, isStalled = []uint64{n.inbound}, n.isSwitchStalled })
-			if isStalled {
-				<-ctx.Done()
-			}
-			return counts, ctx.Err()
+				for {
+					select {
+					case s := <-n.wire:
+						report(s, true)
+					case err := <-n.failure:
+						return err
+					case <-ctx.Done():
+						return nil
+					}
+				}
+			},
+			ClusterNetwork: func(state.Attachment, []state.Attachment) ([]netip.Addr, []netip.Prefix, error) {
+				return []netip.Addr{netip.MustParseAddr("10.244.1.5")}, nil, nil
+			},
+			TakeFiltered: func(state.Attachment) (taken map[dropreason.Reason]uint64) {
+				n.locked(func() { taken, n.filtered = n.filtered, nil })
+				return taken
+			},
+			CountInbound: func(ctx context.Context, _ []net.HardwareAddr) (counts []uint64, _ error) {
+				var isStalled bool
+				n.locked(func() { counts, isStalled = []uint64{n.inbound}, n.isSwitchStalled })
+				if isStalled {
+					<-ctx.Done()
+				}
+				return counts, ctx.Err()
+			},
 		},
 		Event: func(_ context.Context, _ state.Attachment, mac, _, reason, message string) {
 			n.locked(func() { n.events = append(n.events, reason+"("+mac+"): "+message) })
@@ -152,7 +154,7 @@ func (n *testNode) send(s sampler.Sample, seconds int) {
 func (n *testNode) want(when string, problems, events int, text string) {
 	n.t.Helper()
 	synctest.Wait()
-	if got := n.Problems(n.a); len(got) != problems {
+	if got := n.Problems(context.Background(), n.a, nil); len(got) != problems {
 		n.t.Errorf("%s: got the problems %v, want %d", when, got, problems)
 	}
 	n.locked(func() {
@@ -199,7 +201,7 @@ func TestChangingDropsCauseFewWrites(t *testing.T) {
 			for range 30 {
 				source = source.Next()
 				n.send(packetFrom(source.String()), 1)
-				for _, p := range n.Problems(n.a) {
+				for _, p := range n.Problems(context.Background(), n.a, nil) {
 					problems[p.Message] = true
 				}
 			}
@@ -228,7 +230,9 @@ func TestEventNamesFurtherMACUnlessGuestsHaveRejectedIt(t *testing.T) {
 
 func TestEventForFilteredFrames(t *testing.T) {
 	runNode(t, func(n *testNode) {
-		n.locked(func() { n.filtered = map[dropreason.Reason]uint64{dropreason.DHCPRelay: 1, dropreason.NeighborRate: 5000} })
+		n.locked(func() {
+			n.filtered = map[dropreason.Reason]uint64{dropreason.DHCPRelay: 1, dropreason.NeighborRate: 5000}
+		})
 		time.Sleep(2 * countInterval)
 		n.want("after one message and one burst", 0, 1, "DHCPMessageDropped")
 	})

@@ -56,6 +56,9 @@ func (m *Monitor) report(ctx context.Context, a state.Attachment) error {
 		m.updateProblem(now, p, w)
 		events = m.takeEvents(now, p, w.history)
 	})
+	if m.cfg.IsTurnedOff {
+		return nil
+	}
 	for _, e := range events {
 		m.cfg.Event(ctx, a, e.mac, corev1.EventTypeWarning, e.reason, e.message)
 	}
@@ -99,8 +102,12 @@ func (m *Monitor) updateProblem(now time.Time, p port, w *watch) {
 	}
 }
 
-// Problems returns the problem of an attachment's entry while drops last.
-func (m *Monitor) Problems(a state.Attachment) (problems []entryproblem.Problem) {
+// Problems returns the problem of an attachment whose drops are an outage. It returns none if another fault has been found, because the
+// drops may then be a consequence, which is not worth another write.
+func (m *Monitor) Problems(_ context.Context, a state.Attachment, found []entryproblem.Problem) (problems []entryproblem.Problem) {
+	if slices.ContainsFunc(found, func(p entryproblem.Problem) bool { return !p.Advisory }) {
+		return nil
+	}
 	m.update(a, func(w *watch) {
 		if w.problem.reason != "" {
 			problems = []entryproblem.Problem{w.problem.recorded}

@@ -42,6 +42,15 @@ func (m *Monitor) ResultOf(a state.Attachment) (r Result, ok bool) {
 	return r, ok
 }
 
+// CurrentVerdict returns the verdict on which an ADD may rely when it explains a silent DHCP server.
+func (m *Monitor) CurrentVerdict(a state.Attachment) (sitereport.Verdict, entryproblem.Problem) {
+	r, _ := m.ResultOf(a) // Until the first measurement, the verdict is unknown.
+	if r.Verdict == sitereport.Reachable && m.MayBeOutdated(a) {
+		return sitereport.Unknown, r.Problem
+	}
+	return r.Verdict, r.Problem
+}
+
 func (s *subnet) resultOf(m *member) (r Result) {
 	isAskedInVain := m.askedInVain.isRecent(time.Now()) || m.published.Problem.Caller.IsValid()
 	r.Verdict, r.Problem = siterules.JudgeWorkload(siterules.WorkloadProbes{

@@ -9,6 +9,7 @@ import (
 	"cmp"
 	"context"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -17,7 +18,9 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/lru"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/backoff"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/metrics/bynetwork"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/podend"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/startrules"
@@ -150,6 +153,26 @@ func (t *Tracker) List() []startrules.FailedStart {
 		starts = append(starts, f.facts)
 	}
 	return starts
+}
+
+// WithoutLease returns the workloads on a segment whose last ADD has asked for a lease in vain.
+func (t *Tracker) WithoutLease(on state.Segment) []startrules.FailedStart {
+	return slices.DeleteFunc(t.List(), func(start startrules.FailedStart) bool {
+		return !start.LacksLease || start.Subject.Segment != bynetwork.SegmentName(on)
+	})
+}
+
+// IgnoringServer returns the DHCP server that has answered others during the last failed ADD on a segment, if that was recent.
+func (t *Tracker) IgnoringServer(on state.Segment) (server netip.Addr) {
+	const longestRetry = 2 * time.Minute
+	newest := time.Now().Add(-longestRetry)
+	for _, start := range t.WithoutLease(on) {
+		if start.Time.After(newest) {
+			newest = start.Time
+			server = start.IgnoredBy
+		}
+	}
+	return server
 }
 
 // Run forgets the failures of pods that no longer wait, until ctx ends.

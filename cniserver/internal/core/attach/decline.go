@@ -1,0 +1,164 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package attach
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/containernetworking/cni/pkg/types"
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/cnierr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/conflicts"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/leases"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/podapi"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/reconcile"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/backoff"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+)
+
+// A DHCP server that has lost its database leases addresses that other pods still have. If the controller rejects its
+// address, an ADD declines the lease, is rolled back, and starts again.
+
+const (
+	// answerTime is how long an ADD waits for a rejection if another host has answered for its address, and it can't test
+	// whether OVN lets the address pass. That host may not be a pod, and then the controller reports nothing.
+	answerTime = 4 * time.Second
+)
+
+// declineLease declines the ADD's lease if the ADD can use another address. It returns the error that ends this attempt.
+func (o *ovnWaiter) declineLease(ctx context.Context, a *state.Add, rejection *podapi.Rejection) error {
+	conflict := &conflicts.Error{Addr: rejection.Address, Problem: rejection.Text, Reserved: rejection.Reserved, Started: a.Started}
+	if a.LeasesIPv4() {
+		conflict.Server = a.Lease.Server
+	}
+	inUse := cnierr.WithReason(podevent.AddressInUse, conflict)
+	if !o.leases.MayDecline(a) {
+		return inUse
+	}
+	if err := o.leases.Decline(ctx, a); err != nil {
+		return errors.Join(inUse, err)
+	}
+	conflict.Declined = true
+	o.noteDecline(a.Attachment, a.Lease, conflict)
+	return inUse
+}
+
+func (o *ovnWaiter) noteDecline(a state.Attachment, lease dhcp.Lease, conflict *conflicts.Error) {
+	o.log.Warn("the DHCP server has leased an address that a node or another pod has; declining it",
+		"pod", a.Namespace+"/"+a.Pod, "address", conflict.Addr, "server", conflict.Server)
+	o.declines.Add(a, lease, conflict)
+}
+
+// declineOnConflict is for an ADD that hasn't seen OVN let its address pass. It gives the controller time, as long as
+// patience, to reject the address, and returns nil only if no rejection stands then. It waits until the deadline for a
+// holder that is about to release the address.
+func (o *ovnWaiter) declineOnConflict(ctx context.Context, a *state.Add, addr netip.Addr, patience time.Duration, deadline time.Time) error {
+	wanted := podevent.Fact{Address: addr}
+	waiting, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	if rejection := o.awaitRejection(waiting, a, wanted, func(context.Context) bool { return true }); rejection != nil {
+		return o.declineLease(ctx, a, rejection)
+	}
+	for {
+		rejection, err := o.pods.RejectionOf(ctx, a, wanted)
+		if err != nil {
+			// Remedy: Check that the node can reach the API server.
+			return cnierr.WithCode(types.ErrTryAgainLater, fmt.Errorf("can't read whether the controller lets the pod use address %s: %w", addr, err))
+		}
+		if rejection == nil {
+			return nil
+		}
+		holder := o.checkHolder(ctx, rejection.Fact, a.Lease.Server)
+		if holder == holderGone && rejection.MayBeOver {
+			return nil
+		}
+		if holder == holderUndecided && time.Now().After(deadline) {
+			return &conflicts.Error{Addr: rejection.Address, Server: a.Lease.Server, Problem: rejection.Text}
+		}
+		if holder == holderKeeps || time.Now().After(deadline) {
+			return o.declineLease(ctx, a, rejection)
+		}
+		if err := backoff.Sleep(ctx, handoverTime); err != nil {
+			return err
+		}
+	}
+}
+
+// A VM's ADD doesn't wait for the controller, and no probe would find a holder that is paused. So the node declines the lease
+// when the entry has a rejection, and gets the next one, usually before the guest has booted.
+
+const (
+	// replacementWait is how long the node waits for the next lease. A server may ping the address for three seconds.
+	replacementWait = 5 * time.Second
+	// nextRejectionTime is about how long the controller takes to reject that lease too.
+	nextRejectionTime = 200 * time.Millisecond
+)
+
+func (s *Attacher) hasRejectedGuestLease(pod *corev1.Pod, a state.Attachment) bool {
+	isInUse := func(p entryproblem.Problem) bool { return p.Reason == podevent.AddressInUse || p.Fact.Address.Is4() }
+	return leases.MayDeclineAfterAdd(a) && slices.ContainsFunc(s.pods.ProblemsIn(pod, a.NADKey), isInUse)
+}
+
+// checkGuestLease declines a VM's lease if the controller has rejected its address, and the holder keeps that.
+func (s *Attacher) checkGuestLease(ctx context.Context, a state.Attachment) (next time.Duration, err error) {
+	ctx, cancel := context.WithCancel(a.WithFrameBudget(ctx))
+	defer cancel()
+	unlock, err := s.attachments.Lock(ctx, a.Key(), func(error) { cancel() })
+	if err != nil {
+		return reconcile.Done, err
+	}
+	defer unlock()
+	a, _ = s.attachments.Get(a.Key())
+	if !a.IsLive() || a.Watched == nil || a.AwaitsMigration() || s.attachments.IsReplaced(a) {
+		return reconcile.Done, nil
+	}
+	lease, ok := s.guests.DeclinableLease(a)
+	if !ok || !s.ovn.declines.Allows(a, lease) {
+		return reconcile.Done, nil
+	}
+	rejection, err := s.pods.RejectionInEntry(ctx, a, lease.Addr.Addr())
+	if rejection == nil {
+		return reconcile.Done, err
+	}
+	if s.ovn.checkHolder(ctx, rejection.Fact, lease.Server) != holderKeeps {
+		return reconcile.Done, reconcile.ErrNotYet
+	}
+	conflict := &conflicts.Error{Addr: rejection.Address, Server: lease.Server, Problem: rejection.Text, Reserved: rejection.Reserved}
+	return s.replaceGuestLease(ctx, a, lease, conflict)
+}
+
+func (s *Attacher) replaceGuestLease(ctx context.Context, a state.Attachment, taken dhcp.Lease, conflict *conflicts.Error) (next time.Duration, err error) {
+	isBound, err := s.guests.Decline(ctx, a, taken)
+	if err != nil {
+		return reconcile.Done, err
+	}
+	s.ovn.noteDecline(a, taken, conflict)
+	if isBound {
+		s.pods.Event(ctx, a, corev1.EventTypeNormal, podevent.DHCPAddressChanged,
+			fmt.Sprintf("network %s: the node has declined %s, so the guest has to ask for another address at its next renewal: %v", a.Network, conflict.Addr, conflict))
+		return reconcile.Done, nil
+	}
+	asking, cancel := context.WithTimeout(ctx, replacementWait)
+	defer cancel()
+	lease, err := s.leases.Replace(asking, a, taken)
+	if err != nil { // The guest's own client or the keeper goes on asking.
+		s.log.Warn("can't get a VM another lease in place of the declined one", "pod", a.Namespace+"/"+a.Pod, "err", err)
+		return reconcile.Done, nil
+	}
+	s.guests.OnLeaseReplaced(a.Key(), lease)
+	if lease.Addr != taken.Addr {
+		s.pods.Event(ctx, a, corev1.EventTypeNormal, podevent.DHCPAddressChanged,
+			fmt.Sprintf("network %s: the node has declined %s, and leased %s for the VM: %v", a.Network, conflict.Addr, lease.Addr.Addr(), conflict))
+	}
+	return nextRejectionTime, nil
+}

@@ -1,0 +1,74 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package attach
+
+import (
+	"net/netip"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/podapi"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/testonly/cnitest"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// TestCheckHolder checks that a pod which is about to release an address doesn't count as keeping it.
+func TestCheckHolder(t *testing.T) {
+	const (
+		entry   = `{"ns/lan":{"ip_addresses":["192.0.2.1/24"],"mac_address":"02:00:00:00:00:07"}}`
+		adopted = `{"ns/lan":{"ip_addresses":["192.0.2.1/24"],"mac_address":"02:00:00:00:00:07","ipam_mode":"dhcp","adoption":{"granted":[{"address":"192.0.2.1/24"}]}}}`
+		station = `{"ns/lan":{"mac_address":"02:00:00:00:00:08","ipam_mode":"dhcp","stations":[{"mac":"02:00:00:00:00:07","state":"bound","address":"192.0.2.1/24"}]}}`
+	)
+	db := podevent.Holder{Namespace: "ns", Pod: "db", Attachment: "ns/lan"}
+	rejections := []podevent.Fact{
+		{Address: netip.MustParseAddr("192.0.2.1"), Holder: db},
+		{MAC: "02:00:00:00:00:07", Holder: db},
+		{ClientID: "01020000000007", Holder: db},
+	}
+	holder := cnitest.Launcher("db", 0, entry)
+	deleted := holder.DeepCopy()
+	deleted.DeletionTimestamp = &metav1.Time{}
+	for name, test := range map[string]struct {
+		pod   *corev1.Pod
+		phase string
+		want  holderState
+	}{
+		"runs":                 {holder, state.Live, holderKeeps},
+		"is being deleted":     {deleted, state.Live, holderLeaving},
+		"is in its DEL":        {holder, state.Leaving, holderLeaving},
+		"has adopted it":       {cnitest.Launcher("db", 0, adopted), state.Live, holderKeeps},
+		"has completed":        {cnitest.Completed(holder.DeepCopy()), state.Live, holderLeaving},
+		"has it for a station": {cnitest.Launcher("db", 0, station), state.Live, holderKeeps},
+		"has no entry":         {cnitest.Launcher("db", 0, "{}"), state.Live, holderGone},
+		"does not exist":       {cnitest.Launcher("other", 0, entry), state.Live, holderGone},
+	} {
+		t.Run(name, func(t *testing.T) {
+			o := &ovnWaiter{pods: podapi.NewReader(cnitest.Pods{test.pod}, podnet.Annotation, ""), attachments: cnitest.NewStore(t)}
+			a := state.Attachment{State: test.phase, ContainerID: "c1", IfName: "net1", Namespace: "ns", Pod: "db", UID: holder.UID, OnNetwork: state.OnNetwork{NADKey: "ns/lan"}}
+			if err := o.attachments.Put(a.Key(), a); err != nil {
+				t.Fatal(err)
+			}
+			for _, rejected := range rejections {
+				if got := o.checkHolder(t.Context(), rejected, netip.Addr{}); got != test.want {
+					t.Errorf("%+v: got %d, want %d", rejected, got, test.want)
+				}
+			}
+		})
+	}
+}
+
+func TestNewcomerWaitsOnlyAnHourForDaemon(t *testing.T) {
+	ended := time.Now()
+	holder := podnet.Entry{Addrs: []netip.Prefix{netip.MustParsePrefix("192.0.2.10/24")}, DHCP: podnet.DHCPStatus{State: podnet.StateBound, Expires: ended}}
+	for after, want := range map[time.Duration]bool{-time.Minute: false, time.Minute: true, 59 * time.Minute: true, 61 * time.Minute: false} {
+		if got := awaitsDecision(ended.Add(after), holder, netip.Addr{}, nil); got != want {
+			t.Errorf("%v after the end of the holder's lease, the newcomer waits: %t, want %t", after, got, want)
+		}
+	}
+}

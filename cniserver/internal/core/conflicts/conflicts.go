@@ -1,0 +1,67 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Package conflicts keeps track of the leases that the node has declined because a node or another pod has their address. It limits
+// the DECLINEs, and explains the silence of a DHCP server that may follow them.
+package conflicts
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"time"
+)
+
+// maxDeclines is how many times the node declines the same address for one ADD. The first DECLINE may have been lost.
+const maxDeclines = 2
+
+// Error reports that the controller has rejected a pod's address, because a node or another pod has it.
+type Error struct {
+	Addr netip.Addr
+	// Server is the DHCP server that leased the address. It is the zero Addr if the pod has no IPv4 lease.
+	Server netip.Addr
+	// Problem is what the controller has reported.
+	Problem string
+	// Reserved says that the address is a node's.
+	Reserved bool
+	// Started is when the ADD began.
+	Started time.Time
+	// Declined says that a DECLINE was sent, so the server may now lease another address.
+	Declined bool
+}
+
+func (e *Error) Error() string {
+	if e.Reserved {
+		// Remedy: Keep [the nodes' addresses](grants.md#addresses-of-nodes) out of the DHCP server's pool, and out of the pod's
+		// `ips`.
+		return fmt.Sprintf("the pod was given the address of a node: %q", e.Problem)
+	}
+	if !e.Server.IsValid() {
+		return fmt.Sprintf("another pod has the address: %q", e.Problem)
+	}
+	// Remedy: Look for a wrong DHCP reservation, a second DHCP server, or a server that has lost its leases.
+	return fmt.Sprintf("DHCP server %s has leased an address that another pod has: %q", e.Server, e.Problem)
+}
+
+// Retry calls attach, and calls it again each time it has declined an address. attach gets the conflict
+// that ended the previous attempt, or nil the first time.
+func Retry(ctx context.Context, attach func(last *Error) error) error {
+	declines := map[netip.Addr]int{}
+	var last *Error
+	for {
+		err := attach(last)
+		conflict, ok := errors.AsType[*Error](err)
+		if !ok && err != nil && last != nil && !errors.Is(err, errNoLeaseAfterDecline) {
+			return fmt.Errorf("%w (before that, %v)", err, last)
+		}
+		if !ok || !conflict.Declined || ctx.Err() != nil {
+			return err
+		}
+		last = conflict
+		declines[conflict.Addr]++
+		if declines[conflict.Addr] == maxDeclines {
+			return err
+		}
+	}
+}
