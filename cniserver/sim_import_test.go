@@ -107,8 +107,8 @@ func (s *simulation) collectorWithFindings() *diag.Collector {
 		ended.State = state.Adding
 		s.t.Cleanup(func() { follow(ended) })
 		sample := audit.Sample{Frame: audit.Frame{SourceMAC: w.record.MAC, Protocol: "ARP", Source: importedAddr(w)}}
-		sample.Sighting = audit.Sighting{First: s.booted, Last: time.Now(), Claimed: true}
-		monitor.RestoreFinding(w.record, string(dropreason.ForeignAddress), audit.Finding{First: s.booted, Last: time.Now(), Samples: []audit.Sample{sample}})
+		sample.Activity = audit.Activity{First: s.booted, Last: time.Now(), Claimed: true}
+		monitor.RestoreFinding(w.record, string(dropreason.ForeignAddress), audit.Violation{First: s.booted, Last: time.Now(), Samples: []audit.Sample{sample}})
 	}
 	return diag.NewCollector(diag.Config{Attachments: records, Drops: monitor, Prober: s.daemon.static.Prober})
 }

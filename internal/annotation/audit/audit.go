@@ -53,10 +53,10 @@ type Report struct {
 	MACs []string `json:"macs,omitempty"`
 	// Addrs has an IP address for those MACs that have claimed one. It only serves to ask whether the host is still there.
 	Addrs map[string]netip.Addr `json:"addresses,omitempty"`
-	// WouldDrop has the reasons for which port security would have dropped frames, for as long as these findings are open.
+	// WouldDrop has the reasons for which port security would have dropped frames, for as long as these violations are open.
 	WouldDrop []string `json:"would_drop,omitempty"`
 	// Findings has their details, by reason. Older daemons write none, and forget a reason after an hour.
-	Findings map[string]Finding `json:"findings,omitempty"`
+	Findings map[string]Violation `json:"findings,omitempty"`
 	// Observed says that the node has watched the port for long enough to find steady traffic.
 	Observed bool  `json:"observed,omitempty"`
 	Watch    Watch `json:"watch,omitzero"`
@@ -71,7 +71,7 @@ func (r Report) Merge(other Report) Report {
 		MACs:      macs,
 		Addrs:     addrsOf(macs, r, other),
 		WouldDrop: slices.Compact(slices.Sorted(slices.Values(slices.Concat(r.WouldDrop, other.WouldDrop)))),
-		Findings:  mergeFindings(r.Findings, other.Findings),
+		Findings:  mergeViolations(r.Findings, other.Findings),
 		Observed:  r.Observed || other.Observed,
 		Watch:     newerWatch(r.Watch, other.Watch),
 	}
@@ -92,7 +92,7 @@ func addrsOf(macs []string, reports ...Report) map[string]netip.Addr {
 
 // Equal reports whether two reports, which may be nil, say the same. Another order of MACs is not worth a write.
 func (r *Report) Equal(other *Report) bool {
-	return r.EqualButForDetails(other) && (r == nil || r.Watch.equal(other.Watch) && maps.Equal(r.Addrs, other.Addrs) && maps.EqualFunc(r.Findings, other.Findings, Finding.isCloseTo))
+	return r.EqualButForDetails(other) && (r == nil || r.Watch.equal(other.Watch) && maps.Equal(r.Addrs, other.Addrs) && maps.EqualFunc(r.Findings, other.Findings, Violation.isCloseTo))
 }
 
 // EqualButForDetails is Equal without regard to Addrs, Findings and Watch.

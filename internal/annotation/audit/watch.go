@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// Watch says for how long nodes have looked for a port's findings. It is the zero value before that begins, and in the
+// Watch says for how long nodes have looked for a port's violations. It is the zero value before that begins, and in the
 // reports of older daemons.
 type Watch struct {
 	Since time.Time `json:"since"`
@@ -44,7 +44,7 @@ const (
 
 const (
 	maxGaps = 4
-	// reportDelay is how long it takes a frame to become a finding. The frames of that time before a gap may be lost with it.
+	// reportDelay is how long it takes a frame to become a violation. The frames of that time before a gap may be lost with it.
 	reportDelay = 5 * time.Second
 )
 
@@ -110,7 +110,7 @@ func newerWatch(a, b Watch) Watch {
 }
 
 // RestartAnnotation is a pod's annotation with a time. If the watch of a port began before that time, the node forgets the
-// port's findings and begins anew. That is for a workload that was corrected.
+// port's violations and begins anew. That is for a workload that was corrected.
 const RestartAnnotation = "ovn-dhcp-ipam/restart-audit"
 
 // RestartTime returns the value of RestartAnnotation, or the zero Time.

@@ -125,12 +125,12 @@ func (u *Auditor) restoreFindings(a state.Attachment) {
 // forgetEarlier removes some of the earlier findings. It needs no lock, since only the port's checkReport uses them.
 func (l *learner) forgetEarlier(isOver func(reason string) bool) {
 	l.earlier.WouldDrop = slices.DeleteFunc(l.earlier.WouldDrop, isOver)
-	maps.DeleteFunc(l.earlier.Findings, func(reason string, _ audit.Finding) bool { return !slices.Contains(l.earlier.WouldDrop, reason) })
+	maps.DeleteFunc(l.earlier.Findings, func(reason string, _ audit.Violation) bool { return !slices.Contains(l.earlier.WouldDrop, reason) })
 }
 
 // wantedReport returns the report of a port in audit mode. A finding of the previous daemon or node stays in it until
 // package drops has taken it over.
-func (p *port) wantedReport(now time.Time, findings map[string]audit.Finding, isSampled bool) *audit.Report {
+func (p *port) wantedReport(now time.Time, findings map[string]audit.Violation, isSampled bool) *audit.Report {
 	l := p.learner
 	if l == nil {
 		return new(p.inherited)

@@ -176,9 +176,9 @@ func (m *Monitor) TraceFindings(a state.Attachment) (findings []evidence.Drop) {
 func storedTime(t time.Time) time.Time { return t.UTC().Truncate(time.Second) }
 
 // WouldDrop returns an attachment's open findings, by reason.
-func (m *Monitor) WouldDrop(a state.Attachment) map[string]audit.Finding {
+func (m *Monitor) WouldDrop(a state.Attachment) map[string]audit.Violation {
 	p := m.portOf(a)
-	found := map[string]audit.Finding{}
+	found := map[string]audit.Violation{}
 	m.update(a, func(w *watch) {
 		h := w.findings
 		reasons := w.settledFindings(time.Now(), p)
@@ -197,22 +197,22 @@ func (m *Monitor) WouldDrop(a state.Attachment) map[string]audit.Finding {
 }
 
 // storedFinding returns a finding with at most room samples.
-func (h history) storedFinding(reason dropreason.Reason, room int) audit.Finding {
+func (h history) storedFinding(reason dropreason.Reason, room int) audit.Violation {
 	r := h[reason]
 	samples := h.reportedSamples(reason)
 	slices.SortFunc(samples, func(a, b sampler.Sample) int {
 		x, y := senderOf(reason, a), senderOf(reason, b)
 		return cmp.Or(r.summaries[x].First.Compare(r.summaries[y].First), x.addr.Compare(y.addr), cmp.Compare(x.mac, y.mac))
 	})
-	f := audit.Finding{First: storedTime(r.began), Last: storedTime(r.last), Incomplete: r.isIncomplete || len(samples) > room}
+	f := audit.Violation{First: storedTime(r.began), Last: storedTime(r.last), Incomplete: r.isIncomplete || len(samples) > room}
 	for _, s := range samples[:min(room, len(samples))] {
-		f.Samples = append(f.Samples, audit.Sample{Frame: audit.Frame(s), Sighting: r.summaries[senderOf(reason, s)]})
+		f.Samples = append(f.Samples, audit.Sample{Frame: audit.Frame(s), Activity: r.summaries[senderOf(reason, s)]})
 	}
 	return f
 }
 
 // RestoreFinding continues a finding of an earlier daemon or node, and reports whether it could.
-func (m *Monitor) RestoreFinding(a state.Attachment, name string, f audit.Finding) (isRestored bool) {
+func (m *Monitor) RestoreFinding(a state.Attachment, name string, f audit.Violation) (isRestored bool) {
 	reason := dropreason.Reason(name)
 	p := m.portOf(a)
 	m.update(a, func(w *watch) {
@@ -221,7 +221,7 @@ func (m *Monitor) RestoreFinding(a state.Attachment, name string, f audit.Findin
 		}
 		r := &record{began: f.First, last: f.Last, frames: uint64(max(1, len(f.Samples))), isFinding: true}
 		for _, s := range f.Samples {
-			r.keep(p, reason, sampler.Sample(s.Frame), s.Sighting)
+			r.keep(p, reason, sampler.Sample(s.Frame), s.Activity)
 			if s.Claimed {
 				r.claimed = s.Source
 			}

@@ -106,8 +106,8 @@ func TestFindingDoesNotExpire(t *testing.T) {
 	runNode(t, func(n *testNode) {
 		n.setAudit(state.AuditActive)
 		lastYear := time.Now().AddDate(-1, 0, 0)
-		sample := audit.Sample{Frame: audit.Frame(packetFrom("192.0.2.20")), Sighting: audit.Sighting{First: lastYear, Last: lastYear}}
-		n.RestoreFinding(n.a, string(dropreason.ForeignAddress), audit.Finding{First: lastYear, Last: lastYear, Samples: []audit.Sample{sample}})
+		sample := audit.Sample{Frame: audit.Frame(packetFrom("192.0.2.20")), Activity: audit.Activity{First: lastYear, Last: lastYear}}
+		n.RestoreFinding(n.a, string(dropreason.ForeignAddress), audit.Violation{First: lastYear, Last: lastYear, Samples: []audit.Sample{sample}})
 		n.wantFindings("a year later", 1, 1)
 	})
 }

@@ -44,7 +44,7 @@ type record struct {
 	// samples differ in their senders. The newest is last.
 	samples []sampler.Sample
 	// summaries has an item for each of the samples.
-	summaries map[sender]audit.Sighting
+	summaries map[sender]audit.Activity
 	// isIncomplete says that the sample of a sender was discarded in audit mode.
 	isIncomplete bool
 	hasEvent     bool
@@ -116,14 +116,14 @@ func (h history) addSample(now time.Time, p port, reason dropreason.Reason, s sa
 		h[reason].lastToPeer = now
 	}
 	at := storedTime(now)
-	h[reason].keep(p, reason, s, audit.Sighting{First: at, Last: at, Claimed: s.ClaimsSource()})
+	h[reason].keep(p, reason, s, audit.Activity{First: at, Last: at, Claimed: s.ClaimsSource()})
 }
 
 // keep makes a sample the newest one. It replaces that of the same sender, or else the oldest one if there are too many.
-func (r *record) keep(p port, reason dropreason.Reason, s sampler.Sample, seen audit.Sighting) {
+func (r *record) keep(p port, reason dropreason.Reason, s sampler.Sample, seen audit.Activity) {
 	from := senderOf(reason, s)
 	if r.summaries == nil {
-		r.summaries = map[sender]audit.Sighting{}
+		r.summaries = map[sender]audit.Activity{}
 	}
 	r.summaries[from] = r.summaries[from].Merge(seen)
 	r.samples = append(slices.DeleteFunc(r.samples, func(old sampler.Sample) bool { return senderOf(reason, old) == from }), s)

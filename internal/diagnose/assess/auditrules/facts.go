@@ -45,7 +45,7 @@ func addressIn(reason string, s audit.Sample) netip.Addr {
 }
 
 // AuditedAddresses returns the addresses that Holders should have for some findings.
-func AuditedAddresses(p evidence.AuditedPort, findings map[string]audit.Finding) []netip.Addr {
+func AuditedAddresses(p evidence.AuditedPort, findings map[string]audit.Violation) []netip.Addr {
 	var drops []evidence.Drop
 	for reason, f := range findings {
 		if f.Incomplete || !dropreason.Reason(reason).IsKnown() {
@@ -186,7 +186,7 @@ func sendersIn(report *audit.Report) (senders []auditedSender) {
 			continue
 		}
 		whole := auditedSender{reason: reason, isIncomplete: f.Incomplete}
-		whole.Sighting = audit.Sighting{First: f.First, Last: f.Last}
+		whole.Activity = audit.Activity{First: f.First, Last: f.Last}
 		if len(f.Samples) > 0 {
 			whole.Frame = f.Samples[0].Frame
 		}

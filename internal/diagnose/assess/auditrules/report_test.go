@@ -34,7 +34,7 @@ type auditCase struct {
 func newAuditCase(namespace string) *auditCase {
 	addr := netip.MustParseAddr("192.0.2.20")
 	c := &auditCase{reason: dropreason.ForeignAddress, review: evidence.GrantReview{Refusal: new(""), LacksGrant: true}}
-	c.sample = audit.Sample{Frame: audit.Frame{SourceMAC: "02:00:00:00:00:01", Source: addr}, Sighting: audit.Sighting{First: time.Now(), Claimed: true}}
+	c.sample = audit.Sample{Frame: audit.Frame{SourceMAC: "02:00:00:00:00:01", Source: addr}, Activity: audit.Activity{First: time.Now(), Claimed: true}}
 	c.port = evidence.AuditedPort{Pod: "db", Holders: map[netip.Addr]string{addr: ""}, DropPort: evidence.DropPort{
 		NIC: evidence.NIC{Network: "lan"}, Namespace: namespace, NADKey: "default/lan", IsVM: true, IsWatched: true, IsAudited: true, HasDHCP: true,
 		Subnets: []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")},
@@ -46,7 +46,7 @@ func auditFactsOf(cases ...*auditCase) AuditFacts {
 	f := AuditFacts{Now: time.Now(), Ports: map[string][]evidence.AuditedPort{}}
 	for _, c := range cases {
 		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: c.port.Namespace, Name: "db", Annotations: map[string]string{}}, Spec: corev1.PodSpec{NodeName: "n1"}}
-		findings := map[string]audit.Finding{string(c.reason): {Samples: []audit.Sample{c.sample}, Incomplete: c.isIncomplete}}
+		findings := map[string]audit.Violation{string(c.reason): {Samples: []audit.Sample{c.sample}, Incomplete: c.isIncomplete}}
 		report := &audit.Report{WouldDrop: []string{string(c.reason)}, Findings: findings}
 		f.Records = append(f.Records, assess.Record{Pod: pod, NADKey: c.port.NADKey, Audit: audit.State{Grant: &audit.Grant{}, Report: report}})
 		f.Ports["n1"] = append(f.Ports["n1"], c.port)

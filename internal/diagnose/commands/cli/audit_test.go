@@ -39,8 +39,8 @@ func (auditedNode) recordsWithout(name string) (records []assess.Record) {
 	for i := range byte(100) {
 		addr := netip.AddrFrom4([4]byte{192, 0, 2, 10 + i})
 		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: addr.String(), Annotations: map[string]string{}}, Spec: corev1.PodSpec{NodeName: "n1"}}
-		samples := []audit.Sample{{Frame: audit.Frame{Source: addr}, Sighting: audit.Sighting{First: time.Now(), Claimed: true}}}
-		report := &audit.Report{WouldDrop: []string{"foreign_address"}, Findings: map[string]audit.Finding{"foreign_address": {Samples: samples}}}
+		samples := []audit.Sample{{Frame: audit.Frame{Source: addr}, Activity: audit.Activity{First: time.Now(), Claimed: true}}}
+		report := &audit.Report{WouldDrop: []string{"foreign_address"}, Findings: map[string]audit.Violation{"foreign_address": {Samples: samples}}}
 		records = append(records, assess.Record{Pod: pod, NADKey: "shop/lan", Audit: audit.State{Grant: &audit.Grant{}, Report: report}})
 	}
 	return slices.DeleteFunc(records, func(r assess.Record) bool { return r.Pod.Name == name })

@@ -80,7 +80,7 @@ func TestRelationToAddress(t *testing.T) {
 	r.PortProblems = []entryproblem.Problem{{Reason: podevent.AddressInUse, Fact: podevent.Fact{Address: ip("fd00::3")}}}
 	r.Audit.Report = &audit.Report{
 		MACs:     []string{"02:00:00:00:00:08"},
-		Findings: map[string]audit.Finding{podevent.PortSecurityDropped: {Samples: []audit.Sample{{Frame: audit.Frame{Source: ip("10.0.0.9"), Destination: ip("10.0.0.10")}}}}},
+		Findings: map[string]audit.Violation{podevent.PortSecurityDropped: {Samples: []audit.Sample{{Frame: audit.Frame{Source: ip("10.0.0.9"), Destination: ip("10.0.0.10")}}}}},
 	}
 	for text, want := range map[string]string{
 		"10.0.0.1":          "true is the address of",
