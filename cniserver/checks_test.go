@@ -41,7 +41,7 @@ func newUnstartedServer(t *testing.T) *Server {
 func testConfig(dir, node string, pods Pods, log *slog.Logger) Config {
 	return Config{
 		Socket: filepath.Join(dir, "socket"), StateDir: dir, NodeName: node, ClusterID: "cluster", PluginType: wire.OVNKubernetes,
-		AnnotationKey: podnet.Annotation, OVSDB: "unix:" + filepath.Join(dir, "db.sock"), AddTimeout: 45 * time.Second, InstallTimeout: 20 * time.Second,
+		AnnotationKey: podnet.Annotation, OVSDB: "unix:/nonexistent/db.sock", AddTimeout: 45 * time.Second, InstallTimeout: 20 * time.Second,
 		Pods: pods, Log: log,
 	}
 }

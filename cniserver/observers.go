@@ -52,7 +52,8 @@ type observers struct {
 type observedDatapath struct {
 	interfaces inspection.Datapath
 	drops      drops.Datapath
-	// lacksRouteVia is reachability.Config.LacksRouteVia.
+	// learnMACs is auditing.Config.LearnMACs, and lacksRouteVia is reachability.Config.LacksRouteVia.
+	learnMACs     func(context.Context, string, sampler.MACTable, func(sampler.MACTable)) error
 	lacksRouteVia func(state.Attachment, netip.Addr) bool
 }
 
@@ -62,6 +63,7 @@ func (s *Server) observedKernel() observedDatapath {
 		drops: drops.Datapath{
 			Sample: sampler.Run, TakeFiltered: s.filters.TakeDrops, CountInbound: s.vswitch.DroppedForOtherAddresses, ClusterNetwork: podif.ClusterNetwork,
 		},
+		learnMACs:     sampler.LearnMACs,
 		lacksRouteVia: podif.LacksRouteVia,
 	}
 }
@@ -71,7 +73,7 @@ func (s *Server) createObservers(on observedDatapath) *observers {
 	o := new(observers)
 	s.observeProblems(o, on)
 	s.observeDrops(o, on)
-	s.observeAudit(o)
+	s.observeAudit(o, on)
 	s.observeSite(o, on)
 	s.observeTrace(o)
 	s.observeCapture()
@@ -129,12 +131,12 @@ func (s *Server) observeDrops(o *observers, on observedDatapath) {
 
 // observeAudit does the node's part of audit mode. If it is turned off, it only has the controller close the ports that are in that
 // mode, and keeps their filters.
-func (s *Server) observeAudit(o *observers) {
+func (s *Server) observeAudit(o *observers, on observedDatapath) {
 	nodes := auditing.NewNodes()
 	auditor := auditing.New(auditing.Config{
-		Attachments: s.attachments, Pods: s.pods, Filters: s.filters, Drops: o.drops, Nodes: nodes, FollowNodes: s.cfg.FollowNodes,
+		Attachments: s.attachments, Pods: s.pods, Filters: s.syncer.Filters, Drops: o.drops, Nodes: nodes, FollowNodes: s.cfg.FollowNodes,
 		Reconciler: s.reconciler, Links: s.links, Prober: s.prober, FlushBridge: s.vswitch.FlushLearnedMACs, RepeatAnnouncements: s.announcer.Repeat,
-		CheckpointFile: filepath.Join(s.cfg.StateDir, "audit-checkpoints"), IsTurnedOff: !s.isOn(observer.Audit), Log: s.log,
+		LearnMACs: on.learnMACs, CheckpointFile: filepath.Join(s.cfg.StateDir, "audit-checkpoints"), IsTurnedOff: !s.isOn(observer.Audit), Log: s.log,
 	})
 	h := s.hooks
 	h.NodeAddresses = nodes.Of

@@ -55,7 +55,7 @@ func (s *simulation) newDaemon() simDaemon {
 		links: opener, filters: s.datapath, vswitch: s.datapath, interfaces: simInterfaces{opener},
 		uptime: func() time.Duration { return time.Since(s.booted) },
 	}))
-	o := d.createObservers(observedDatapath{interfaces: soundInterfaces{}, drops: noDrops})
+	o := d.createObservers(observedDatapath{interfaces: soundInterfaces{}, drops: noDrops, learnMACs: learnNoMACs})
 	s.must(d.register())
 	return simDaemon{d, o}
 }
@@ -80,6 +80,11 @@ var noDrops = drops.Datapath{
 		return make([]uint64, len(macs)), nil
 	},
 	ClusterNetwork: func(state.Attachment, []state.Attachment) ([]netip.Addr, []netip.Prefix, error) { return nil, nil, nil },
+}
+
+func learnNoMACs(ctx context.Context, _ string, _ sampler.MACTable, _ func(sampler.MACTable)) error {
+	<-ctx.Done()
+	return nil
 }
 
 // simInterfaces gives the steps of an ADD their link. No interface ever disappears.

@@ -12,13 +12,12 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/addqueue"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/reconcile"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/observers/diag"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/observers/drops"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/testonly/simnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
@@ -85,32 +84,15 @@ func grantOf(e *podnet.Entry, addr netip.Addr) podnet.AdoptedAddress {
 
 func importedAddr(w *simWorkload) netip.Addr { return w.record.Adoption.Ranges[0].First }
 
-// collectorWithFindings returns a Collector on whose node each guest has a finding for its address.
+// collectorWithFindings gives each guest a finding for its address, and returns the daemon's Collector.
 func (s *simulation) collectorWithFindings() *diag.Collector {
-	records := s.daemon.attachments
-	idle := reconcile.New(records, s.log)
-	stop := s.inBackground(s.t.Context(), idle.Run)
-	stop()
-	monitor := drops.NewMonitor(drops.Config{
-		Attachments: records, Lease: s.daemon.leases.Get, Reconciler: idle, Guests: s.daemon.guests, Log: s.log,
-		OVNVersion: func() string { return "" },
-		Datapath:   noDrops,
-	})
-	idle.Register(monitor.Checks()...)
-	follow := func(a state.Attachment) {
-		_, err := monitor.Checks()[0].Run(s.t.Context(), a)
-		s.must(err)
-	}
+	synctest.Wait() // The daemon begins to watch the ports.
 	for _, w := range s.workloads {
-		follow(w.record)
-		ended := w.record
-		ended.State = state.Adding
-		s.t.Cleanup(func() { follow(ended) })
 		sample := audit.Sample{Frame: audit.Frame{SourceMAC: w.record.MAC, Protocol: "ARP", Source: importedAddr(w)}}
 		sample.Activity = audit.Activity{First: s.booted, Last: time.Now(), Claimed: true}
-		monitor.RestoreFinding(w.record, string(dropreason.ForeignAddress), audit.Violation{First: s.booted, Last: time.Now(), Samples: []audit.Sample{sample}})
+		s.daemon.drops.RestoreFinding(w.record, string(dropreason.ForeignAddress), audit.Violation{First: s.booted, Last: time.Now(), Samples: []audit.Sample{sample}})
 	}
-	return diag.NewCollector(diag.Config{Attachments: records, Drops: monitor, Prober: s.daemon.static.Prober})
+	return s.daemon.evidence
 }
 
 // checkProbeRate counts the probes and lookups since the last call of TakeFrames. With a cap, it also counts them together with

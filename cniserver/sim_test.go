@@ -23,6 +23,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/testonly/simnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/audit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/seed"
 )
@@ -195,6 +196,10 @@ func (s *simulation) plug(complete func(*state.Attachment)) *simWorkload {
 	e.Adoption = a.Adoption
 	annotation, err := podnet.WithEntry("", simNADKey, e)
 	s.must(err)
+	if a.IsAudited() {
+		annotation, err = audit.GrantField.Write(annotation, simNADKey, &audit.Grant{})
+		s.must(err)
+	}
 	pod.Annotations[podnet.Annotation] = annotation
 	s.must(s.daemon.attachments.Put(a.Key(), a))
 	s.must(s.daemon.guests.Resume(a))

@@ -16,14 +16,15 @@ import (
 	"golang.org/x/time/rate"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/filter"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/links"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/podapi"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/portsync"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/reconcile"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/observers/drops"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/audit"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/sampler"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -39,13 +40,15 @@ type Config struct {
 	Pods        *podapi.Writer
 	Links       links.Opener
 	Prober      *probe.Prober
-	Filters     *filter.Filters
+	Filters     portsync.Filters
 	Drops       *drops.Monitor
 	// Nodes must be those that the Filters use. If FollowNodes is nil, no port enters audit mode.
 	Nodes       *Nodes
 	FollowNodes FollowNodes
 	// IsTurnedOff makes the Auditor ignore all grants. It then removes the report of each port in audit mode, so that the controller closes it.
 	IsTurnedOff bool
+	// LearnMACs is sampler.LearnMACs.
+	LearnMACs func(ctx context.Context, ifname string, table sampler.MACTable, changed func(sampler.MACTable)) error
 	// FlushBridge makes a segment's physical bridge forget where it has seen MAC addresses.
 	FlushBridge func(state.Segment)
 	// RepeatAnnouncements has an attachment's addresses announced again at the next write of its record.

@@ -95,7 +95,7 @@ func (u *Auditor) keepLearning(ctx context.Context, a state.Attachment, l *learn
 	isOfKubeVirt := func(mac string) bool { return a.IsVM() && !isOfSibling(mac) && podif.IsMACOfBridge(a, mac) }
 	for isFirst := true; ; isFirst = false {
 		table := sampler.MACTable{Own: a.HardwareAddr(), Learned: l.macs, Addrs: l.addrs, Limit: audit.MaxMACs, Ignores: isOfKubeVirt, Keeps: isOfSibling}
-		err := u.cfg.Attachments.Panics.Try("sample", a.Key(), func() error { return sampler.LearnMACs(ctx, a.HostIfName, table, changed) })
+		err := u.cfg.Attachments.Panics.Try("sample", a.Key(), func() error { return u.cfg.LearnMACs(ctx, a.HostIfName, table, changed) })
 		if backoff.Sleep(ctx, learnerRetry) != nil {
 			return
 		}
