@@ -100,19 +100,22 @@ type launcher struct {
 	key  string
 }
 
-func newCluster(t *testing.T, seed uint64, policy simnet.Policy, isAnswered, hasZones bool, log *slog.Logger) *cluster {
+func newCluster(t *testing.T, h history, log *slog.Logger) *cluster {
 	const addresses = 4
-	w := &cluster{isAnswered: isAnswered, woken: make(chan struct{}, 1), beforeChange: func() {}, onHandover: func(*client) {}}
-	w.simulation = &simulation{Segment: simnet.New(seed, clusterNoise), api: simnet.NewAPI(seed, clusterNoise), t: t, seed: seed, booted: time.Now(), log: log}
-	w.dhcp = w.ReplaceDHCP(policy, addresses)
+	w := &cluster{isAnswered: h.isAnswered, woken: make(chan struct{}, 1), beforeChange: func() {}, onHandover: func(*client) {}}
+	w.simulation = &simulation{Segment: simnet.New(h.seed, clusterNoise), api: simnet.NewAPI(h.seed, clusterNoise), t: t, seed: h.seed, booted: time.Now(), log: log}
+	if h.hasNoObservers {
+		w.disabledObservers = allObservers()
+	}
+	w.dhcp = w.ReplaceDHCP(h.policy, addresses)
 	answer := ""
-	if isAnswered {
+	if h.isAnswered {
 		answer = `,"answer":"ovn"`
 	}
 	w.nad = `{"cniVersion":"1.0.0","name":"lan","type":"ovn-k8s-cni-overlay","netAttachDefName":"ns/lan","topology":"localnet","ipam":{"type":"dhcp"` + answer + `}}`
 	zone := &simZone{changed: w.wake}
 	for i, name := range clusterNodes {
-		if hasZones {
+		if h.hasZones {
 			zone = &simZone{name: name, changed: w.wake}
 		}
 		n := &clusterNode{simulation: new(*w.simulation), zone: zone}

@@ -21,7 +21,9 @@ type history struct {
 	policy     simnet.Policy
 	isAnswered bool
 	hasZones   bool
-	clients    []actor
+	// hasNoObservers says that the nodes run only their core, which must keep the same promises.
+	hasNoObservers bool
+	clients        []actor
 	// bystanders is the number of further static guests on the first node. They have reservations, and no step concerns them.
 	bystanders int
 	steps      []step
@@ -95,6 +97,7 @@ func newHistory(seed uint64) history {
 		LeaseTime: oneOf(r, shortLease, shortLease, shortLease, 2*shortLease, simnet.Forever),
 		IsPair:    oneIn(4), HasPool: oneIn(2), WaitsForHolder: oneIn(2), IgnoresUnknown: oneIn(2), NeedsLease: oneIn(2), Pings: oneIn(2),
 	}}
+	h.hasNoObservers = seed%4 == 0
 	if oneIn(12) {
 		h.bystanders = 6
 	}
@@ -243,6 +246,9 @@ func (m migration) String() string {
 
 func (h history) String() string {
 	lines := []string{fmt.Sprintf("The server is %+v. OVN answers guests: %t. Each node is a zone: %t. Bystanders: %d.", h.policy, h.isAnswered, h.hasZones, h.bystanders)}
+	if h.hasNoObservers {
+		lines = append(lines, "All observers are turned off.")
+	}
 	for i, c := range h.clients {
 		if !slices.ContainsFunc(h.steps, func(s step) bool { return s.act == startWorkload && s.client == i }) {
 			continue

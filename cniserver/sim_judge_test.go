@@ -166,7 +166,7 @@ func play(t *testing.T, h history, isLogged bool) (v verdict) {
 }
 
 func newJudge(t *testing.T, h history, log *slog.Logger) *judge {
-	j := &judge{cluster: newCluster(t, h.seed, h.policy, h.isAnswered, h.hasZones, log), history: h, ledgers: map[*client]*ledger{}, since: map[condition]time.Time{}}
+	j := &judge{cluster: newCluster(t, h, log), history: h, ledgers: map[*client]*ledger{}, since: map[condition]time.Time{}}
 	j.mayBeRecovering = map[serverOfNode]bool{}
 	j.unleased = [...]netip.Addr{j.NewAddr(), netip.MustParseAddr("203.0.113.9")}
 	j.beforeChange = j.readWire
