@@ -71,7 +71,7 @@
 //
 // # Repair
 //
-// After its ADD, an attachment is kept right by the checks in checks.go, which one reconciler runs. A check becomes due
+// After its ADD, an attachment is kept right by the checks that wiring.go lists, which one reconciler runs. A check becomes due
 // when the pod or the record changes, when the survey every 5 seconds finds work for it, or at the time that its last run returned.
 // The checks restore the nftables rules, the port in Open vSwitch and the annotation entry (package portsync), update Multus'
 // network-status, report problems and dropped frames, finish removals, resume leases whose records are lost, and follow IPv6

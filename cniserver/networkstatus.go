@@ -5,11 +5,32 @@ package cniserver
 
 import (
 	"context"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/reconcile"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 )
+
+const (
+	// statusDelay is how long a stale network-status waits for its update. Addresses that arrive together then cost one
+	// write, and so does each second of a dispute with another writer.
+	statusDelay = time.Second
+	// longestStatusRetry is the longest pause after a failed update. An admission policy may reject every one.
+	longestStatusRetry = 5 * time.Minute
+)
+
+// networkStatusCheck returns the work that keeps Multus' annotation network-status current.
+func (s *Server) networkStatusCheck() reconcile.Check {
+	return reconcile.Check{
+		Name: "update network-status", Run: reconcile.Once(s.updateNetworkStatus),
+		DueOnUpdate: s.needsNetworkStatusUpdate, UpdateDelay: statusDelay,
+		Unlocked:   true, // a slow API server must delay no DEL
+		FirstRetry: statusDelay, LongestRetry: longestStatusRetry,
+		Failure: "can't update the addresses in a pod's network-status; will retry (the admission policy ovn-dhcp-ipam-daemons must allow that annotation)",
+	}
+}
 
 // needsNetworkStatusUpdate reports whether the daemon has to correct an attachment's addresses in Multus' annotation
 // network-status.

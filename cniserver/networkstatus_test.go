@@ -63,7 +63,7 @@ func TestNetworkStatusUpdateIsRetried(t *testing.T) {
 	s := &Server{cfg: Config{UpdateNetworkStatus: true}, attachments: attachments, pods: writer}
 	unlock, _ := attachments.TryLock(a.Key()) // the update must not need the lock
 	defer unlock()
-	checktest.Run(t, attachments, checktest.Named(t, s.ownChecks(), checkNetworkStatus)).OnPodUpdate(pod)
+	checktest.Run(t, attachments, s.networkStatusCheck()).OnPodUpdate(pod)
 	poll.Eventually(t, func() error {
 		api.mu.Lock()
 		defer api.mu.Unlock()

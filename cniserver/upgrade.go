@@ -14,6 +14,15 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
+// portUpgradeCheck returns the work that brings the port of an older version up to date.
+func (s *Server) portUpgradeCheck() reconcile.Check {
+	return reconcile.Check{
+		Name: "upgrade port", Run: s.upgradePort,
+		DueOnSurvey: s.needsPortUpgrade,
+		Failure:     "can't protect an OVS port from being deleted by OVN-Kubernetes; will retry",
+	}
+}
+
 // needsPortUpgrade reports whether an attachment's port was created by a version without vswitch.ShieldedSandboxKey.
 func (s *Server) needsPortUpgrade(a state.Attachment) bool {
 	return a.SandboxKey == "" && a.State == state.Live && !s.attachments.IsReplaced(a)

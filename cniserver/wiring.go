@@ -6,6 +6,7 @@ package cniserver
 import (
 	"context"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -178,6 +179,15 @@ func (s *Server) createCore(on datapath) error {
 		Hooks: &s.hooks.Add, StepTimes: s.metrics.steps, Log: cfg.Log,
 	})
 	return nil
+}
+
+// checks returns what the node does for an attachment after its ADD. Each check says when it becomes due.
+func (s *Server) checks() []reconcile.Check {
+	return slices.Concat(
+		s.syncer.Checks(), s.attacher.Checks(), s.announcer.Checks(), s.ipv6.Checks(),
+		[]reconcile.Check{s.problems.Check(), s.leaseWatch.Check(), s.networkStatusCheck(), s.portUpgradeCheck()},
+		s.hooks.Checks,
+	)
 }
 
 // register gives the checks of the core and the observers to the reconciler, and their metrics to Prometheus.

@@ -39,7 +39,7 @@ func (f entryFields) summary() summary {
 	return s
 }
 
-// delayFor returns how long the write of an attachment's findings has to wait. If that is 0, it has used its turn.
+// delayFor returns how long the write of an attachment's problems has to wait. If that is 0, it has used its turn.
 func (m *Monitor) delayFor(ctx context.Context, a state.Attachment, found, recorded entryFields) time.Duration {
 	isAboutSite := !found.hasSameMeasurement(recorded) || !slices.Equal(found.leaseProblems(), recorded.leaseProblems())
 	if !isAboutSite && !m.cfg.Pods.IsClusterLarge(ctx) {
@@ -80,7 +80,7 @@ func (m *Monitor) cancelTurn(a state.Attachment) {
 	delete(m.first, a.Key())
 }
 
-// hasSameMeasurement reports whether two findings agree in what the probes have found.
+// hasSameMeasurement reports whether two entries agree in what the probes have found.
 func (f entryFields) hasSameMeasurement(other entryFields) bool {
 	return f.site == other.site && slices.Equal(f.measuredProblems(), other.measuredProblems())
 }

@@ -7,12 +7,12 @@ package state
 // TestKinds. An older daemon ignores a new stored field, so check which kind it would see.
 //
 //   - An address kind also needs a row in addressKinds, its stored field in SetAddressKind, a case in chooseAddressKind
-//     (cniserver/plan.go), and an addressSource in package leases, which sourceOf returns. Decide what each predicate
+//     (addplan/plan.go), and an addressSource in package leases, which sourceOf returns. Decide what each predicate
 //     in this file says for it. For a guest, GuestAsksServer decides whether the node follows its addresses.
 //   - The controller, status and trace don't see the kind, only the NAD and the annotation. If they must treat it
 //     differently, add a key or a field there. The controller infers a guest's kind in derive/input/pod.go.
 //   - A device kind needs a nic in package podif, which nicOf returns, and its external_ids in vswitch/port.go.
-//     cniserver/prepare.go finds the device, checkDevice in plan.go accepts it, and device.go has its record. Check the
+//     addplan/prepare.go finds the device, checkDevice in plan.go accepts it, and device.go has its record. Check the
 //     callers of HasVF and IsPassthrough: they take every device but a veth pair for a virtual function.
 
 // AddressKind says where the IPv4 address of an attachment comes from.
