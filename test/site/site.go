@@ -73,6 +73,8 @@ type Site struct {
 	Objects string
 	// NodeEnv is added to the environment of each node daemon that is started.
 	NodeEnv []string
+	// FurtherNodeArgs are added to the flags of each node daemon that is started.
+	FurtherNodeArgs []string
 
 	options     Options
 	objects     objects
@@ -221,7 +223,7 @@ func (s *Site) StartNode(ctx context.Context, i int) (err error) {
 		return err
 	}
 	args := slices.Concat(command, source, s.formArgs(),
-		[]string{"--node-name", n.Name, "--cluster-id", "site", "--state-dir", s.StateDir(i), "--cni-bin-dir", s.options.Bin, "--log-level", "debug"}, s.options.NodeArgs)
+		[]string{"--node-name", n.Name, "--cluster-id", "site", "--state-dir", s.StateDir(i), "--cni-bin-dir", s.options.Bin, "--log-level", "debug"}, s.options.NodeArgs, s.FurtherNodeArgs)
 	wrapper, err := s.nodeWrapper()
 	if err != nil {
 		return err
