@@ -16,7 +16,7 @@ import (
 
 // An echo is a DHCP reply that only repeats an address that the guest chose. A matching transaction ID doesn't show
 // that a reply answers the request that was seen. The guest chooses the ID, and can use it in another message too, even
-// from another port. The node's rules drop the messages that are known to cause echoes (podif/dhcpmessages.go), but
+// from another port. The node's rules drop the messages that are known to cause echoes (filter/dhcpmessages.go), but
 // they don't apply to every port. This file decides what a reply proves without these rules.
 //
 //   - dnsmasq answers an INFORM with an ACK that keeps the guest's yiaddr, and adds a lease time on request. That ACK

@@ -20,7 +20,7 @@ import (
 
 // A guest with rp_filter=1 or arp_filter=1 answers ARP for all its addresses on the NIC with the best route, and on a switch
 // its neighbors then send there. Here they send to an address's owner, which therefore needs a detour through that NIC
-// (podif/steering_detour.go). OVN may answer ARP in the guest's place, so the node has to ask the guest by itself.
+// (filter/steering.go). OVN may answer ARP in the guest's place, so the node has to ask the guest by itself.
 
 // A NIC is checked at growing intervals, which begin anew whenever the guest may have changed its routes.
 const firstDetourInterval, longestDetourInterval = time.Second, time.Minute
