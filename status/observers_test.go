@@ -32,7 +32,11 @@ func TestDisabledObservers(t *testing.T) {
 			if test.isGranted {
 				annotation = strings.Replace(annotation, `"ipam_mode"`, `"audit_grant":{},"ipam_mode"`, 1)
 			}
-			annotation, err := sitereport.Report{Verdict: sitereport.Reachable}.Write(annotation, "default/lan")
+			measured := sitereport.Report{Verdict: sitereport.Reachable}
+			if test.disabled.Has(observer.SiteProbes) {
+				measured.Verdict = sitereport.Unknown
+			}
+			annotation, err := measured.Write(annotation, "default/lan")
 			if err != nil {
 				t.Fatal(err)
 			}

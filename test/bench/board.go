@@ -14,17 +14,17 @@ import (
 // is gone has the zero value.
 type board[V any] struct {
 	mu      sync.Mutex
-	now     map[string]sighting[V]
+	now     map[string]timedValue[V]
 	changed chan struct{} // closed and replaced at every change
 }
 
-type sighting[V any] struct {
+type timedValue[V any] struct {
 	value V
 	at    time.Time
 }
 
 func newBoard[V any]() *board[V] {
-	return &board[V]{now: map[string]sighting[V]{}, changed: make(chan struct{})}
+	return &board[V]{now: map[string]timedValue[V]{}, changed: make(chan struct{})}
 }
 
 func (b *board[V]) put(name string, value V) { b.putAt(name, value, time.Now()) }
@@ -33,24 +33,24 @@ func (b *board[V]) put(name string, value V) { b.putAt(name, value, time.Now()) 
 func (b *board[V]) putAt(name string, value V, at time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.now[name] = sighting[V]{value, at}
+	b.now[name] = timedValue[V]{value, at}
 	close(b.changed)
 	b.changed = make(chan struct{})
 }
 
-func (b *board[V]) get(name string) (sighting[V], <-chan struct{}) {
+func (b *board[V]) get(name string) (timedValue[V], <-chan struct{}) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.now[name], b.changed
 }
 
 // await returns what was seen of a thing as soon as ready accepts it.
-func (b *board[V]) await(ctx context.Context, name string, ready func(V) bool) (sighting[V], error) {
+func (b *board[V]) await(ctx context.Context, name string, ready func(V) bool) (timedValue[V], error) {
 	return b.awaitAfter(ctx, name, time.Time{}, ready)
 }
 
 // awaitAfter is await for a value that was not seen before began.
-func (b *board[V]) awaitAfter(ctx context.Context, name string, began time.Time, ready func(V) bool) (sighting[V], error) {
+func (b *board[V]) awaitAfter(ctx context.Context, name string, began time.Time, ready func(V) bool) (timedValue[V], error) {
 	for {
 		s, changed := b.get(name)
 		if ready(s.value) && !s.at.Before(began) {

@@ -46,6 +46,7 @@ node:
   --cni-socket: socket
   --dhcp: client
   --dhcp-socket: socket
+  --disable-observers: names
   --form: form
   --install-timeout: duration
   --kubeconfig: file

@@ -23,6 +23,10 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
+// ErrReportedOnPod marks the error of an ADD that quotes problems which the controller has reported. Older
+// versions of the trace command look for its text.
+var ErrReportedOnPod = errors.New(podevent.ReportedOnPod)
+
 // StepError is the error of a step, with the ADD as it was then.
 type StepError struct {
 	Attachment state.Attachment
@@ -49,7 +53,7 @@ func DescribeFailure(a *state.Add, step string, err error) evidence.Add {
 	failure := cnierr.Convert(leases.WithoutConclusion(err))
 	return evidence.Add{
 		UID: a.UID, Began: now, Ended: now, Step: step, MAC: a.MAC, Error: failure.Msg, Reason: cnierr.ReasonOf(err),
-		ReportedOnPod:    new(errors.Is(err, cnierr.ErrReportedOnPod)),
+		ReportedOnPod:    new(errors.Is(err, ErrReportedOnPod)),
 		InvalidSelection: new(selection.IsBlamed(err)),
 		InvalidConfig:    step == "" && failure.Code == types.ErrInvalidNetworkConfig,
 		NodeFull:         errors.Is(err, portlimit.ErrFull),

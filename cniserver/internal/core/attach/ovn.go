@@ -66,7 +66,7 @@ func (o *ovnWaiter) awaitPort(ctx context.Context, a *state.Add) error {
 	}
 	problems, reason, problemsErr := o.pods.Problems(ctx, a)
 	if len(problems) > 0 {
-		return cnierr.WithReason(reason, fmt.Errorf("%w; %w: %q", err, cnierr.ErrReportedOnPod, problems))
+		return cnierr.WithReason(reason, fmt.Errorf("%w; %w: %q", err, ErrReportedOnPod, problems))
 	}
 	return errors.Join(withOVNControllerState(err, dependency.From(ctx).States()), problemsErr)
 }

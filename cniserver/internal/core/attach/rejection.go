@@ -175,10 +175,10 @@ func portRejectionError(rejection *podapi.Rejection) error {
 	}
 	if rejection.ClientID != "" {
 		// Remedy: Use `fromArg` in the NAD's `ipam.provide` to give each pod its own DHCP client identifier.
-		return cnierr.WithCode(code, fmt.Errorf("the pod needs a DHCP client identifier of its own; %w: %q", cnierr.ErrReportedOnPod, rejection.Text))
+		return cnierr.WithCode(code, fmt.Errorf("the pod needs a DHCP client identifier of its own; %w: %q", ErrReportedOnPod, rejection.Text))
 	}
 	// Remedy: Change or remove `mac` in the pod's annotation `k8s.v1.cni.cncf.io/networks`, or `macAddress` in the VM.
-	return cnierr.WithCode(code, fmt.Errorf("the pod needs a MAC address of its own; %w: %q", cnierr.ErrReportedOnPod, rejection.Text))
+	return cnierr.WithCode(code, fmt.Errorf("the pod needs a MAC address of its own; %w: %q", ErrReportedOnPod, rejection.Text))
 }
 
 // clientIDOf returns a DHCP client's identifier in hexadecimal: the configured one, or else that of its MAC address.

@@ -14,7 +14,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/cnierr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/testonly/cnitest"
@@ -82,7 +81,7 @@ func TestWaitForPortEndsOnLastingRejection(t *testing.T) {
 						return ctx.Err()
 					}
 				})(t.Context(), a)
-				if (err != nil) != test.wantRejected || err != nil && !errors.Is(err, cnierr.ErrReportedOnPod) {
+				if (err != nil) != test.wantRejected || err != nil && !errors.Is(err, ErrReportedOnPod) {
 					t.Errorf("got the error %v, want a rejection: %v", err, test.wantRejected)
 				}
 			})

@@ -14,7 +14,6 @@ import (
 	"github.com/containernetworking/cni/pkg/types"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plaintext"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
 // ErrLimited is the CNI error code which says, in addition to wire.ErrNotAvailable, that existing attachments may not
@@ -88,7 +87,3 @@ func Expect(what, expected string, found ...string) error {
 	}
 	return fmt.Errorf("%s: expected %s, found %s", what, expected, cmp.Or(strings.Join(found, ", "), None))
 }
-
-// ErrReportedOnPod marks the error of an ADD that quotes problems which the controller has reported. Older
-// versions of the trace command look for its text.
-var ErrReportedOnPod = errors.New(podevent.ReportedOnPod)

@@ -5,6 +5,7 @@
 //
 // It is part of the core, because other daemons decide by some of these problems: the controller lets another client have the address of an
 // unplugged NIC, and another node waits for a guest whose lease is overdue. The observers add theirs through [hooks.Entry].
+// Of those, the controller reads only SiteUnreachable, which makes the router of a layer2 network ask for its next hop again.
 package problems
 
 import (

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/cnierr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/attach"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
@@ -90,7 +90,7 @@ func TestAddThatAwaitsItsTurn(t *testing.T) {
 func TestReportedOnPod(t *testing.T) {
 	a := &state.Add{}
 	for want, err := range map[bool]error{
-		true:  fmt.Errorf("late: %w", cnierr.ErrReportedOnPod),
+		true:  fmt.Errorf("late: %w", attach.ErrReportedOnPod),
 		false: errors.New("nothing is reported on the pod"),
 	} {
 		var r RecentAdds
