@@ -111,6 +111,9 @@ node:
   # If a flag names a path below `/run` or `/var/run`, the chart mounts that path's directory. Never give a flag a path like `/run/FILE` or
   # `/var/run/FILE`, because the chart would mount the whole directory, including the container runtime's socket.
   args: []
+  # The observers to turn off: `audit`, `capture`, `drops`, `problems`, `scheduling`, `site-probes` or `trace`. Listing `scheduling` also withdraws its
+  # permissions, as `rights.scheduling: false` does. See docs/installation/minimal.md.
+  disabledObservers: []
   # The resources of the node daemon, which by default requests 10m CPU and 60Mi memory. See docs/reference/performance.md.
   resources: {}
   # The node daemon's node selector, besides `kubernetes.io/os: linux`.

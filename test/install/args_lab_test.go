@@ -19,6 +19,7 @@ func TestChartChecksFlags(t *testing.T) {
 		{"node.args={--max-frame-rate 12}", "write it as --max-frame-rate=FRAMES"},
 		{"node.args={--max-ports}", "write it as --max-ports=NUMBER"},
 		{"node.args={--add-timeout=30}", "must be a time such as 30s"},
+		{"node.args={--disable-observers=trace}", "set the value node.disabledObservers instead"},
 		{"controller.args={--probe}", "controller.args[0]"},
 		{"form=interconnect,controller.args={--sparse-conditions=yes}", "must be true or false"},
 		{"form=dhcp,node.args={--max-ports=9}", "the command dhcp has no flag"},

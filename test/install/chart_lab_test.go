@@ -175,6 +175,8 @@ func TestBadValuesAreRefused(t *testing.T) {
 		"overlay=dhcp,services.enabled=true":         "services.enabled",
 		"overlay=interconnect,controller.replicas=3": "controller.replicas",
 		"form=dhcp,dhcpPlugin.enabled=true":          "dhcpPlugin.enabled",
+		"form=dhcp,node.disabledObservers={trace}":   "node.disabledObservers is for the node daemon",
+		"node.disabledObservers=trace":               "/node/disabledObservers",
 		"dhcpPlugin.daemon=stock":                    "/dhcpPlugin/daemon",
 		"form=layer2":                                "/form",
 		"form=dhcp,overlay=in-place":                 `form is "dhcp", but overlay, its previous name, is "in-place"`,
@@ -257,6 +259,7 @@ func TestChartIsAccepted(t *testing.T) {
 	helm("upgrade", "ipam", "chart", "--reuse-values")
 	for _, file := range []string{
 		"chart/values-k3s.yaml", "chart/values-ovn-kubernetes.yaml", "chart/values-openshift.yaml", "../test/install/testdata/custom-values.yaml",
+		"chart/values-minimal.yaml",
 	} {
 		// The released values name a form, which would override that of the file.
 		helm("upgrade", "ipam", "chart", "--reuse-values", "--values", file, "--set", "overlay=,dhcpPlugin.enabled=true,vfio.enabled=true,services.enabled=true")

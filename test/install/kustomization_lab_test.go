@@ -20,7 +20,7 @@ func makeKustomization(bin string, variables ...string) ([]byte, error) {
 	return exec.Command("make", args...).CombinedOutput()
 }
 
-// TestKustomizationMatchesChart gives both the user's image, a pull secret and all components.
+// TestKustomizationMatchesChart gives both the user's image, a pull secret and all components but minimal, which has its own test.
 func TestKustomizationMatchesChart(t *testing.T) {
 	t.Parallel()
 	const repository = "registry.test:5000/net/ipam"
@@ -59,7 +59,7 @@ func TestBadKustomizationIsRefused(t *testing.T) {
 	for variables, want := range map[string]string{
 		"IMAGE=registry.test:5000/ipam OVERLAY=dhcp": `IMAGE "registry.test:5000/ipam" is not`,
 		image: `OVERLAY "" is not one of: beside-ovn-kubernetes`,
-		image + "OVERLAY=in-place COMPONENTS=sriov": `COMPONENTS "sriov" is not one of: metrics-certificate network-status`,
+		image + "OVERLAY=in-place COMPONENTS=sriov": `COMPONENTS "sriov" is not one of: metrics-certificate minimal network-status`,
 		image + "OVERLAY=dhcp COMPONENTS=vfio":      "needs the node daemon",
 		image + "OVERLAY=dhcp PULL_SECRET=a,b":      `PULL_SECRET "a,b"`,
 	} {

@@ -18,6 +18,8 @@ value that has its args. A value with $(VARIABLE) is known only in the pod.
     {{- fail (printf "%s: the command %s has no flag %s; %s" $field $command $name (include "ovn-dhcp-ipam.suggestFlag" (list $flags $name))) -}}
   {{- else if eq $name "--vm-label-prefixes" -}}
     {{- fail (printf "%s: set the value vmLabelPrefixes instead, which also lets the controller read VirtualMachines" $field) -}}
+  {{- else if eq $name "--disable-observers" -}}
+    {{- fail (printf "%s: set the value node.disabledObservers instead, which also withdraws the rights that the observers need" $field) -}}
   {{- else if eq $value $arg -}}
     {{- if or (ne $placeholder "boolean") (ne $name $arg) -}}
       {{- fail (printf "%s: write it as %s=%s" $field $name (upper $placeholder)) -}}

@@ -128,9 +128,11 @@ resources:
 {{- end }}
 {{- end }}
 
-{{/* "true" unless the values turn the rights for a feature off, given the context and the feature. */}}
+{{/* "true" unless the values turn off the rights for a feature, or the observer of that name, given the context and the feature. */}}
 {{- define "ovn-dhcp-ipam.hasRight" -}}
-{{- if dig (last .) true ((first .).Values.rights | default dict) }}true{{ end }}
+{{- $values := (first .).Values }}
+{{- $isDisabled := has (last .) ($values.node.disabledObservers | default list) }}
+{{- if and (dig (last .) true ($values.rights | default dict)) (not $isDisabled) }}true{{ end }}
 {{- end }}
 
 {{/* The annotation's key that the values give the controller. It is empty if the installation chooses. */}}

@@ -12,6 +12,13 @@
 {{- if .Values.metricsCertificate }}
 {{- fail "metricsCertificate is for the node daemon, which the form dhcp doesn't have" }}
 {{- end }}
+{{- /* This form has no observer, so only a list of all, as in values-minimal.yaml, is true of it. */}}
+{{- with .Values.node.disabledObservers }}
+{{- $all := ($.Files.Get "values-minimal.yaml" | fromYaml).node.disabledObservers }}
+{{- if ne (len (uniq .)) (len $all) }}
+{{- fail "node.disabledObservers is for the node daemon, which the form dhcp doesn't have" }}
+{{- end }}
+{{- end }}
 {{- range $name, $value := .Values.dhcpPlugin }}
 {{- if $value }}
 {{- fail (printf "dhcpPlugin.%s is for the forms with a node daemon; in the form dhcp, the values below \"node\" configure the DHCP daemon" $name) }}

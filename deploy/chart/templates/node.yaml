@@ -122,6 +122,9 @@ spec:
         {{- if not (include "ovn-dhcp-ipam.hasRight" (list . "scheduling")) }}
         - --scheduling=false
         {{- end }}
+        {{- with .Values.node.disabledObservers }}
+        - --disable-observers={{ join "," . }}
+        {{- end }}
         {{- if .Values.metricsCertificate }}
         - --metrics-cert-dir=/etc/metrics-tls
         {{- end }}
