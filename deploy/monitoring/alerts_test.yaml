@@ -485,3 +485,51 @@ tests:
       exp_annotations:
         summary: "2 MultiNetworkPolicy or NetworkQoS objects for network shop/lna are not enforced as written: NetworkUnusable."
         runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcppolicynotinforce
+- name: Disabled observers raise one alert for each that alerts rest on, and no other
+  interval: 1m
+  input_series:
+  - {series: 'ovn_dhcp_ipam_controller_leading{instance="c"}', values: '1x20'}
+  - {series: 'ovn_dhcp_ipam_controller_node_attachments{instance="c",ovn_node="n1"}', values: '3x20'}
+  - {series: 'ovn_dhcp_ipam_node_info{instance="a",ovn_node="n1"}', values: '1x20'}
+  - {series: 'ovn_dhcp_ipam_node_disabled_observers{instance="a",observer="audit"}', values: '1x20'}
+  - {series: 'ovn_dhcp_ipam_node_disabled_observers{instance="a",observer="capture"}', values: '1x20'}
+  - {series: 'ovn_dhcp_ipam_node_disabled_observers{instance="a",observer="drops"}', values: '1x20'}
+  - {series: 'ovn_dhcp_ipam_node_disabled_observers{instance="a",observer="problems"}', values: '1x20'}
+  - {series: 'ovn_dhcp_ipam_node_disabled_observers{instance="a",observer="scheduling"}', values: '1x20'}
+  - {series: 'ovn_dhcp_ipam_node_disabled_observers{instance="a",observer="site-probes"}', values: '1x20'}
+  - {series: 'ovn_dhcp_ipam_node_disabled_observers{instance="a",observer="trace"}', values: '1x20'}
+  - {series: 'ovn_dhcp_ipam_node_disabled_observers{instance="b",observer="drops"}', values: '1x20'}
+  promql_expr_test:
+  - {eval_time: 18m, expr: 'ALERTS{alertname!="OVNDHCPObserverDisabled"}', exp_samples: []}
+  alert_rule_test:
+  - eval_time: 18m
+    alertname: OVNDHCPObserverDisabled
+    exp_alerts:
+    - exp_labels: {severity: info, observer: drops}
+      exp_annotations:
+        summary: "The observer drops is turned off on 2 nodes, so OVNDHCPFramesDropped can't fire for them."
+        runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpobserverdisabled
+    - exp_labels: {severity: info, observer: problems}
+      exp_annotations:
+        summary: "The observer problems is turned off on 1 nodes, so no alert reports the problems of their workloads, such as OVNDHCPServerSilent, OVNDHCPLeasesLost, OVNDHCPSiteUnreachable, OVNDHCPPortsNotBound or OVNDHCPAddsFail."
+        runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpobserverdisabled
+    - exp_labels: {severity: info, observer: site-probes}
+      exp_annotations:
+        summary: "The observer site-probes is turned off on 1 nodes, so OVNDHCPSiteUnreachable fires there only for a missing bridge mapping or gateway node."
+        runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpobserverdisabled
+- name: A disabled observer silences neither unanswered renewals nor a missing daemon
+  interval: 1m
+  input_series:
+  - {series: 'ovn_dhcp_ipam_controller_leading{instance="c"}', values: '1x20'}
+  - {series: 'ovn_dhcp_ipam_node_info{instance="a",ovn_node="n1"}', values: '1x20'}
+  - {series: 'ovn_dhcp_ipam_node_disabled_observers{instance="a",observer="site-probes"}', values: '1x20'}
+  - {series: 'ovn_dhcp_ipam_findings{instance="a",kind="workload",reason="DHCPRenewalUnanswered",impact="at-risk",ovn_node="n1",segment="physnet VLAN 10"}', values: '1x20'}
+  - {series: 'ovn_dhcp_ipam_controller_node_attachments{instance="c",ovn_node="n2"}', values: '3x20'}
+  - {series: 'ovn_dhcp_ipam_node_info{instance="b",ovn_node="n2"}', values: '1x8 stale'}
+  - {series: 'ovn_dhcp_ipam_node_disabled_observers{instance="b",observer="problems"}', values: '1x8 stale'}
+  promql_expr_test:
+  - eval_time: 18m
+    expr: 'count by (alertname, ovn_node) (ALERTS{severity="critical", alertstate="firing"})'
+    exp_samples:
+    - {labels: '{alertname="OVNDHCPServerSilent", ovn_node="n1"}', value: 1}
+    - {labels: '{alertname="OVNDHCPNodeWithoutDaemon", ovn_node="n2"}', value: 1}
