@@ -7,6 +7,7 @@ package e2e
 
 import (
 	"path"
+	"strings"
 	"sync"
 	"testing"
 
@@ -49,9 +50,31 @@ func formOf(t *testing.T, matters bool) installation.Form {
 	return installation.Interconnect
 }
 
-// applyForm changes a test's options for the form that the run has chosen.
+// charts maps the name of a top-level test to the *site.Chart from which its sites are installed.
+var charts sync.Map
+
+// useChart installs the sites of a top-level test and its subtests from the Helm chart, with one of the chart's values files.
+// They have this form whatever the run or a subtest asks for.
+func useChart(t *testing.T, form installation.Form, valuesFile string) {
+	t.Helper()
+	testenv.NeedsTools(t)
+	const folder = "../../deploy/chart"
+	chart, err := site.RenderChart(t.Context(), folder, string(form), path.Join(folder, valuesFile))
+	if err != nil {
+		t.Fatal(err)
+	}
+	charts.Store(t.Name(), chart)
+}
+
+// applyForm changes a test's options for the form that the run or useChart has chosen.
 func applyForm(t *testing.T, o *site.Options) {
 	t.Helper()
+	topLevel, _, _ := strings.Cut(t.Name(), "/")
+	if chart, ok := charts.Load(topLevel); ok {
+		o.Chart = chart.(*site.Chart)
+		addAPI(t, o)
+		return
+	}
 	hasAPI := o.Kube != nil || o.Pool != nil
 	isCluster := hasAPI || o.Lab.Nodes > 1 || o.Lab.ZonePerNode
 	form := formOf(t, isCluster && o.Form == "")

@@ -9,7 +9,9 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net/http"
 	"os"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -70,6 +72,8 @@ type Request struct {
 	Took     time.Duration
 	// Event is set if the request tried to create one.
 	Event *corev1.Event
+	// Denial is the server's message if RBAC or an admission policy has denied the request.
+	Denial string
 }
 
 // auditEvent is an Event of audit.k8s.io/v1.
@@ -78,9 +82,23 @@ type auditEvent struct {
 	User                                     struct{ Username string }
 	RequestReceivedTimestamp, StageTimestamp time.Time
 	RequestObject                            *corev1.Event
+	ResponseStatus                           struct {
+		Code    int
+		Message string
+	}
 }
 
-// Requests returns the requests that have come since a time, except those of administrators. It needs Options.Audit.
+// denial returns Request.Denial. By default, an admission policy answers with the status of an invalid object.
+func (e auditEvent) denial() string {
+	status := e.ResponseStatus
+	if status.Code == http.StatusForbidden || strings.Contains(status.Message, "ValidatingAdmissionPolicy") {
+		return fmt.Sprintf("status %d: %s", status.Code, status.Message)
+	}
+	return ""
+}
+
+// Requests returns the requests that have come since a time, except those of administrators. Without Options.Audit,
+// it returns only those of the daemons.
 func (c *ControlPlane) Requests(since time.Time) ([]Request, error) {
 	log, err := os.ReadFile(c.file(auditLog))
 	if err != nil {
@@ -104,6 +122,7 @@ func (c *ControlPlane) Requests(since time.Time) ([]Request, error) {
 			Verb:     e.Verb,
 			URI:      e.RequestURI,
 			Event:    e.RequestObject,
+			Denial:   e.denial(),
 			Received: e.RequestReceivedTimestamp,
 			Took:     e.StageTimestamp.Sub(e.RequestReceivedTimestamp),
 		})

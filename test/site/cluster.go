@@ -28,7 +28,7 @@ const (
 // product's own manifest gives them.
 type cluster struct {
 	*kube.ControlPlane
-	// shipped is set if the admission policies are installed; see Options.Overlays.
+	// shipped is set if the admission policies are installed; see Options.Overlays and Options.Chart.
 	shipped bool
 	// kubeconfigs maps an identity to the path of its kubeconfig. A daemon may start while the API can't issue a token.
 	kubeconfigs sync.Map
@@ -37,7 +37,7 @@ type cluster struct {
 }
 
 func newCluster(plane *kube.ControlPlane, o Options) *cluster {
-	return &cluster{ControlPlane: plane, shipped: o.Overlays != ""}
+	return &cluster{ControlPlane: plane, shipped: o.Overlays != "" || o.Chart != nil}
 }
 
 // An identity is a service account on a node.

@@ -43,6 +43,9 @@ func (c *cluster) install(ctx context.Context, o Options) error {
 }
 
 func readManifest(ctx context.Context, o Options) ([]byte, error) {
+	if o.Chart != nil {
+		return o.Chart.manifest, nil
+	}
 	if o.Overlays == "" {
 		return os.ReadFile(o.RBAC)
 	}
@@ -96,7 +99,8 @@ func (c *cluster) applyManifest(ctx context.Context, manifest []byte) error {
 		if err != nil {
 			return fmt.Errorf("parse the manifest: %w", err)
 		}
-		if u.GroupVersionKind().Group == "apps" {
+		// Helm prints a document that has only comments.
+		if len(u.Object) == 0 || u.GroupVersionKind().Group == "apps" {
 			continue
 		}
 		if err := c.Apply(ctx, &u); err != nil {

@@ -45,7 +45,12 @@ func (s *Site) controllerArgs(i, zone int) ([]string, error) {
 		return nil, err
 	}
 	z := s.Lab.Zones[zone]
-	args := []string{"controller", "--nb", z.NB, "--sb", z.SB, "--log-level", "debug", "--socket", s.controllerFile(i, zone, ".sock")}
+	args := append([]string{"controller"}, s.options.Chart.flagsOn(id.node, "controller")...)
+	if s.options.Chart != nil {
+		// The controllers of all sites share a network namespace, so none can have the chart's port.
+		args = append(args, "--metrics-bind-address", "")
+	}
+	args = append(args, "--nb", z.NB, "--sb", z.SB, "--log-level", "debug", "--socket", s.controllerFile(i, zone, ".sock"))
 	if s.options.Overlays != "" && s.besideOVNKubernetes() {
 		args = append(args, "--networks=false")
 	}

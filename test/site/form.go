@@ -38,7 +38,7 @@ func (s *Site) formArgs() []string {
 		return nil
 	}
 	args := []string{"--form", s.options.Form}
-	if s.besideOVNKubernetes() {
+	if s.besideOVNKubernetes() && s.options.Chart == nil {
 		args = append(args, "--plugin-type", besideType)
 	}
 	return args

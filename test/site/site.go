@@ -61,6 +61,9 @@ type Options struct {
 	Overlays string
 	// Components names the folders of deploy/components that are added to the overlay.
 	Components []string
+	// Chart is installed in place of RBAC and Overlays, and decides the form. The daemons have its flags, which those for
+	// the lab's addresses and folders override. With New, the test fails if the API server denies a daemon's request.
+	Chart *Chart
 
 	installed bool // Kube has the manifests
 }
@@ -128,6 +131,10 @@ func HasRaceDetector() bool {
 func Start(ctx context.Context, o Options) (s *Site, err error) {
 	if o.Beside != nil {
 		o.Lab.Beside = o.Beside.Lab
+	}
+	if o.Chart != nil {
+		o.Form = o.Chart.form
+		o.Lab.ZonePerNode = o.Form == "interconnect"
 	}
 	l, err := lab.Start(ctx, o.Lab)
 	if err != nil {
@@ -222,7 +229,7 @@ func (s *Site) StartNode(ctx context.Context, i int) (err error) {
 	if err != nil {
 		return err
 	}
-	args := slices.Concat(command, source, s.formArgs(),
+	args := slices.Concat(command, s.options.Chart.flagsOn(n.Name, "node"), source, s.formArgs(),
 		[]string{"--node-name", n.Name, "--cluster-id", "site", "--state-dir", s.StateDir(i), "--cni-bin-dir", s.options.Bin, "--log-level", "debug"}, s.options.NodeArgs, s.FurtherNodeArgs)
 	wrapper, err := s.nodeWrapper()
 	if err != nil {

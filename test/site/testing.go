@@ -6,6 +6,7 @@ package site
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
@@ -19,6 +20,10 @@ func New(t testing.TB, o Options) *Site {
 	if o.Kube == nil && o.Pool != nil {
 		o.Kube = borrowControlPlane(t, o)
 		o.installed = true
+	}
+	if o.Chart != nil {
+		began := time.Now()
+		t.Cleanup(func() { assertNothingDenied(t, o.Kube, began) }) // The daemons have ended by then.
 	}
 	s, err := Start(t.Context(), o)
 	if err != nil {
@@ -34,7 +39,7 @@ func New(t testing.TB, o Options) *Site {
 			t.Error(err)
 		}
 	})
-	s.Lab.ReportStack(t, o.describeForm())
+	s.Lab.ReportStack(t, s.options.describeForm())
 	return s
 }
 
@@ -45,7 +50,24 @@ func borrowControlPlane(t testing.TB, o Options) *kube.ControlPlane {
 	if o.Overlays != "" {
 		setup = fmt.Sprintln(o.Overlays, o.Form, o.Components)
 	}
+	if o.Chart != nil {
+		setup = string(o.Chart.manifest)
+	}
 	return o.Pool.Borrow(t, setup, func(plane *kube.ControlPlane) error { return newCluster(plane, o).install(t.Context(), o) })
+}
+
+// assertNothingDenied reads the audit log, because a daemon may go on without a right, and only log that.
+func assertNothingDenied(t testing.TB, plane *kube.ControlPlane, since time.Time) {
+	t.Helper()
+	requests, err := plane.Requests(since)
+	if err != nil || len(requests) == 0 {
+		t.Errorf("the audit log has no request of the daemons; the error is %v", err)
+	}
+	for _, r := range requests {
+		if r.Denial != "" {
+			t.Errorf("the API server has denied %s %s to %s: %s", r.Verb, r.URI, r.User, r.Denial)
+		}
+	}
 }
 
 // describeForm names the site's form for the runner's summary.

@@ -1,0 +1,54 @@
+//go:build lab
+
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package e2e
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/observer"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
+)
+
+// TestOKEPWithMinimalValues repeats the scenarios of the OKEP's goals with the roles, admission policies and flags that Helm
+// renders from values-minimal.yaml. A scenario also fails if the API server denies a request of a daemon.
+func TestOKEPWithMinimalValues(t *testing.T) {
+	testenv.Declare(t, testenv.StartsFirst)
+	t.Parallel()
+	testenv.TakeSlot(t)
+	useChart(t, installation.InPlace, "values-minimal.yaml")
+	for _, scenario := range []struct {
+		name string
+		run  func(*testing.T)
+	}{
+		{"pod", testPathWithoutObservers},
+		{"renewals", TestRenewals},
+		{"changed address", TestServerChangesAddress},
+		{"VM", TestVM},
+		{"migration", TestMigration},
+		{"port security", TestGuestHasAnotherAddress},
+		{"policy", TestPolicyFollowsAddress},
+		{"QoS", TestQoS},
+		{"examples", TestOKEPExamples},
+	} {
+		// The outer subtest waits for the parallel one. So the scenarios take turns, and share one API server.
+		t.Run(scenario.name, func(t *testing.T) { t.Run("minimal", scenario.run) })
+	}
+}
+
+// testPathWithoutObservers also checks the metrics on which the alerts OVNDHCPObserverDisabled and OVNDHCPNodeWithoutDaemon rest.
+func testPathWithoutObservers(t *testing.T) {
+	w := newWorld(t, site.Options{NodeArgs: metricsArgs, Lab: lab.Options{Nodes: 2}})
+	w.testPath()
+	series := []string{fmt.Sprintf("ovn_dhcp_ipam_node_info{ovn_node=%q}", w.Lab.Nodes[0].Name)}
+	for _, name := range observer.All() {
+		series = append(series, fmt.Sprintf("ovn_dhcp_ipam_node_disabled_observers{observer=%q}", name))
+	}
+	w.waitForNonzeroMetrics(series...)
+}
