@@ -44,29 +44,41 @@ func (b *bench) idleNode(ctx context.Context) (err error) {
 		return err
 	}
 	progress("%d idle pods", ports)
-	if err := sleep(ctx, time.Duration(b.sized(60, 1))*time.Second); err != nil { // each new address is announced and tested once
-		return err
-	}
-	began := time.Now()
-	period := time.Duration(b.sized(120, 1)) * time.Second
-	probes, err := countProbes(s.Lab, period)
-	if err != nil {
-		return err
-	}
-	requests, err := plane.Requests(began)
+	idle, err := b.watchIdleNode(ctx, s)
 	if err != nil {
 		return err
 	}
 	perMinute := func(figure string, count int, most float64) row {
-		rate := float64(count) / period.Minutes()
+		rate := float64(count) / idle.period.Minutes()
 		return row{figure: figure, got: fmt.Sprintf("%.1f a minute", rate)}.withGoal(judged(fmt.Sprint("≤ ", most), rate <= most))
 	}
 	t := table{title: fmt.Sprintf("An idle node with %d pods on one VLAN", ports)}
 	// A daemon resumes a watch that has been silent for a minute, to find out whether it still works.
-	others := slices.DeleteFunc(slices.Clone(requests), func(r kube.Request) bool { return r.Verb == "watch" })
-	watches := len(requests) - len(others)
-	t.add(perMinute("probe frames", probes, 4), perMinute("resumed watches", watches, mostResumedWatches), perMinute("other API requests", len(others), 0))
+	others := slices.DeleteFunc(slices.Clone(idle.requests), func(r kube.Request) bool { return r.Verb == "watch" })
+	watches := len(idle.requests) - len(others)
+	t.add(perMinute("probe frames", idle.probes, 4), perMinute("resumed watches", watches, mostResumedWatches), perMinute("other API requests", len(others), 0))
 	return t.print()
+}
+
+// idleTraffic is what a site's first node has sent to the physical network in a period, and its daemons to the API.
+type idleTraffic struct {
+	period   time.Duration
+	probes   int
+	requests []kube.Request
+}
+
+// watchIdleNode waits until the pods that have just started are idle, and then counts the traffic.
+func (b *bench) watchIdleNode(ctx context.Context, s *site.Site) (idle idleTraffic, err error) {
+	if err := sleep(ctx, time.Duration(b.sized(60, 1))*time.Second); err != nil { // each new address is announced and tested once
+		return idle, err
+	}
+	began := time.Now()
+	idle.period = time.Duration(b.sized(120, 1)) * time.Second
+	if idle.probes, err = countProbes(s.Lab, idle.period); err != nil {
+		return idle, err
+	}
+	idle.requests, err = s.ControlPlane().Requests(began)
+	return idle, err
 }
 
 func startIdlePods(ctx context.Context, s *site.Site, n int) error {

@@ -81,6 +81,7 @@ func (b *bench) parts() []session.Part {
 		{Name: "scale", Measure: b.scale, OnlyNamed: true},
 		{Name: "pod", Measure: b.onePod},
 		{Name: "idle", Measure: b.idleNode},
+		{Name: "minimal", Measure: b.minimal},
 		{Name: "cycles", Measure: b.cycles},
 		{Name: "ovnkube", Measure: b.besideOVNKube, OnlyNamed: b.ovnkube == ""},
 		{Name: nodePart, Measure: b.besideOVNKubeNode, OnlyNamed: b.ovnKubernetes == "", IsolatesItself: true},
