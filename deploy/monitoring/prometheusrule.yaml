@@ -144,6 +144,20 @@ spec:
       annotations:
         summary: 'A network has more ports than OVN has tunnel keys, so new pods fail to start.'
         runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcptunnelkeysexhausted
+    # A disabled observer only removes series of ovn_dhcp_ipam_findings, and no rule fires on their absence. An alert that such a series
+    # would have silenced then fires as the only sign of the fault. No alert rests on the observers that this rule leaves out.
+    - alert: OVNDHCPObserverDisabled
+      expr: 'count by (namespace, observer) (ovn_dhcp_ipam_node_disabled_observers{observer=~"drops|problems|site-probes"} == 1)'
+      for: 5m
+      labels: {severity: info}
+      annotations:
+        summary: >-
+          The observer {{ $labels.observer }} is turned off on {{ $value }} nodes, so
+          {{ if eq $labels.observer "drops" }}OVNDHCPFramesDropped can't fire for them.
+          {{- else if eq $labels.observer "site-probes" }}OVNDHCPSiteUnreachable fires there only for a missing bridge mapping or gateway node.
+          {{- else }}no alert reports the problems of their workloads, such as OVNDHCPServerSilent, OVNDHCPLeasesLost, OVNDHCPSiteUnreachable, OVNDHCPPortsNotBound or OVNDHCPAddsFail.
+          {{- end }}
+        runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpobserverdisabled
     # A missing node daemon can't report itself, so the controller says which nodes have workloads. The rule looks back an hour, because
     # a node's controller can vanish with the node. It stays silent while daemons of v0.6.0 or earlier run, which don't name their node,
     # and while the Kubernetes API is down, when a node daemon can't check Prometheus' token.
