@@ -7,7 +7,6 @@ package e2e
 
 import (
 	"path"
-	"strings"
 	"sync"
 	"testing"
 
@@ -50,10 +49,10 @@ func formOf(t *testing.T, matters bool) installation.Form {
 	return installation.Interconnect
 }
 
-// charts maps the name of a top-level test to the *site.Chart from which its sites are installed.
+// charts maps the name of a test or subtest to the *site.Chart from which its sites are installed.
 var charts sync.Map
 
-// useChart installs the sites of a top-level test and its subtests from the Helm chart, with one of the chart's values files.
+// useChart installs the sites of a test and its subtests from the Helm chart, with one of the chart's values files.
 // They have this form whatever the run or a subtest asks for.
 func useChart(t *testing.T, form installation.Form, valuesFile string) {
 	t.Helper()
@@ -69,11 +68,12 @@ func useChart(t *testing.T, form installation.Form, valuesFile string) {
 // applyForm changes a test's options for the form that the run or useChart has chosen.
 func applyForm(t *testing.T, o *site.Options) {
 	t.Helper()
-	topLevel, _, _ := strings.Cut(t.Name(), "/")
-	if chart, ok := charts.Load(topLevel); ok {
-		o.Chart = chart.(*site.Chart)
-		addAPI(t, o)
-		return
+	for name := t.Name(); name != "."; name = path.Dir(name) {
+		if chart, ok := charts.Load(name); ok {
+			o.Chart = chart.(*site.Chart)
+			addAPI(t, o)
+			return
+		}
 	}
 	hasAPI := o.Kube != nil || o.Pool != nil
 	isCluster := hasAPI || o.Lab.Nodes > 1 || o.Lab.ZonePerNode

@@ -22,7 +22,7 @@ func TestOKEPWithMinimalValues(t *testing.T) {
 	testenv.Declare(t, testenv.StartsFirst)
 	t.Parallel()
 	testenv.TakeSlot(t)
-	useChart(t, installation.InPlace, "values-minimal.yaml")
+	useChart(t, installation.Interconnect, "values-minimal.yaml")
 	for _, scenario := range []struct {
 		name string
 		run  func(*testing.T)
@@ -35,11 +35,14 @@ func TestOKEPWithMinimalValues(t *testing.T) {
 		{"port security", TestGuestHasAnotherAddress},
 		{"policy", TestPolicyFollowsAddress},
 		{"QoS", TestQoS},
-		{"examples", TestOKEPExamples},
 	} {
 		// The outer subtest waits for the parallel one. So the scenarios take turns, and share one API server.
 		t.Run(scenario.name, func(t *testing.T) { t.Run("minimal", scenario.run) })
 	}
+	t.Run("examples", func(t *testing.T) {
+		useChart(t, installation.InPlace, "values-minimal.yaml") // Only this form makes NADs of the examples' networks.
+		t.Run("minimal", TestOKEPExamples)
+	})
 }
 
 // testPathWithoutObservers also checks the metrics on which the alerts OVNDHCPObserverDisabled and OVNDHCPNodeWithoutDaemon rest.
