@@ -32,10 +32,12 @@ func TestEmulatedMachine(t *testing.T) {
 	runInMachine(t, ".", "TestHandoff", "TestAttach")
 }
 
-// TestPlainHandoffs runs the cases that are short enough for every change: a hand-off alone, and one in an ADD.
+// TestPlainHandoffs runs the cases that are short enough for every change: a hand-off alone, and one in an ADD, with and
+// without the observers.
 func TestPlainHandoffs(t *testing.T) {
 	testenv.Declare(t, testenv.System)
-	runInMachine(t, "^TestHandoff$|^TestAttach$/^virtual_machine$", "TestHandoff", "TestAttach/virtual_machine")
+	runInMachine(t, "^TestHandoff$|^TestAttach$/^(virtual_machine|without_observers)$",
+		"TestHandoff", "TestAttach/virtual_machine", "TestAttach/without_observers")
 }
 
 // runInMachine runs the guest's tests that match a pattern. The required ones must be among them.

@@ -12,11 +12,13 @@ import (
 	"net/netip"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/containernetworking/cni/pkg/types"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/observer"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/vfio/card"
@@ -26,7 +28,7 @@ import (
 // The daemon has only the rights that its manifest grants: see test/vfio/container.
 func TestAttach(t *testing.T) {
 	n := newNode(t)
-	t.Run("virtual machine", func(t *testing.T) { testVirtualMachine(n.forTest(t)) })
+	t.Run("virtual machine", func(t *testing.T) { testVirtualMachine(n.forTest(t), "launcher", "vm1") })
 	t.Run("daemon killed on loan", func(t *testing.T) { testKilledOnLoan(n.forTest(t)) })
 	t.Run("daemon killed after loan", func(t *testing.T) { testCutOff(n.forTest(t), "launcher3", "vm3", "crash before do close record") })
 	t.Run("failed after loan", func(t *testing.T) { testCutOff(n.forTest(t), "launcher4", "vm4", "error after do acquire lease") })
@@ -39,14 +41,25 @@ func TestAttach(t *testing.T) {
 	t.Run("operator, daemon killed", func(t *testing.T) { testOperatorCutOff(n.forTest(t)) })
 	t.Run("operator, server down", func(t *testing.T) { testOperatorOutage(n.forTest(t)) })
 	t.Run("network chooses", func(t *testing.T) { testOverride(n.forTest(t)) })
+	t.Run("without observers", func(t *testing.T) { testWithoutObservers(n.forTest(t)) })
+}
+
+// testWithoutObservers repeats the hand-off for a virtual machine with all observers off, as the chart's minimal values have them.
+func testWithoutObservers(n *node) {
+	n.must(n.StopNode(0, syscall.SIGTERM))
+	for _, name := range observer.All() {
+		n.FurtherNodeArgs = append(n.FurtherNodeArgs, "--disable-observers="+string(name))
+	}
+	n.must(n.StartNode(n.t.Context(), 0))
+	testVirtualMachine(n, "launcher-minimal", "vm-minimal")
 }
 
 // testVirtualMachine attaches a virtual machine's pod. The daemon has to find out the guest's
 // address through the device, and leave the lease to the guest.
-func testVirtualMachine(n *node) {
+func testVirtualMachine(n *node, name, vm string) {
 	device := n.vfs[0]
 	n.mustBelongToVFIO(device)
-	pod, call := n.attach("launcher", "vm1", device)
+	pod, call := n.attach(name, vm, device)
 	mustHaveChanged := n.watchDriver(device)
 	began := time.Now()
 	result := n.cni(call)
@@ -57,7 +70,7 @@ func testVirtualMachine(n *node) {
 	if metrics := n.run("busybox", "wget", "-qO-", "http://127.0.0.1:9411/metrics"); !strings.Contains(metrics, "\novn_dhcp_ipam_vfio_handoff_duration_seconds_count{result=\"success\"} 1\n") {
 		n.t.Errorf("the metrics don't tell of the hand-off:\n%s", metrics)
 	}
-	mac := podnet.DeriveVMMAC("site", "default", "vm1", nadKey).String()
+	mac := podnet.DeriveVMMAC("site", "default", vm, nadKey).String()
 	if len(result.Interfaces) != 2 || result.Interfaces[1].Mac != mac || result.Interfaces[1].PciID != device || result.Interfaces[0].Name != card.Far {
 		n.t.Errorf("interfaces of the result: %v", result.Interfaces)
 	}
@@ -67,7 +80,7 @@ func testVirtualMachine(n *node) {
 	addr, _ := netip.AddrFromSlice(result.IPs[0].Address.IP.To4())
 	leases := n.leases(mac)
 	if len(leases) != 1 || leases[0].Addr != addr || leases[0].Hostname != "" {
-		n.t.Errorf("leases of the server: %v, want one of %v for vm1", leases, addr)
+		n.t.Errorf("leases of the server: %v, want one of %v for %s", leases, addr, vm)
 	}
 	if e := n.entry(pod); e.MAC.String() != mac || len(e.Addrs) != 1 || e.Addrs[0].Addr() != addr || e.IPAMMode != "dhcp" {
 		n.t.Errorf("annotation: %+v, want %s and %v by DHCP", e, mac, addr)
