@@ -5,7 +5,8 @@
 //
 // It is part of the core, because other daemons decide by some of these problems: the controller lets another client have the address of an
 // unplugged NIC, and another node waits for a guest whose lease is overdue. The observers add theirs through [hooks.Entry].
-// Of those, the controller reads only SiteUnreachable, which makes the router of a layer2 network ask for its next hop again.
+// Two of those cause further work: after SiteUnreachable, the router of a layer2 network asks for its next hop again, and after
+// DuplicateAddress, the check of a guest's lease looks for the other host.
 package problems
 
 import (
