@@ -6,13 +6,9 @@
 package e2e
 
 import (
-	"fmt"
 	"testing"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/observer"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
@@ -43,15 +39,4 @@ func TestOKEPWithMinimalValues(t *testing.T) {
 		useChart(t, installation.InPlace, "values-minimal.yaml") // Only this form makes NADs of the examples' networks.
 		t.Run("minimal", TestOKEPExamples)
 	})
-}
-
-// testPathWithoutObservers also checks the metrics on which the alerts OVNDHCPObserverDisabled and OVNDHCPNodeWithoutDaemon rest.
-func testPathWithoutObservers(t *testing.T) {
-	w := newWorld(t, site.Options{NodeArgs: metricsArgs, Lab: lab.Options{Nodes: 2}})
-	w.testPath()
-	series := []string{fmt.Sprintf("ovn_dhcp_ipam_node_info{ovn_node=%q}", w.Lab.Nodes[0].Name)}
-	for _, name := range observer.All() {
-		series = append(series, fmt.Sprintf("ovn_dhcp_ipam_node_disabled_observers{observer=%q}", name))
-	}
-	w.waitForNonzeroMetrics(series...)
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/observer"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
@@ -43,6 +44,17 @@ func TestPathInOneZone(t *testing.T) {
 	t.Parallel()
 	useForm(t, installation.InPlace, "TestPath covers that")
 	newKubeWorld(t, site.Options{Lab: lab.Options{Nodes: 2}}).testPath()
+}
+
+// testPathWithoutObservers also checks the metrics on which the alerts OVNDHCPObserverDisabled and OVNDHCPNodeWithoutDaemon rest.
+func testPathWithoutObservers(t *testing.T) {
+	w := newWorld(t, site.Options{NodeArgs: metricsArgs, Lab: lab.Options{Nodes: 2}})
+	w.testPath()
+	series := []string{fmt.Sprintf("ovn_dhcp_ipam_node_info{ovn_node=%q}", w.Lab.Nodes[0].Name)}
+	for _, name := range observer.All() {
+		series = append(series, fmt.Sprintf("ovn_dhcp_ipam_node_disabled_observers{observer=%q}", name))
+	}
+	w.waitForNonzeroMetrics(series...)
 }
 
 func (w *world) testPath() {

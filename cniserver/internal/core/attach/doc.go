@@ -25,7 +25,7 @@
 //
 // # Undo and DEL
 //
-// An ADD ends early when a step fails, when the caller hangs up or doesn't read the result (caller.go), and when a DEL
+// An ADD ends early when a step fails, when the caller hangs up or doesn't read the result (cniserver/caller.go), and when a DEL
 // or a newer sandbox's ADD arrives. Its steps are then undone in reverse. An undo works from the record alone, succeeds
 // if there is nothing to undo, and touches only what the record's sandbox owns. One that fails doesn't stop the others.
 // The record stays until all is undone and the lease is released. A check (retries.go) tries again after a second,

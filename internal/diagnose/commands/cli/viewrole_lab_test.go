@@ -44,7 +44,7 @@ func testViewRole(t *testing.T) {
 	kubectl := func(line string) *exec.Cmd {
 		return exec.CommandContext(t.Context(), "kubectl", strings.Fields(line+" -n shop")...)
 	}
-	create := kubectl("create --validate=false -f ../../../deploy/base/view.yaml -f -")
+	create := kubectl("create --validate=false -f ../../../../deploy/base/view.yaml -f -")
 	create.Stdin = strings.NewReader(shopManifests())
 	for _, cmd := range []*exec.Cmd{create, kubectl("create rolebinding view --clusterrole ovn-dhcp-ipam-view --user ann")} {
 		if out, err := cmd.CombinedOutput(); err != nil {
