@@ -370,10 +370,9 @@ func (a Attachment) reachability(measured sitereport.Report) string {
 	return string(assess.AttachmentVerdict(measured.Verdict, a.portUse(), a.Findings))
 }
 
-// checksReachability reports whether the node has both observers that Reachable rests on. The probes test the segment, and only
-// the inspection notices that one workload's interface is down.
+// checksReachability reports whether the node has the observers that Reachable rests on.
 func (a Attachment) checksReachability() bool {
-	return !a.isOff(observer.SiteProbes) && !a.isOff(observer.Problems)
+	return assess.ChecksReachability(observer.SetOf(a.DisabledObservers))
 }
 
 func (a Attachment) isOff(name observer.Name) bool {

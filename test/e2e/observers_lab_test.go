@@ -137,7 +137,7 @@ func (w observedWorld) testAdoptionWithoutDrops() {
 	v.waitForAdopted(addr)
 	w.waitForGuestReachable(v.guest, addr)
 	w.waitForOutput(unobservedNode, "trace vm/imported", expectedReport{
-		has: []string{"adopted by the guest", "the observer drops is turned off", "1 check turned off"}, lacks: []string{"all in order"},
+		has: []string{"adopted by the guest", "this check is turned off (observer drops)", "1 check turned off"}, lacks: []string{"all in order"},
 	})
 }
 
@@ -154,9 +154,16 @@ func (w observedWorld) testReportsOnHealthyPods() {
 	w.waitForOutput(0, "status -o wide pod/unseen", expectedReport{has: []string{"turned-off (turned off: drops, problems, site-probes)"}, lacks: []string{"reachable"}})
 	w.waitForOutput(0, "status -o json pod/unseen", expectedReport{has: []string{`"reachability":"unknown"`, `"disabledObservers":["audit","drops","problems","site-probes"]`}})
 	w.waitForOutput(0, "status --problems", expectedReport{has: []string{"No attachments match", "problems may be missing for 2 attachments"}})
-	w.waitForOutput(0, "health", expectedReport{has: []string{"State: healthy", "Observers: turned off: all on 1 node"}})
+	w.waitForOutput(0, "health", expectedReport{has: []string{
+		"State: healthy as far as it was checked", "Observers: turned off: all on 1 node (chart value node.disabledObservers)",
+		"the check of connectivity is turned off for 2 workloads",
+	}})
 	w.waitForOutput(unobservedNode, "trace pod/unseen", expectedReport{
-		has: []string{"off interface not checked: the observer trace is turned off", "has bound the port", unseen.addr.String(), "checks turned off"}, lacks: guesses,
+		has: []string{
+			"off interface this check is turned off (observer trace)", "has bound the port", unseen.addr.String(), "checks turned off",
+			"reachability: turned-off; observers turned off: " + observer.All().String(),
+		},
+		lacks: guesses,
 	})
 	w.waitForOutput(unobservedNode, "trace pod/unseen -o json", expectedReport{has: []string{`"turnedOff": "trace"`, `"turnedOff": "drops"`}, lacks: guesses})
 	w.waitForOutput(0, "trace network lan", expectedReport{has: []string{"2 nodes: 1 ok, 1 turned off"}, lacks: guesses})
@@ -194,7 +201,7 @@ func (w observedWorld) testReportsOnBrokenPods() {
 
 	// Without the node's answer, trace still has the entry.
 	w.restartWithout(observer.Trace)
-	w.waitForOutput(unobservedNode, "trace pod/unseen", expectedReport{has: []string{"InterfaceBroken", "the observer trace is turned off"}, fails: true})
+	w.waitForOutput(unobservedNode, "trace pod/unseen", expectedReport{has: []string{"InterfaceBroken", "only after you turn the observer trace on"}, fails: true})
 
 	// Nobody would remove a problem that stayed in the entry.
 	w.restartWithout(observer.Problems)

@@ -56,6 +56,14 @@ func Parse(names []string) (Set, error) {
 	return set, nil
 }
 
+// SetOf returns the set of some names, whether this version knows them or not.
+func SetOf(names []string) (set Set) {
+	for _, name := range names {
+		set = set.With(Name(name))
+	}
+	return set
+}
+
 // Has reports whether a name is in the set.
 func (s Set) Has(name Name) bool { return slices.Contains(s, name) }
 

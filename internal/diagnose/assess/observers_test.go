@@ -5,8 +5,10 @@ package assess
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -55,6 +57,7 @@ func TestTraceWithDisabledObservers(t *testing.T) {
 			"node daemon": "ok", "Open vSwitch": "trace", "bridge mapping": "trace", finding.PlaceInterface: "trace", "DHCP server": "trace",
 			finding.PlaceGateway: "trace", finding.PlaceMTU: "trace", finding.PlaceDrops: "trace", "logical port": "ok", "binding": "ok", finding.PlaceLease: "ok",
 		}},
+		"trace, in words":                         {changes: []change{withoutTrace}, text: "Open vSwitch         this check is turned off (observer trace)"},
 		"trace, and the controller knows a fault": {changes: []change{unbound, withoutTrace}, stop: podevent.PortNotBound},
 		"trace, and a dependency fails":           {changes: []change{withoutTrace, withoutOVS}, stop: podevent.OpenVSwitchUnavailable, text: "stalled"},
 		"trace, on another node":                  {changes: []change{otherNode, withoutTrace}, stop: podevent.TraceMisdirected},
@@ -150,6 +153,57 @@ func TestPendingPodWithoutScheduling(t *testing.T) {
 		e.Placement = &evidence.Placement{Nodes: test.nodes, SchedulingOff: map[string]bool{"off": true}}
 		if r := attachmentOf(now, *e).unscheduled(); r.Reason != test.reason || !strings.Contains(r.Message(), test.text) {
 			t.Errorf("%s: got %s: %s", name, r.Reason, r.Message())
+		}
+	}
+}
+
+func TestStartingPodWithoutTrace(t *testing.T) {
+	for name, test := range map[string]struct {
+		age     time.Duration
+		events  []string
+		verdict Verdict
+	}{
+		"nothing is known to have failed": {age: 15 * time.Second, verdict: Unknown},
+		"the kubelet reports a failure":   {age: time.Minute, events: []string{podevent.FailedCreatePodSandBox + ": no lease"}, verdict: Failed},
+		"it has waited for too long":      {age: time.Hour, verdict: Failed},
+	} {
+		e := healthy()
+		failing(e, evidence.StepAcquireLease, "")
+		withoutTrace(e)
+		delete(e.Subject.Annotations, podnet.Annotation)
+		e.Subject.Status = corev1.PodStatus{Phase: corev1.PodPending}
+		e.Subject.CreationTimestamp.Time = now.Add(-test.age)
+		e.Events = test.events
+		results := Trace(now, *e)
+		call := results[slices.IndexFunc(results, func(r Result) bool { return r.Place == finding.PlaceCall })]
+		isOff := test.verdict == Unknown
+		if call.Verdict != test.verdict || (call.TurnedOff != "") != isOff || hasReason(results.Findings(), podevent.PodStarting) != isOff {
+			t.Errorf("%s:\n%s", name, tracerow.Text(results.Rows()))
+		}
+	}
+}
+
+func TestAdviceThatNeedsAnObserver(t *testing.T) {
+	for advice, needs := range map[string]observer.Name{
+		finding.RowOf(podevent.InterfaceBroken).Step():          observer.Trace,
+		finding.RowOf("Unknown").Step():                         observer.Trace,
+		"a frame is dropped" + finding.SeeTraceForRemedy:        observer.Trace,
+		"compare the nodes with trace network":                  observer.Trace,
+		"find out where they end with kubectl ovn-dhcp capture": observer.Capture,
+		finding.RowOf(podevent.PodStarting).Step():              "",
+		finding.RowOf(podevent.NoNodeForNetwork).Step():         "",
+	} {
+		for _, name := range observer.All() {
+			findings := []finding.Finding{{Remedies: []finding.Remedy{{Text: advice}}}}
+			disabled := observer.Set{name}
+			want := advice
+			if name == needs {
+				want += " (only after you turn the observer " + string(name) + " on)"
+			}
+			got := GivenDisabled(disabled, GivenDisabled(disabled, findings))[0].Advice()
+			if got != want || findings[0].Advice() != advice {
+				t.Errorf("without %s: got %q, want %q", name, got, want)
+			}
 		}
 	}
 }

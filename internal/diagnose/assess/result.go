@@ -26,7 +26,8 @@ const (
 )
 
 // Result is the result of one check of a trace. It always has an observation, but is a complete finding only if its verdict
-// is Failed or Warning. A check that fails need not be an outage: running workloads go on without their node's daemon.
+// is Failed or Warning, or if it is about a starting pod whose CNI call can't be checked.
+// A check that fails need not be an outage: running workloads go on without their node's daemon.
 type Result struct {
 	Place   string
 	Verdict Verdict

@@ -34,7 +34,9 @@ func Trace(now time.Time, e evidence.Evidence) Results {
 	results = a.addUnexplainedFailure(results)
 	results = a.downgradeWhileStarting(results)
 	results.removeSeeTraceClauses()
-	return a.withCancelRemedy(results)
+	results = a.withCancelRemedy(results)
+	results = a.uncheckedWhileStarting(results)
+	return a.withAdviceCaveats(results)
 }
 
 // Diagnose returns a Trace in its released form.
@@ -64,7 +66,7 @@ func (r Result) followsFrom(earlier Results) bool {
 	}
 	var failures []finding.Finding
 	for _, e := range earlier {
-		if !e.hasFailed() {
+		if !e.hasFailed() && !e.isUncheckedStart() {
 			continue
 		}
 		if e.Reason == r.Reason && e.Impact == finding.Outage || finding.RowOf(e.Reason).Has(finding.NothingAttached) {
@@ -76,7 +78,9 @@ func (r Result) followsFrom(earlier Results) bool {
 	return isConsequence
 }
 
-func (r Result) isFinding() bool { return r.Verdict == Failed || r.Verdict == Warning }
+func (r Result) isFinding() bool {
+	return r.Verdict == Failed || r.Verdict == Warning || r.isUncheckedStart()
+}
 
 // complete gives the failures and warnings the reason, impact, subject and times that their checks have left open.
 func (a *attachment) complete(results Results) Results {

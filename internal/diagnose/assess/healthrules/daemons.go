@@ -11,7 +11,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/observer"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/dependency"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/propose"
@@ -68,25 +67,6 @@ func (h *Health) addDaemons(c Cluster) {
 		unserved := slices.DeleteFunc(slices.Clone(nodes), d.MayServe)
 		h.Daemons[i].Desired = max(h.Daemons[i].Desired, len(nodes))
 		h.Daemons[i].Ready = min(h.Daemons[i].Ready, len(nodes)-len(unserved))
-	}
-}
-
-// addDisabledObservers goes by the daemons' pods. A pod's owner can write its entries, so these count only on a node that has none.
-func (h *Health) addDisabledObservers(c Cluster) {
-	for _, name := range observer.All() {
-		nodes := sets.KeySet(c.Daemons.NodesWithout(name))
-		for _, a := range c.Attachments {
-			if slices.Contains(a.DisabledObservers, string(name)) && (c.Daemons == nil || len(c.Daemons.Nodes[a.Node]) == 0) {
-				nodes.Insert(a.Node)
-			}
-		}
-		if len(nodes.Delete("")) == 0 {
-			continue
-		}
-		if h.DisabledObservers == nil {
-			h.DisabledObservers = map[observer.Name][]string{}
-		}
-		h.DisabledObservers[name] = sets.List(nodes)
 	}
 }
 

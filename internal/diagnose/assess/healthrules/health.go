@@ -81,6 +81,10 @@ type Health struct {
 	Dependencies map[string]dependency.States `json:"dependencies,omitempty"`
 	// DisabledObservers has the nodes on which an observer is turned off, by its name. They don't change the state.
 	DisabledObservers map[observer.Name][]string `json:"disabledObservers,omitempty"`
+	// DisabledEverywhere are the observers that no node daemon's pod runs.
+	DisabledEverywhere observer.Set `json:"-"`
+	// Unprobed counts those of Workloads.Unmeasured that are so only for lack of an observer.
+	Unprobed int `json:"-"`
 	// Networks are sorted with the worst first.
 	Networks []NetworkHealth `json:"networks"`
 	// Resources are those that NADs name for scheduling.
@@ -111,7 +115,9 @@ func OfCluster(c Cluster) Health {
 	h.addNADs(c)
 	h.addObjects(c)
 	h.Findings = distinctFaults(append(h.Findings, originsAmong(c.Attachments)...))
+	h.Findings = assess.GivenDisabled(h.DisabledEverywhere, h.Findings)
 	h.Networks = c.networks(h.Findings)
+	h.markUnchecked(c.Attachments)
 	switch {
 	case len(h.Findings) > 0:
 		h.State = Unhealthy

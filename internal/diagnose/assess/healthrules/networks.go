@@ -32,6 +32,8 @@ type NetworkHealth struct {
 	Servers []string `json:"servers"`
 	// Problems are the reasons of the findings about the NADs themselves.
 	Problems []string `json:"problems,omitempty"`
+	// IsPartlyChecked says that a workload's node lacks an observer that finds problems.
+	IsPartlyChecked bool `json:"-"`
 }
 
 // serves reports whether a NAD is meant for this installation.

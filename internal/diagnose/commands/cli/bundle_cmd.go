@@ -17,6 +17,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/observer"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/auditrules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/commands/bundle"
@@ -32,6 +33,8 @@ type bundleCommand struct {
 	bundle.Options
 	source        *sourceFlags
 	allNamespaces bool
+	// withoutTrace has the nodes whose observer trace is turned off, once health has been read.
+	withoutTrace []string
 }
 
 func newBundle(program string, source *sourceFlags) *cobra.Command {
@@ -115,6 +118,9 @@ func (c *bundleCommand) write(ctx context.Context, w io.Writer) error {
 	if more := len(missing) - maxMissingShown; more > 0 {
 		printLine(os.Stderr, "Warning: %s in the archive lists %s", bundle.MissingFile, plaintext.Count(more, "more file"))
 	}
+	if warning := emptyDumpsWarning(c.withoutTrace, c.Nodes); warning != "" && err == nil {
+		printLine(os.Stderr, "Warning: %s", warning)
+	}
 	return err
 }
 
@@ -150,7 +156,9 @@ func (c *bundleCommand) findings(api *kubeuser.User) []bundle.Part {
 		return document.Bytes(), err
 	}
 	readHealth := func(ctx context.Context) ([]byte, error) {
-		document, err := formatJSON.encode(collectHealth(ctx, api, healthOptions{namespace: c.Namespace, daemonNamespace: c.DaemonNamespace, redacts: true}))
+		health := collectHealth(ctx, api, healthOptions{namespace: c.Namespace, daemonNamespace: c.DaemonNamespace, redacts: true})
+		c.withoutTrace = health.DisabledObservers[observer.Trace]
+		document, err := formatJSON.encode(health)
 		return document, errors.Join(err, ctx.Err())
 	}
 	return []bundle.Part{

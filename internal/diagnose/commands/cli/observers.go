@@ -85,3 +85,15 @@ func (u *uncheckedAttachments) warnings() []string {
 	}
 	return []string{fmt.Sprintf("problems may be missing for %s, because %s", plaintext.Count(u.count, "attachment"), u.cause())}
 }
+
+// emptyDumpsWarning returns what bundle says about the nodes whose observer trace is turned off, or "". chosen is the value of --node.
+func emptyDumpsWarning(withoutTrace, chosen []string) string {
+	nodes := sets.New(withoutTrace...)
+	if len(chosen) > 0 {
+		nodes = nodes.Intersection(sets.New(chosen...))
+	}
+	if len(nodes) == 0 {
+		return ""
+	}
+	return "the archive lacks the node daemon's state for " + plaintext.Count(len(nodes), "node") + ", because the observer trace is turned off there"
+}

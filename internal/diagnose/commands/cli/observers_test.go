@@ -45,3 +45,12 @@ func TestUncheckedAttachments(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestEmptyDumpsWarning(t *testing.T) {
+	for _, test := range []struct{ off, chosen, want string }{{"", "", ""}, {"a b", "", "2 nodes"}, {"a b", "b c", "1 node"}, {"a", "c", ""}} {
+		got := emptyDumpsWarning(strings.Fields(test.off), strings.Fields(test.chosen))
+		if !strings.Contains(got, test.want) || (got == "") != (test.want == "") {
+			t.Errorf("%+v: got %q", test, got)
+		}
+	}
+}

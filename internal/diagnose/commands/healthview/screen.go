@@ -110,8 +110,12 @@ func (s Screen) summary() []string {
 	if s.Workloads.Total > 0 {
 		workloads = totalWith(s.Workloads.Total, workloadTroubles(s.Workloads))
 	}
+	state := string(s.State)
+	if s.State == healthrules.Healthy && s.IsPartlyChecked() {
+		state += " as far as it was checked; an outage can go unnoticed"
+	}
 	return []string{
-		"State:      " + string(s.State),
+		"State:      " + state,
 		"Daemons:    " + cmp.Or(strings.Join(daemons, ", "), none),
 		"Versions:   " + strings.Join(append(versions, s.Version+" (this command)"), ", "),
 		"Workloads:  " + workloads,
@@ -119,7 +123,7 @@ func (s Screen) summary() []string {
 	}
 }
 
-// turnedOff returns one line with the observers that are turned off, or nothing. Those of the same nodes are named together.
+// turnedOff names the observers that are turned off, if there are any. Those of the same nodes are named together.
 func (s Screen) turnedOff() []string {
 	var groups []string
 	left := slices.Sorted(maps.Keys(s.DisabledObservers))
@@ -141,19 +145,30 @@ func (s Screen) turnedOff() []string {
 	if len(groups) == 0 {
 		return nil
 	}
-	return []string{"Observers:  turned off: " + strings.Join(groups, "; ")}
+	const setting = "(chart value node.disabledObservers)"
+	line := "Observers:  turned off: " + strings.Join(groups, "; ")
+	if len(line+" "+setting) > s.Width {
+		return []string{line, "            " + setting}
+	}
+	return []string{line + " " + setting}
 }
 
 // unmeasured returns the lines that keep "healthy" from claiming more than was observed.
 func (s Screen) unmeasured() (lines []string) {
-	if s.Workloads.Unmeasured > 0 {
-		lines = append(lines, "connectivity is unknown for "+plaintext.Count(s.Workloads.Unmeasured, "workload")+"; see REACHABILITY in status -o wide")
+	if probed := s.Workloads.Unmeasured - s.Unprobed; probed > 0 {
+		lines = append(lines, "connectivity is unknown for "+plaintext.Count(probed, "workload")+"; see REACHABILITY in status -o wide")
+	}
+	if s.Unprobed > 0 {
+		lines = append(lines, "the check of connectivity is turned off for "+plaintext.Count(s.Unprobed, "workload"))
 	}
 	hasLeases := slices.ContainsFunc(s.Networks, func(n healthrules.NetworkHealth) bool { return len(n.Servers) > 0 })
-	if hasLeases && s.State == healthrules.Healthy {
-		lines = append(lines, "health sends no request to the DHCP servers; to test them, run trace network")
+	if !hasLeases || s.State != healthrules.Healthy {
+		return lines
 	}
-	return lines
+	if s.DisabledEverywhere.Has(observer.Trace) {
+		return append(lines, "health sends no request to the DHCP servers; a test needs the observer trace")
+	}
+	return append(lines, "health sends no request to the DHCP servers; to test them, run trace network")
 }
 
 // dependencies returns, with --full, a line for each daemon that was asked.
@@ -226,6 +241,9 @@ func (s Screen) networkRow(n healthrules.NetworkHealth) []string {
 	problems := strings.Join(append(workloadTroubles(n.Workloads), n.Problems...), ", ")
 	if problems == "" && len(s.Unread) > 0 {
 		problems = "unknown"
+	}
+	if n.IsPartlyChecked {
+		problems = strings.TrimPrefix(problems+", turned off", ", ")
 	}
 	row := []string{s.fit(n.Name, s.Width/4), s.fit(segment, s.Width/5), strconv.Itoa(n.Nodes), strconv.Itoa(n.Workloads.Total), servers, problems}
 	for i, cell := range row {

@@ -37,7 +37,7 @@ func TestNodesWithoutTrace(t *testing.T) {
 			}
 			report := Diagnose(network, nodes)
 			text := report.Text(false, 200)
-			if !strings.Contains(text, test.text) || strings.Contains(text, "older") || strings.Count(text, "the observer trace is turned off") != 1 {
+			if !strings.Contains(text, test.text) || strings.Contains(text, "older") || strings.Count(text, "(observer trace)") != 1 {
 				t.Errorf("want %q, and one note about the observer:\n%s", test.text, text)
 			}
 			if err := report.Err(); (err == nil) != (test.failure == "") || err != nil && !strings.Contains(err.Error(), test.failure) {

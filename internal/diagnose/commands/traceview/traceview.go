@@ -9,13 +9,14 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
-	"strings"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/observer"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/tracerow"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/status"
 )
 
@@ -37,9 +38,11 @@ type Attachment struct {
 	Status   *status.Attachment `json:"status,omitempty"`
 	// PoliciesUnread says that such a user could not read the policies either, so that an invalid one may block the pod.
 	PoliciesUnread bool `json:"policiesUnread,omitempty"`
+	// DisabledObservers are those in the node daemon's answer. Status has only some of them.
+	DisabledObservers observer.Set `json:"-"`
 }
 
-// Failure returns an error if a check has failed, or if some of the attachment's traffic is lost.
+// Failure returns an error if a check has failed, if some of the attachment's traffic is lost, or if a starting pod has no address.
 func (t Attachment) Failure() error {
 	if stop := cmp.Or(tracerow.Stop(t.Findings), tracerow.Stop(t.Packets)); stop != nil {
 		return fmt.Errorf("pod %s, network %s: failed at: %s", t.Pod, t.Network, stop.Place)
@@ -49,7 +52,17 @@ func (t Attachment) Failure() error {
 			return fmt.Errorf("pod %s, network %s: outage: %s", t.Pod, t.Network, f.Reason)
 		}
 	}
+	if t.isStartingUnchecked() {
+		return fmt.Errorf("pod %s, network %s: the pod is still starting, and has no address yet", t.Pod, t.Network)
+	}
 	return nil
+}
+
+// isStartingUnchecked reports whether the pod waits for a CNI call whose check is turned off. Scripts must not take that for success.
+func (t Attachment) isStartingUnchecked() bool {
+	isCallOff := func(row tracerow.Row) bool { return row.Place == finding.PlaceCall && row.TurnedOff != "" }
+	isStarting := func(f finding.Finding) bool { return f.Reason == podevent.PodStarting }
+	return slices.ContainsFunc(t.Findings, isCallOff) && slices.ContainsFunc(t.Assessment, isStarting)
 }
 
 // Text returns the trace for a terminal: the findings, and then the checks.
@@ -107,6 +120,10 @@ func checkLines(rows []tracerow.Row, above []finding.Finding, width int) (text s
 	for _, row := range rows {
 		if i := slices.IndexFunc(above, func(f finding.Finding) bool { return f.Message() == row.Evidence }); i >= 0 {
 			row.Evidence = "see " + above[i].Reason + " above"
+			if row.TurnedOff != "" {
+				row.Evidence = "this check is turned off; " + row.Evidence
+				row.Remedy = ""
+			}
 		}
 		text += plaintext.Wrap(tracerow.Columns(row), row.Evidence, width)
 		if row.Verdict == assess.Unknown && row.Remedy != "" {
@@ -144,12 +161,25 @@ func (t Attachment) recordedLine(width int) string {
 	if a == nil || a.MAC == "" {
 		return ""
 	}
-	recorded := fmt.Sprintf("MAC address %s, reachability: %s", a.MAC, a.Reachability)
-	if a.Audit != nil {
+	disabled := t.DisabledObservers
+	if len(disabled) == 0 {
+		disabled = observer.SetOf(a.DisabledObservers)
+	}
+	const turnedOff = "turned-off" // The table of status has the same word.
+	reachability := a.Reachability
+	if reachability == status.ReachabilityUnknown && !assess.ChecksReachability(disabled) {
+		reachability = turnedOff
+	}
+	recorded := fmt.Sprintf("MAC address %s, reachability: %s", a.MAC, reachability)
+	switch {
+	case a.Audit == nil:
+	case a.Audit.State == status.AuditPending && disabled.Has(observer.Audit):
+		recorded += ", audit mode: " + turnedOff
+	default:
 		recorded += ", audit mode: " + a.Audit.State
 	}
-	if len(a.DisabledObservers) > 0 {
-		recorded += "; turned off: " + strings.Join(a.DisabledObservers, ", ")
+	if len(disabled) > 0 {
+		recorded += "; observers turned off: " + disabled.String()
 	}
 	return plaintext.Wrap("last recorded: ", recorded, width)
 }

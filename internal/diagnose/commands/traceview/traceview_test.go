@@ -8,9 +8,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/observer"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/tracerow"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/status"
 )
 
 func TestTraceBeginsWithItsConclusion(t *testing.T) {
@@ -45,6 +48,27 @@ func TestTraceBeginsWithItsConclusion(t *testing.T) {
 			if len(line) > width {
 				t.Errorf("this line is longer than %d characters: %s", width, line)
 			}
+		}
+	}
+}
+
+func TestTraceWithDisabledObservers(t *testing.T) {
+	recorded := &status.Attachment{MAC: "02:00:00:00:00:01", Reachability: status.ReachabilityUnknown, DisabledObservers: []string{"problems"}}
+	call := []tracerow.Row{{Place: finding.PlaceCall, Verdict: assess.Unknown, Evidence: "no address", TurnedOff: observer.Trace}}
+	starting := []finding.Finding{{Reason: podevent.PodStarting, Impact: finding.Advice, Observations: []finding.Observation{{Text: "no address"}}}}
+	for want, test := range map[string]struct {
+		traced Attachment
+		fails  bool
+	}{
+		"turned-off; observers turned off: problems, trace\n": {traced: Attachment{Status: recorded, DisabledObservers: observer.Set{observer.Problems, observer.Trace}}},
+		"turned-off; observers turned off: problems\n":        {traced: Attachment{Status: recorded}},
+		"unknown; observers turned off: trace\n":              {traced: Attachment{Status: recorded, DisabledObservers: observer.Set{observer.Trace}}},
+		"this check is turned off; see PodStarting above":     {traced: Attachment{Findings: call, Assessment: starting}, fails: true},
+		"1 check turned off":                                  {traced: Attachment{Findings: call}},
+	} {
+		text := test.traced.Text(time.Now(), 200)
+		if err := test.traced.Failure(); !strings.Contains(text, want) || (err != nil) != test.fails {
+			t.Errorf("want %q, and got the error %v after:\n%s", want, err, text)
 		}
 	}
 }
