@@ -6,9 +6,7 @@ package assess
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
-	"strings"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/observer"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
@@ -23,6 +21,9 @@ import (
 func ObserverIsOff(name observer.Name) string {
 	return fmt.Sprintf("the observer %s is turned off on the node", name)
 }
+
+// TraceIsLimited follows an output with findings, whose remedies may send the reader to trace.
+const TraceIsLimited = "trace shows causes on a node only after you turn the observer trace on"
 
 // turnedOff returns the result of a check that needs a disabled observer.
 func turnedOff(name observer.Name) Result {
@@ -90,63 +91,6 @@ func (r Result) isUncheckedStart() bool { return r.TurnedOff != "" && r.Reason =
 // and only the inspection notices that one workload's interface is down.
 func ChecksReachability(disabled observer.Set) bool {
 	return !disabled.Has(observer.SiteProbes) && !disabled.Has(observer.Problems)
-}
-
-// adviceNeeds has the phrases by which advice sends its reader to an observer. Other mentions of trace need only the API.
-var adviceNeeds = []struct {
-	observer observer.Name
-	phrases  *regexp.Regexp
-}{
-	{observer.Capture, regexp.MustCompile(`ovn-dhcp capture`)},
-	{observer.Trace, regexp.MustCompile(`trace (network|shows what|shows its error|names|proposes|for the workload|the other pods)`)},
-}
-
-// adviceGiven adds to a text that sends its reader to a disabled observer that this must be turned on first.
-func adviceGiven(disabled observer.Set, text string) string {
-	for _, need := range adviceNeeds {
-		caveat := fmt.Sprintf(" (only after you turn the observer %s on)", need.observer)
-		if disabled.Has(need.observer) && need.phrases.MatchString(text) && !strings.Contains(text, caveat) {
-			text += caveat
-		}
-	}
-	return text
-}
-
-// findingGiven applies adviceGiven to a finding. The daemons' messages have advice too, so it includes the observations.
-func findingGiven(disabled observer.Set, f finding.Finding) finding.Finding {
-	f.Observations = slices.Clone(f.Observations)
-	for i, o := range f.Observations {
-		f.Observations[i].Text = adviceGiven(disabled, o.Text)
-	}
-	f.Remedies = slices.Clone(f.Remedies)
-	for i, r := range f.Remedies {
-		f.Remedies[i].Text = adviceGiven(disabled, r.Text)
-	}
-	return f
-}
-
-// GivenDisabled returns the findings with a caveat on all advice that needs one of the disabled observers.
-func GivenDisabled(disabled observer.Set, findings []finding.Finding) []finding.Finding {
-	if len(disabled) == 0 {
-		return findings
-	}
-	findings = slices.Clone(findings)
-	for i, f := range findings {
-		findings[i] = findingGiven(disabled, f)
-	}
-	return findings
-}
-
-// withAdviceCaveats is GivenDisabled for the checks of a trace.
-func (a *attachment) withAdviceCaveats(results Results) Results {
-	answer := a.daemonAnswer()
-	if answer == nil {
-		return results
-	}
-	for i, r := range results {
-		results[i].Finding = findingGiven(answer.DisabledObservers, r.Finding)
-	}
-	return results
 }
 
 // DisabledOn returns the observers that the pods of a node's daemon turn off. d may be nil.

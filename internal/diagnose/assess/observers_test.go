@@ -183,27 +183,3 @@ func TestStartingPodWithoutTrace(t *testing.T) {
 	}
 }
 
-func TestAdviceThatNeedsAnObserver(t *testing.T) {
-	for advice, needs := range map[string]observer.Name{
-		finding.RowOf(podevent.InterfaceBroken).Step():          observer.Trace,
-		finding.RowOf("Unknown").Step():                         observer.Trace,
-		"a frame is dropped" + finding.SeeTraceForRemedy:        observer.Trace,
-		"compare the nodes with trace network":                  observer.Trace,
-		"find out where they end with kubectl ovn-dhcp capture": observer.Capture,
-		finding.RowOf(podevent.PodStarting).Step():              "",
-		finding.RowOf(podevent.NoNodeForNetwork).Step():         "",
-	} {
-		for _, name := range observer.All() {
-			findings := []finding.Finding{{Remedies: []finding.Remedy{{Text: advice}}}}
-			disabled := observer.Set{name}
-			want := advice
-			if name == needs {
-				want += " (only after you turn the observer " + string(name) + " on)"
-			}
-			got := GivenDisabled(disabled, GivenDisabled(disabled, findings))[0].Advice()
-			if got != want || findings[0].Advice() != advice {
-				t.Errorf("without %s: got %q, want %q", name, got, want)
-			}
-		}
-	}
-}

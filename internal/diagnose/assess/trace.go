@@ -35,8 +35,7 @@ func Trace(now time.Time, e evidence.Evidence) Results {
 	results = a.downgradeWhileStarting(results)
 	results.removeSeeTraceClauses()
 	results = a.withCancelRemedy(results)
-	results = a.uncheckedWhileStarting(results)
-	return a.withAdviceCaveats(results)
+	return a.uncheckedWhileStarting(results)
 }
 
 // Diagnose returns a Trace in its released form.

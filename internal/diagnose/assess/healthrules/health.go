@@ -115,7 +115,6 @@ func OfCluster(c Cluster) Health {
 	h.addNADs(c)
 	h.addObjects(c)
 	h.Findings = distinctFaults(append(h.Findings, originsAmong(c.Attachments)...))
-	h.Findings = assess.GivenDisabled(h.DisabledEverywhere, h.Findings)
 	h.Networks = c.networks(h.Findings)
 	h.markUnchecked(c.Attachments)
 	switch {

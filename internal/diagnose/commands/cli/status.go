@@ -252,7 +252,6 @@ func (l *lister) attachments(pod *corev1.Pod, wanted func(status.Attachment) boo
 		related.Placement = l.placementOf(pod)
 		l.addPolicies(&related, pod, a)
 		found[i].AddFindings(assess.OfRelatedObjects(pod, a.Network, related, a.Findings))
-		found[i].Findings = assess.GivenDisabled(related.Daemons.DisabledOn(a.Node), found[i].Findings)
 	}
 	return slices.DeleteFunc(found, func(a status.Attachment) bool { return !l.hasAddress(pod, a) || !wanted(a) })
 }

@@ -249,7 +249,6 @@ func addWhatTheAPIKnows(ctx context.Context, from cluster, d daemons, e evidence
 	l.begin(e.Namespace)
 	for _, a := range l.attachments(e.Subject, func(a status.Attachment) bool { return a.Network == e.NADKey }) {
 		t.Status = new(a.At(time.Now()))
-		t.Status.Findings = assess.GivenDisabled(t.DisabledObservers, t.Status.Findings)
 		t.Assessment = assess.WithListed(t.Assessment, t.Status.Findings)
 	}
 	t.PoliciesUnread = t.NotAsked && l.policies.isUnread

@@ -161,6 +161,9 @@ func (s Screen) unmeasured() (lines []string) {
 	if s.Unprobed > 0 {
 		lines = append(lines, "the check of connectivity is turned off for "+plaintext.Count(s.Unprobed, "workload"))
 	}
+	if len(s.Findings) > 0 && s.DisabledEverywhere.Has(observer.Trace) {
+		lines = append(lines, assess.TraceIsLimited)
+	}
 	hasLeases := slices.ContainsFunc(s.Networks, func(n healthrules.NetworkHealth) bool { return len(n.Servers) > 0 })
 	if !hasLeases || s.State != healthrules.Healthy {
 		return lines

@@ -181,7 +181,11 @@ func (t Attachment) recordedLine(width int) string {
 	if len(disabled) > 0 {
 		recorded += "; observers turned off: " + disabled.String()
 	}
-	return plaintext.Wrap("last recorded: ", recorded, width)
+	line := plaintext.Wrap("last recorded: ", recorded, width)
+	if len(a.Findings) > 0 && disabled.Has(observer.Trace) {
+		line += assess.TraceIsLimited + "\n"
+	}
+	return line
 }
 
 // unaskedLine returns the line that takes the place of the checks which need the daemons.
