@@ -10,6 +10,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/standing"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
 // TestResumedKeepsImpactOfUnansweredRenewals has a daemon that has sent no request of its own yet.
@@ -68,6 +69,29 @@ func TestResumedKeepsALoss(t *testing.T) {
 	} {
 		if got := test.client.Resumed(started, recorded).Standing; got != test.want {
 			t.Errorf("%s: got the standing %d, want %d", name, got, test.want)
+		}
+	}
+}
+
+func TestHasRenewalRisk(t *testing.T) {
+	granted := time.Unix(1e9, 0)
+	history := entryproblem.DHCPHistory{Address: netip.MustParseAddr("192.0.2.10"), Granted: granted, Since: granted.Add(time.Hour)}
+	client := DHCPClient{History: history, Standing: standing.InForce}
+	for name, test := range map[string]struct {
+		change func(*entryproblem.Problem)
+		want   bool
+	}{
+		"a risk":             {func(*entryproblem.Problem) {}, true},
+		"only a note":        {func(p *entryproblem.Problem) { p.Advisory = true }, false},
+		"another reason":     {func(p *entryproblem.Problem) { p.Reason = podevent.DHCPLeaseOverdue }, false},
+		"of a station":       {func(p *entryproblem.Problem) { p.Fact.MAC = "02:00:00:00:00:01" }, false},
+		"of another address": {func(p *entryproblem.Problem) { p.DHCP.Address = p.DHCP.Address.Next() }, false},
+		"of an earlier term": {func(p *entryproblem.Problem) { p.DHCP.Granted = granted.Add(-time.Minute) }, false},
+	} {
+		p := entryproblem.Problem{Reason: podevent.DHCPRenewalUnanswered, DHCP: history}
+		test.change(&p)
+		if got := client.HasRenewalRisk([]entryproblem.Problem{p}); got != test.want {
+			t.Errorf("%s: got %t, want %t", name, got, test.want)
 		}
 	}
 }
