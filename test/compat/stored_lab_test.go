@@ -42,9 +42,13 @@ var migrated = map[string][]*regexp.Regexp{
 		unusedRangeGuard,
 	},
 	"1ce64497": {unusedRangeGuard},
-	// The recording was made on OVN 23.03. A later OVN doesn't need this ACL against the gratuitous ARP of a migration's source.
-	"5d86734f": {regexp.MustCompile(`(^ACL|acls: \[uuid) 058bac31-`)},
+	"5d86734f": {announcementGuard},
+	"7ca1608a": {announcementGuard},
 }
+
+// announcementGuard matches the ACL against the gratuitous ARP of a migration's source. These recordings were made on OVN 23.03, and a
+// later OVN doesn't need it.
+var announcementGuard = regexp.MustCompile(`(^ACL|acls: \[uuid) 058bac31-`)
 
 // unusedRangeGuard matches the ACL with the static ranges of the network "imported", on which no guest chooses its address.
 var unusedRangeGuard = regexp.MustCompile(`(^ACL|acls: \[uuid) b936ab48-`)
