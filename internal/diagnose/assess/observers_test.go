@@ -182,4 +182,3 @@ func TestStartingPodWithoutTrace(t *testing.T) {
 		}
 	}
 }
-
