@@ -44,7 +44,6 @@ type observers struct {
 	inspector *inspection.Inspector
 	starts    *starts.Reporter
 	findings  *findings.Lister
-	recent    *diag.RecentAdds
 	evidence  *diag.Collector
 }
 
@@ -178,12 +177,12 @@ func (s *Server) observeSite(o *observers, on observedDatapath) {
 
 // observeTrace answers the commands trace, audit and bundle. If it is turned off, it still answers audit.
 func (s *Server) observeTrace(o *observers) {
-	o.recent = new(diag.RecentAdds)
+	recent := new(diag.RecentAdds)
 	o.evidence = diag.NewCollector(diag.Config{
 		Node: s.cfg.NodeName, ClusterID: s.cfg.ClusterID, Unprivileged: addplan.CheckCapabilities(s.missing),
 		PluginDir: s.cfg.PluginDir, PluginType: s.cfg.PluginType, Ports: s.portLimit, Filters: s.filters, Drops: o.drops,
 		Unleased: o.findings.CountUnleased, IgnoringServer: o.starts.Tracker.IgnoringServer, Check: o.inspector.CheckForTrace,
-		Recent: o.recent, Attachments: s.attachments, Switch: s.vswitch, Links: s.links, Leases: s.leases, Site: o.site, Prober: s.prober,
+		Recent: recent, Attachments: s.attachments, Switch: s.vswitch, Links: s.links, Leases: s.leases, Site: o.site, Prober: s.prober,
 		HidesDrops: !s.isOn(observer.Drops),
 	})
 	h := s.hooks
@@ -191,11 +190,11 @@ func (s *Server) observeTrace(o *observers) {
 		h.Commands.Answer = o.evidence.AnswerOnlyAudit
 		return
 	}
-	h.Add.Queued = o.recent.AwaitTurn
-	h.Add.Began = o.recent.Begin
-	h.Add.StepBegan = o.recent.BeginStep
-	h.Add.StepEnded = o.recent.EndStep
-	h.Add.Waiting = slices.Insert(h.Add.Waiting, 0, o.recent.Waiting) // A trace that follows the Event must find the same facts.
+	h.Add.Queued = recent.AwaitTurn
+	h.Add.Began = recent.Begin
+	h.Add.StepBegan = recent.BeginStep
+	h.Add.StepEnded = recent.EndStep
+	h.Add.Waiting = slices.Insert(h.Add.Waiting, 0, recent.Waiting) // A trace that follows the Event must find the same facts.
 	h.Commands.Answer = o.evidence.Answer
 	h.Commands.Dump = o.evidence.Dump
 }

@@ -40,13 +40,13 @@ const (
 	NeighborAnswerRate  Reason = "neighbor_answer_rate"
 )
 
-// All returns all reasons, in alphabetical order.
-func All() []Reason {
-	return slices.Sorted(slices.Values([]Reason{
-		VLANTag, ForeignMAC, VirtualMAC, UnknownStation, ForeignMACInARP, VirtualMACInARP, ForeignAddress, AddressFamily, OtherProtocol, Forwarded, OtherDestination,
-		EndedLease, SiblingAddress, NodeAddress, DHCPServer, DHCPRelay, InvalidDHCP, RouterAdvertisement, HiddenHeader, DHCPRate, NeighborRate, NeighborAnswerRate,
-	}))
+var all = [...]Reason{
+	VLANTag, ForeignMAC, VirtualMAC, UnknownStation, ForeignMACInARP, VirtualMACInARP, ForeignAddress, AddressFamily, OtherProtocol, Forwarded, OtherDestination,
+	EndedLease, SiblingAddress, NodeAddress, DHCPServer, DHCPRelay, InvalidDHCP, RouterAdvertisement, HiddenHeader, DHCPRate, NeighborRate, NeighborAnswerRate,
 }
 
+// All returns all reasons, in alphabetical order.
+func All() []Reason { return slices.Sorted(slices.Values(all[:])) }
+
 // IsKnown reports whether r is one of the constants.
-func (r Reason) IsKnown() bool { return slices.Contains(All(), r) }
+func (r Reason) IsKnown() bool { return slices.Contains(all[:], r) }

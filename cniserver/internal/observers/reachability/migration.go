@@ -52,7 +52,7 @@ var errSourceSilent = errors.New("the source node has not replied in time; its d
 // CheckMigration fails the ADD of a migration's target if the site answers a question on the source node, but not here. It sends
 // nothing from the guest's MAC address. The attachment must have its entry and its logical port.
 func (m *Monitor) CheckMigration(ctx context.Context, a *state.Add) error {
-	if m.cfg.OnlyOnRequest || !a.Guest.Target || a.Guest.SourcePod == "" {
+	if !a.Guest.Target || a.Guest.SourcePod == "" {
 		return nil
 	}
 	limited, cancel := withPartOfDeadline(ctx)

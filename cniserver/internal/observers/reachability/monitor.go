@@ -29,7 +29,8 @@ import (
 // Config is what a Monitor needs.
 type Config struct {
 	Node, ClusterID string
-	// OnlyOnRequest turns off all probes but those for the trace command.
+	// OnlyOnRequest says that the caller runs only SurveyCheck, and asks for the command trace. The Monitor then sends no probes
+	// as the source of a migration either.
 	OnlyOnRequest bool
 	Ports         state.Ports
 	Links         links.Opener
@@ -180,7 +181,7 @@ func (m *Monitor) Check() reconcile.Check {
 		Run: reconcile.Once(func(_ context.Context, a state.Attachment) error {
 			if a.State != state.Adding {
 				m.follow(a.Key())
-			} else if !m.cfg.OnlyOnRequest { // The node has to hear all servers that answer the ADD.
+			} else { // The node has to hear all servers that answer the ADD.
 				m.locked(func() {
 					m.serversOn(a.Segment())
 					m.listenTo(a.Segment().PhysicalNetwork)
@@ -189,7 +190,7 @@ func (m *Monitor) Check() reconcile.Check {
 			return nil
 		}),
 		DueOnWrite:  func(state.Attachment) bool { return true },
-		DueOnSurvey: func(a state.Attachment) bool { return a.IsLive() && !m.cfg.OnlyOnRequest && !m.update(a, nil) },
+		DueOnSurvey: func(a state.Attachment) bool { return a.IsLive() && !m.update(a, nil) },
 		Unlocked:    true, WithoutRecord: true,
 		Failure: "can't measure whether a pod reaches the physical network; will retry",
 	}
@@ -212,7 +213,7 @@ func (m *Monitor) update(a state.Attachment, change func(*subnet, *member)) bool
 // follow adds, updates, moves or removes the member of an attachment.
 func (m *Monitor) follow(key string) {
 	p, isLive := m.cfg.Ports.Live(key)
-	isLive = isLive && !m.cfg.OnlyOnRequest && !m.cfg.Ports.Records.IsReplaced(p.Attachment)
+	isLive = isLive && !m.cfg.Ports.Records.IsReplaced(p.Attachment)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	var old *subnet

@@ -32,7 +32,6 @@ type Result struct {
 // ResultOf returns the result for an attachment. Until its subnet has been measured, ok is false and the verdict is unknown.
 func (m *Monitor) ResultOf(a state.Attachment) (r Result, ok bool) {
 	r.Verdict = sitereport.Unknown
-	ok = m.cfg.OnlyOnRequest
 	m.update(a, func(s *subnet, found *member) {
 		if s.accepted != nil {
 			r = s.resultOf(found)
@@ -76,7 +75,6 @@ func (m *Monitor) ReportFor(a *state.Add) sitereport.Report {
 	w := workloadOf(state.Port{Attachment: a.Attachment, Lease: a.Lease})
 	s := m.subnetFor(w)
 	switch {
-	case m.cfg.OnlyOnRequest:
 	case s != nil && s.accepted != nil:
 		if r := s.resultOf(&member{workload: w}); r.Verdict == sitereport.Reachable {
 			return r.Report
