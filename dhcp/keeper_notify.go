@@ -11,8 +11,12 @@ import (
 // HasUnreportedChange reports whether the result of Lease has changed, and OnChange or OnLost has yet to succeed for that.
 func (k *Keeper) HasUnreportedChange(key string) bool {
 	r, ok := k.records.Get(key)
-	hasExpired := r.State == bound && r.Lease.expired(k.Now()) && !k.outlastsExpiry(r)
-	return ok && (hasExpired || !r.wasLeaseChangeReported())
+	return ok && (k.hasExpired(k.Now(), r) || !r.wasLeaseChangeReported())
+}
+
+// hasExpired reports whether a record's lease is still in use although it must end now.
+func (k *Keeper) hasExpired(now time.Time, r leaseRecord) bool {
+	return r.State == bound && r.Lease.expired(now) && !k.outlastsExpiry(r)
 }
 
 // notifyLeaseChange reports a changed or lost lease to the caller, and records whether the callback has succeeded.

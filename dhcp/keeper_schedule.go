@@ -82,6 +82,9 @@ const (
 // nextJob is the function nextJob, with the changes that the Keeper's configuration asks for.
 func (k *Keeper) nextJob(now time.Time, r leaseRecord, p retryState) (jobKind, time.Time) {
 	what, at := nextJob(now, r, p, k.cfg.LongestRenewalWait)
+	if what == notify && k.hasExpired(now, r) { // an overdue callback would report the expired lease as usable
+		what, at = expire, r.Lease.Expires
+	}
 	if what == expire && k.mayBeOutdated(r) {
 		what = checkOutdated
 	}

@@ -1035,7 +1035,7 @@ func TestKeeperAbandons(t *testing.T) {
 			}
 			s.serve(silent)
 			now, _ := s.k.Lease("a")
-			s.until(now.Expires.Add(-time.Millisecond))
+			s.until(now.Expires)
 			s.heard()
 			s.set(func() { s.refuse = nil })
 			s.until(now.Expires.Add(10 * time.Minute))
@@ -1044,6 +1044,27 @@ func TestKeeperAbandons(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestKeeperReportsNoExpiredLease checks that a callback that is overdue doesn't give the caller a lease that has expired meanwhile.
+func TestKeeperReportsNoExpiredLease(t *testing.T) {
+	onStage(t, func(s *stage) {
+		lease := s.acquire("a")
+		s.set(func() { s.refuse = errors.New("API is down") })
+		s.serve(func(f sent) [][]byte { return honest(f, yiaddr("192.0.2.78")) })
+		s.until(lease.Renew.Add(time.Minute))
+		now, _ := s.k.Lease("a")
+		s.stop()
+		s.until(now.Expires)
+		s.heard()
+		s.serve(silent)
+		s.set(func() { s.refuse = nil })
+		s.start()
+		s.until(now.Expires.Add(10 * time.Minute))
+		if diff := cmp.Diff([]string{"a: 192.0.2.78 lost", "a: 192.0.2.77 lost"}, s.heard()); diff != "" {
+			t.Error(diff)
+		}
+	})
 }
 
 // TestKeeperSlowCaller: a callback that hangs delays neither the renewals of other leases nor the Release of its own.
