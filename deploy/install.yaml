@@ -2,6 +2,8 @@
 apiVersion: v1
 kind: Namespace
 metadata:
+  annotations:
+    openshift.io/node-selector: ""
   labels:
     pod-security.kubernetes.io/enforce: privileged
   name: ovn-dhcp-ipam
@@ -1138,6 +1140,10 @@ spec:
               - key: k8s.ovn.org/dpu-host
                 operator: DoesNotExist
               - key: k8s.ovn.org/dpu
+                operator: DoesNotExist
+              - key: network.operator.openshift.io/dpu-host
+                operator: DoesNotExist
+              - key: network.operator.openshift.io/dpu
                 operator: DoesNotExist
       containers:
       - args:

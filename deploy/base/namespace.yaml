@@ -5,6 +5,8 @@ metadata:
   name: ovn-dhcp-ipam
   # The namespace must allow privileged pods, because the daemons on the nodes use the host's network.
   labels: {pod-security.kubernetes.io/enforce: privileged}
+  # On OpenShift, the cluster's default node selector would otherwise keep the DaemonSets off some nodes.
+  annotations: {openshift.io/node-selector: ""}
 ---
 apiVersion: v1
 kind: ServiceAccount

@@ -22,12 +22,14 @@ spec:
       tolerations: [{operator: Exists}]
       affinity:
         nodeAffinity:
-          # OVN-Kubernetes gives these labels to a DPU and to its host, whose Open vSwitch runs on the DPU.
+          # OVN-Kubernetes and OpenShift give these labels to a DPU and to its host, whose Open vSwitch runs on the DPU.
           requiredDuringSchedulingIgnoredDuringExecution:
             nodeSelectorTerms:
             - matchExpressions:
               - {key: k8s.ovn.org/dpu-host, operator: DoesNotExist}
               - {key: k8s.ovn.org/dpu, operator: DoesNotExist}
+              - {key: network.operator.openshift.io/dpu-host, operator: DoesNotExist}
+              - {key: network.operator.openshift.io/dpu, operator: DoesNotExist}
       # After SIGTERM, running CNI calls get 20 seconds to finish, and then 15 seconds to be undone.
       terminationGracePeriodSeconds: 40
       initContainers:

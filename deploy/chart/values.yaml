@@ -120,7 +120,7 @@ node:
   nodeSelector: {}
   # The node daemon's tolerations, by default for all taints.
   tolerations: [{operator: Exists}]
-  # The node daemon's affinity. The daemon avoids data processing units (DPUs) and their hosts, unless you select them by the label `k8s.ovn.org/dpu` or `k8s.ovn.org/dpu-host`.
+  # The node daemon's affinity. The daemon avoids data processing units (DPUs) and their hosts, unless you select them by the label `k8s.ovn.org/dpu` or `k8s.ovn.org/dpu-host`, or by OpenShift's labels for them.
   affinity: {}
   # The node daemon's priority class.
   priorityClassName: system-node-critical

@@ -89,16 +89,17 @@ func zonesOf(nodes []metav1.ObjectMeta) Zones {
 	return MultiNodeZones
 }
 
-// OVN-Kubernetes has these labels on a node whose Open vSwitch runs on a DPU, and on the DPU itself.
-const (
-	DPUHostLabel = "k8s.ovn.org/dpu-host"
-	DPULabel     = "k8s.ovn.org/dpu"
-)
+// DPULabels are the labels that OVN-Kubernetes and OpenShift give to a node whose Open vSwitch runs on a DPU, and to the DPU itself.
+var DPULabels = []string{
+	"k8s.ovn.org/dpu-host", "k8s.ovn.org/dpu",
+	"network.operator.openshift.io/dpu-host", "network.operator.openshift.io/dpu",
+}
 
 // IsDPUNode reports whether a node's labels make it a DPU or the host of one. The node daemon and the zones' controllers
 // don't run on such nodes.
 func IsDPUNode(labels map[string]string) bool {
-	_, isHost := labels[DPUHostLabel]
-	_, isDPU := labels[DPULabel]
-	return isHost || isDPU
+	return slices.ContainsFunc(DPULabels, func(label string) bool {
+		_, found := labels[label]
+		return found
+	})
 }

@@ -66,7 +66,7 @@ func TestValuesTakeEffect(t *testing.T) {
 			{node, "..containers[0].args[4:]", "--ovs-db=unix:/host/ovs/db.sock --cluster-id=site: east --annotation-key=k8s.ovn.org/pod-networks --probe"},
 			{node, "..nodeSelector", `{"kubernetes.io/os":"linux","lan":"true"}`},
 			{node, "..tolerations[*].key", "lan"},
-			{node, "..affinity..key", "rack k8s.ovn.org/dpu-host k8s.ovn.org/dpu"},
+			{node, "..affinity..key", "rack " + dpuLabels},
 			{node, "..priorityClassName", "high"},
 			{controller, "..args[-1]", "--annotation-key=k8s.ovn.org/pod-networks"},
 			{controller, "..priorityClassName", "higher"},

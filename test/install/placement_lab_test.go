@@ -42,11 +42,13 @@ func TestControlPlaneTaints(t *testing.T) {
 	}
 }
 
+const dpuLabels = "k8s.ovn.org/dpu-host k8s.ovn.org/dpu network.operator.openshift.io/dpu-host network.operator.openshift.io/dpu"
+
 // TestDaemonsAvoidDPUs checks the required terms of each DaemonSet's affinity. A node must match one term, and all of its keys.
 func TestDaemonsAvoidDPUs(t *testing.T) {
 	t.Parallel()
 	const (
-		both     = "k8s.ovn.org/dpu-host k8s.ovn.org/dpu"
+		both     = dpuLabels
 		required = `--set-json node.affinity={"nodeAffinity":{"requiredDuringSchedulingIgnoredDuringExecution":{"nodeSelectorTerms":`
 	)
 	for flags, want := range map[string]struct{ withOVS, dhcp string }{
@@ -56,8 +58,9 @@ func TestDaemonsAvoidDPUs(t *testing.T) {
 			"rack " + both + " or metadata.name " + both, "rack or metadata.name",
 		},
 		required + `[{"matchExpressions":[{"key":"rack","operator":"Exists"}]},{}]}}}`:         {"rack " + both + " or ", "rack or "},
-		required + `[{"matchExpressions":[{"key":"k8s.ovn.org/dpu","operator":"Exists"}]}]}}}`: {"k8s.ovn.org/dpu k8s.ovn.org/dpu-host", "k8s.ovn.org/dpu"},
-		`--set-json node.nodeSelector={"k8s.ovn.org/dpu-host":""}`:                             {"k8s.ovn.org/dpu", ""},
+		required + `[{"matchExpressions":[{"key":"k8s.ovn.org/dpu","operator":"Exists"}]}]}}}`: {"k8s.ovn.org/dpu k8s.ovn.org/dpu-host network.operator.openshift.io/dpu-host", "k8s.ovn.org/dpu"},
+		`--set-json node.nodeSelector={"k8s.ovn.org/dpu-host":""}`:                             {"k8s.ovn.org/dpu network.operator.openshift.io/dpu", ""},
+		`--set-json node.nodeSelector={"network.operator.openshift.io/dpu-host":""}`:           {"k8s.ovn.org/dpu network.operator.openshift.io/dpu", ""},
 	} {
 		pods := podTemplates(t, render(t, "chart", "--set form=interconnect,dhcpPlugin.enabled=true "+flags))
 		pods["the form dhcp"] = podTemplates(t, render(t, "chart", "--set form=dhcp "+flags))["ovn-dhcp-ipam-dhcp"]

@@ -50,7 +50,7 @@ Not empty if image.tag names one of the versions v0.1.0 to v0.8.0, given the val
 
 {{- /*
 The affinity of the node daemon and the zones' controllers: the user's, with each required term also excluding DPUs and their hosts.
-If the user's values name one of OVN-Kubernetes' labels for these nodes, they decide about that label.
+OVN-Kubernetes and OpenShift each have a label for either kind of node. If the user's values name one of the two, they decide about that kind.
 */}}
 {{- define "ovn-dhcp-ipam.affinityWithoutDPUs" -}}
 {{- $affinity := .Values.node.affinity | default dict | deepCopy }}
@@ -58,8 +58,8 @@ If the user's values name one of OVN-Kubernetes' labels for these nodes, they de
 {{- $own := (dig "nodeAffinity" $field (dict) $affinity | default dict).nodeSelectorTerms }}
 {{- $terms := $own | default (list (dict)) }}
 {{- $named := toJson (list $terms .Values.node.nodeSelector) }}
-{{- range $label := list "k8s.ovn.org/dpu-host" "k8s.ovn.org/dpu" }}
-{{- if not (contains (quote $label) $named) }}
+{{- range $label := list "k8s.ovn.org/dpu-host" "k8s.ovn.org/dpu" "network.operator.openshift.io/dpu-host" "network.operator.openshift.io/dpu" }}
+{{- if not (regexMatch (printf `"(k8s\.ovn\.org|network\.operator\.openshift\.io)/%s"` (base $label)) $named) }}
 {{- range $terms }}
 {{- /* An empty term of the user's matches no node, and has to stay empty. */}}
 {{- if or (not $own) .matchExpressions .matchFields }}

@@ -19,12 +19,14 @@ spec:
       tolerations: [{operator: Exists}]
       affinity:
         nodeAffinity:
-          # OVN-Kubernetes gives these labels to a DPU and to its host, whose Open vSwitch runs on the DPU.
+          # OVN-Kubernetes and OpenShift give these labels to a DPU and to its host, whose Open vSwitch runs on the DPU.
           requiredDuringSchedulingIgnoredDuringExecution:
             nodeSelectorTerms:
             - matchExpressions:
               - {key: k8s.ovn.org/dpu-host, operator: DoesNotExist}
               - {key: k8s.ovn.org/dpu, operator: DoesNotExist}
+              - {key: network.operator.openshift.io/dpu-host, operator: DoesNotExist}
+              - {key: network.operator.openshift.io/dpu, operator: DoesNotExist}
       containers:
       - name: controller
         image: ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:v0.10.0-dev

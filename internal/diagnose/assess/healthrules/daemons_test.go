@@ -34,7 +34,7 @@ func clusterWithLabel(label string) Cluster {
 }
 
 func TestDPUNodesNeedNoDaemons(t *testing.T) {
-	for _, label := range []string{"k8s.ovn.org/dpu-host", "k8s.ovn.org/dpu"} {
+	for _, label := range []string{"k8s.ovn.org/dpu-host", "k8s.ovn.org/dpu", "network.operator.openshift.io/dpu-host", "network.operator.openshift.io/dpu"} {
 		h := OfCluster(clusterWithLabel(label))
 		if h.State != Healthy || h.Daemons[0].Desired != 1 || len(h.Resources[0].NotOfferedBy) > 0 {
 			t.Errorf("%s: got %+v", label, h)

@@ -115,15 +115,18 @@ func clusterID(ctx context.Context, client kubernetes.Interface) (string, error)
 	return string(system.UID), nil
 }
 
-func countDPUNodes(ctx context.Context, client kubernetes.Interface) (count int, err error) {
-	for _, selector := range []string{installation.DPUHostLabel, installation.DPULabel + ",!" + installation.DPUHostLabel} {
-		list, err := client.CoreV1().Nodes().List(ctx, metav1.ListOptions{LabelSelector: selector})
+func countDPUNodes(ctx context.Context, client kubernetes.Interface) (int, error) {
+	names := map[string]bool{}
+	for _, label := range installation.DPULabels {
+		list, err := client.CoreV1().Nodes().List(ctx, metav1.ListOptions{LabelSelector: label})
 		if err != nil {
 			return 0, err
 		}
-		count += len(list.Items)
+		for _, node := range list.Items {
+			names[node.Name] = true
+		}
 	}
-	return count, nil
+	return len(names), nil
 }
 
 // daemonSets leaves out what a tenant could have made, to choose the host directories of our daemons. A tenant's

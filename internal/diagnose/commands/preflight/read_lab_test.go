@@ -79,7 +79,7 @@ func TestPrintedCommandInstalls(t *testing.T) {
 	must(t, err)
 	contains(t, string(spec), `"path":"/srv/cni"`, options.Image, `"imagePullSecrets":[{"name":"pull"}]`)
 
-	for name, label := range map[string]string{"host": "k8s.ovn.org/dpu-host", "dpu": "k8s.ovn.org/dpu"} {
+	for name, label := range map[string]string{"host": "k8s.ovn.org/dpu-host", "dpu": "network.operator.openshift.io/dpu"} {
 		labelled := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{label: ""}}}
 		_, err = plane.Client.CoreV1().Nodes().Create(ctx, labelled, metav1.CreateOptions{})
 		must(t, err)
