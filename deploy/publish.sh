@@ -6,7 +6,7 @@
 # of checksums.txt to bin/release, which is then ready for the release's page. After a failure you can run it again.
 #
 # It runs in GitHub Actions, because cosign signs with the workflow's identity, and the provenance comes from the variables
-# GITHUB_*. It needs Go, Helm and cosign, and the registry's account in REGISTRY_USERNAME and REGISTRY_PASSWORD.
+# GITHUB_*. It needs Go, Helm, cosign and jq, and the registry's account in REGISTRY_USERNAME and REGISTRY_PASSWORD.
 set -eu
 cd "$(dirname "$0")/.."
 
@@ -43,17 +43,30 @@ cat >"$work/provenance.json" <<EOF
 }
 EOF
 
-# verify COMMAND ARGUMENT... makes one of the checks that the manual gives to users.
+# verify COMMAND ARGUMENT... makes one of the checks that the manual gives to users, and leaves its output in $work/verified.
 verify() {
-	cosign "$@" --certificate-identity "$identity" --certificate-oidc-issuer https://token.actions.githubusercontent.com >/dev/null
+	cosign "$@" --certificate-identity "$identity" --certificate-oidc-issuer https://token.actions.githubusercontent.com >"$work/verified"
+}
+
+# require_provenance FILE fails unless one of the file's DSSE envelopes has a provenance. Before 3.0.6, cosign ignores --type
+# when it verifies, and so accepts a mere signature.
+require_provenance() {
+	jq --exit-status --slurp 'any(.[]; (.dsseEnvelope // .).payload | @base64d | fromjson | .predicateType == "https://slsa.dev/provenance/v1")' \
+		"$1" >/dev/null || fail "cosign has verified no provenance"
 }
 
 # sign_in_registry REFERENCE signs what has been pushed, and attaches the provenance. The reference must have a digest.
 sign_in_registry() {
 	cosign sign --yes --recursive "$1"
 	cosign attest --yes --type slsaprovenance1 --predicate "$work/provenance.json" "$1"
-	verify verify "$1"
+}
+
+# verify_in_registry REFERENCE verifies the signature and the provenance of what has been pushed.
+verify_in_registry() {
+	verify verify "$1" ||
+		fail "users can't verify $1 without logging in. A new package on GitHub is private: make it public in its settings, and run this job again"
 	verify verify-attestation --type slsaprovenance1 "$1"
+	require_provenance "$work/verified"
 }
 
 # The files come first, so that nothing is pushed if signing doesn't work.
@@ -62,6 +75,7 @@ cosign sign-blob --yes --bundle "$sums.sigstore.json" "$sums" >/dev/null
 cosign attest-blob --yes --type slsaprovenance1 --predicate "$work/provenance.json" --bundle "$sums.provenance.sigstore.json" "$sums" >/dev/null
 verify verify-blob --bundle "$sums.sigstore.json" "$sums"
 verify verify-blob-attestation --type slsaprovenance1 --bundle "$sums.provenance.sigstore.json" "$sums"
+require_provenance "$sums.provenance.sigstore.json"
 
 # Helm reads Docker's logins too.
 export DOCKER_CONFIG="$work/docker"
@@ -75,4 +89,12 @@ charts=${name%/*}/charts
 helm push "$out/ovn-dhcp-ipam-${version#v}.tgz" "oci://$charts" >"$work/helm" 2>&1 || fail "$(cat "$work/helm")"
 digest=$(sed -n 's/^Digest: //p' "$work/helm")
 [ -n "$digest" ] || fail "Helm has printed no digest: $(cat "$work/helm")"
-sign_in_registry "$charts/ovn-dhcp-ipam@$digest"
+chart=$charts/ovn-dhcp-ipam@$digest
+sign_in_registry "$chart"
+
+# Users have no account in the registry, so verify without one.
+export DOCKER_CONFIG="$work/anonymous"
+mkdir "$DOCKER_CONFIG"
+echo '{}' >"$DOCKER_CONFIG/config.json"
+verify_in_registry "$image"
+verify_in_registry "$chart"

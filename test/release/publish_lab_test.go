@@ -18,6 +18,7 @@ import (
 	"regexp"
 	"runtime"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
@@ -52,6 +53,9 @@ func TestReleaseCanBeVerified(t *testing.T) {
 		t.Fatalf("%s was pushed, although nothing could be signed", pushed)
 	}
 	workflow.with("REGISTRY_PASSWORD=wrong").fails(publish, "401")
+	registry.isPrivate.Store(true)
+	workflow.fails(publish, "make it public")
+	registry.isPrivate.Store(false)
 	workflow.run(publish)
 
 	var verify strings.Builder
@@ -104,13 +108,16 @@ func smallCheckout(t *testing.T, registry string) string {
 	return dir
 }
 
-// A testRegistry lets everybody pull, and only the account "pusher" push.
-type testRegistry struct{ host, certificate, storage string }
+// A testRegistry lets only the account "pusher" push. Everybody may pull, unless it is private.
+type testRegistry struct {
+	host, certificate, storage string
+	isPrivate                  *atomic.Bool
+}
 
 func startRegistry(t *testing.T) testRegistry {
 	const address = "127.0.0.1:5000" // The process has a network namespace of its own.
 	dir := t.TempDir()
-	r := testRegistry{certificate: filepath.Join(dir, "ca.crt"), storage: filepath.Join(dir, "storage")}
+	r := testRegistry{certificate: filepath.Join(dir, "ca.crt"), storage: filepath.Join(dir, "storage"), isPrivate: new(atomic.Bool)}
 	config := fmt.Sprintf("{version: 0.1, storage: {filesystem: {rootdirectory: %q}}, http: {addr: %q, relativeurls: true}}", r.storage, address)
 	must(t, os.WriteFile(filepath.Join(dir, "config.yaml"), []byte(config), 0o644))
 	server := exec.CommandContext(t.Context(), "docker-registry", "serve", filepath.Join(dir, "config.yaml"))
@@ -128,7 +135,7 @@ func startRegistry(t *testing.T) testRegistry {
 	front := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
 		username, password, _ := request.BasicAuth()
 		isPull := request.URL.Path != "/v2/" && (request.Method == http.MethodGet || request.Method == http.MethodHead)
-		if !isPull && (username != "pusher" || password != "secret") {
+		if (!isPull || r.isPrivate.Load()) && (username != "pusher" || password != "secret") {
 			w.Header().Set("WWW-Authenticate", `Basic realm="test"`)
 			w.WriteHeader(http.StatusUnauthorized)
 			return
