@@ -22,6 +22,19 @@ one_of() { # VARIABLE VALUE FOLDER
 	[ -f "$deploy/$3/$2/kustomization.yaml" ] || fail "$1 \"$2\" is not one of: $(ls "$deploy/$3" | xargs)"
 }
 
+# relative_path FROM TO prints the path from one folder to another. Only GNU's realpath could do that.
+relative_path() {
+	local from to up=
+	from=$(CDPATH='' cd -- "$1" && pwd -P)
+	to=$(CDPATH='' cd -- "$2" && pwd -P)
+	from=${from%/}
+	while [[ $to != "$from"/* ]]; do
+		from=${from%/*}
+		up=../$up
+	done
+	echo "$up${to#"$from"/}"
+}
+
 [[ ${IMAGE-} =~ ^([A-Za-z0-9.-]+(:[0-9]+)?/[a-z0-9._/-]+):([A-Za-z0-9._-]+)(@(sha256:[0-9a-f]{64}))?$ ]] ||
 	fail "IMAGE \"${IMAGE-}\" is not REGISTRY/REPOSITORY:TAG"
 repository=${BASH_REMATCH[1]}
@@ -36,7 +49,7 @@ done
 
 mkdir -p "$dir"
 # kustomize refuses absolute paths.
-relative=$(realpath --relative-to "$dir" "$deploy")
+relative=$(relative_path "$dir" "$deploy")
 {
 	cat <<-END
 		apiVersion: kustomize.config.k8s.io/v1beta1

@@ -58,10 +58,11 @@ host_lacks() {
 
 # engine_fault ENGINE prints why the engine can't be used. A client alone is no engine.
 engine_fault() {
+	local error
 	if ! has "$1"; then
 		echo "$1 is not installed"
-	elif ! "$1" info >/dev/null 2>&1; then
-		echo "\"$1 info\" fails"
+	elif ! error=$("$1" info 2>&1 >/dev/null); then
+		echo "\"$1 info\" fails${error:+ (${error//$'\n'/ })}"
 	fi
 }
 

@@ -141,10 +141,12 @@ func TestOneLineSaysWhatIsMissing(t *testing.T) {
 			`"make demo" needs root on Debian, or else a running Docker or Podman, but docker is not installed, and podman is not installed`},
 		"Debian without apt": {"debian", programs{"apt-get": ""}, "demo", `"make demo" needs apt-get in PATH, or else`},
 		"only a client":      {"ubuntu", programs{"docker": client}, "test", `but "docker info" fails, and podman is not installed`},
-		"no Go":              {"debian", programs{"go": ""}, "test", `"make test" needs Go 1.21 or later, or else`},
-		"a wrong value":      {"debian", nil, "test CONTAINER=lxc", `CONTAINER="lxc" is not podman, docker or none`},
-		"a missing engine":   {"debian", programs{"docker": engine}, "test CONTAINER=podman", "CONTAINER=podman is set, but podman is not installed"},
-		"none without root":  {"debian", programs{"id": user, "docker": engine}, "demo CONTAINER=none", `"make demo" needs root on Debian with CONTAINER=none`},
+		"no permission": {"ubuntu", programs{"docker": "echo Client:; printf 'permission denied\\nwhile connecting\\n' >&2; exit 1"}, "demo",
+			`but "docker info" fails (permission denied while connecting), and podman`},
+		"no Go":             {"debian", programs{"go": ""}, "test", `"make test" needs Go 1.21 or later, or else`},
+		"a wrong value":     {"debian", nil, "test CONTAINER=lxc", `CONTAINER="lxc" is not podman, docker or none`},
+		"a missing engine":  {"debian", programs{"docker": engine}, "test CONTAINER=podman", "CONTAINER=podman is set, but podman is not installed"},
+		"none without root": {"debian", programs{"id": user, "docker": engine}, "demo CONTAINER=none", `"make demo" needs root on Debian with CONTAINER=none`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			out, err := newHost(t, c.distribution, c.programs).make(strings.Fields(c.args)...)
