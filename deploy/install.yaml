@@ -512,6 +512,11 @@ spec:
   selector:
     matchLabels:
       app.kubernetes.io/name: ovn-dhcp-ipam-controller
+  strategy:
+    rollingUpdate:
+      maxSurge: 25%
+      maxUnavailable: 25%
+    type: RollingUpdate
   template:
     metadata:
       labels:
@@ -1228,6 +1233,10 @@ spec:
               fieldPath: spec.nodeName
         image: ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:v0.10.0-dev
         name: install
+        resources:
+          requests:
+            cpu: 10m
+            memory: 60Mi
         securityContext:
           allowPrivilegeEscalation: false
           capabilities:

@@ -43,6 +43,8 @@ spec:
           valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
         - name: NODE_NAME
           valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
+        resources:
+          requests: {cpu: 10m, memory: 60Mi}
         securityContext:
           runAsUser: 0
           readOnlyRootFilesystem: true

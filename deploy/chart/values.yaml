@@ -16,8 +16,23 @@ image:
   tag: ""
   # The image pull policy.
   pullPolicy: IfNotPresent
-# Secrets in the release's namespace for pulling the image, such as `[{name: registry}]`.
+# Secrets in the daemons' namespace for pulling the image, such as `[{name: registry}]`.
 imagePullSecrets: []
+
+# For the `condition` of a chart that has this chart as a dependency.
+# enabled:
+# The daemons' namespace, by default the release's. The namespace must exist.
+namespaceOverride: ""
+# Labels for all of the chart's objects, and for the pods.
+commonLabels: {}
+# Annotations for all of the chart's objects.
+commonAnnotations: {}
+# Labels for all pods. Each daemon has this value too, as in `node.podLabels`.
+podLabels: {}
+# Annotations for all pods. Each daemon has this value too.
+podAnnotations: {}
+# Environment variables for all containers, such as `[{name: NO_PROXY, value: 10.96.0.1}]`. Each daemon has this value too.
+extraEnv: []
 
 databases:
   # OVN's central northbound database, such as `tcp:10.0.0.1:6641`. To pass a comma-separated list, use `--set-literal` or a values file. If a cluster with central
@@ -69,6 +84,8 @@ dhcpPlugin:
   args: []
   # The resources of the CNI `dhcp` daemon, which by default requests 10m CPU and 45Mi memory.
   resources: {}
+  # The CNI `dhcp` daemon's update strategy, as in `node.updateStrategy`.
+  updateStrategy: {}
 
 vfio:
   # Gives the node daemon the host access that VMs with SR-IOV (`vfio-pci`) need. See docs/guides/sr-iov.md.
@@ -116,6 +133,12 @@ node:
   disabledObservers: []
   # The resources of the node daemon, which by default requests 10m CPU and 60Mi memory. See docs/reference/performance.md.
   resources: {}
+  # The resources of the init container `install`, by default those of the node daemon.
+  initResources: {}
+  # The resources of the sidecar `appctl-proxy`, which by default requests 1m CPU and 10Mi memory, and has the node daemon's limits.
+  sidecarResources: {}
+  # The DaemonSet's update strategy, by default `{rollingUpdate: {maxUnavailable: 10%}}`. `maxSurge` must be 0.
+  updateStrategy: {}
   # The node daemon's node selector, besides `kubernetes.io/os: linux`.
   nodeSelector: {}
   # The node daemon's tolerations, by default for all taints.
@@ -133,6 +156,8 @@ controller:
   args: []
   # The resources of the controller, which by default requests 10m CPU and 60Mi memory.
   resources: {}
+  # The update strategy of the controllers' Deployment or DaemonSet.
+  updateStrategy: {}
   # The controllers' priority class, by default `system-cluster-critical`, or `system-node-critical` with `form: interconnect`.
   priorityClassName: ""
   # How many lines per second each rule of a network policy may log on each node.
@@ -154,6 +179,8 @@ services:
   args: []
   # The resources of the Services daemon, which by default requests 10m CPU and 60Mi memory.
   resources: {}
+  # The update strategy of the Services daemon's Deployment.
+  updateStrategy: {}
   # The Services daemon's priority class.
   # priorityClassName: system-cluster-critical
   # The number of Services daemons.
@@ -167,6 +194,8 @@ services:
 
 # With `form: interconnect`, a separate pod installs the CRD of NetworkGrant.
 crdInstaller:
+  # The CRD installer's resources, by default those of the controller.
+  resources: {}
   # The CRD installer's node selector, besides `kubernetes.io/os: linux`.
   nodeSelector: {}
   # The CRD installer's tolerations, besides those for the control plane's taints.

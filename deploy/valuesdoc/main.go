@@ -99,6 +99,9 @@ func parse(text string) (values []value) {
 
 type schema struct{ Properties map[string]schema }
 
+// ofEachDaemon are the values that each daemon's group repeats. The comment of the general value describes them all.
+var ofEachDaemon = []string{"podLabels", "podAnnotations", "extraEnv"}
+
 // undescribed returns the names of the values that the schema allows and no comment describes.
 func undescribed(root schema, values []value) (missing []string) {
 	described := map[string]bool{"global": true} // Helm's own value
@@ -114,7 +117,8 @@ func undescribed(root schema, values []value) (missing []string) {
 			missing = append(missing, name)
 		}
 		for _, child := range slices.Sorted(maps.Keys(children)) {
-			if !described[name+"."+child] {
+			isGeneral := slices.Contains(ofEachDaemon, child) && described[child]
+			if !described[name+"."+child] && !isGeneral {
 				missing = append(missing, name+"."+child)
 			}
 		}

@@ -97,7 +97,7 @@ func TestValuesTakeEffect(t *testing.T) {
 		`-f chart/values-openshift.yaml --set annotationKey=k8s.ovn.org/pod-networks --set-json services={"enabled":true,"replicas":1,"args":["--pprof"],"resources":{"limits":{"memory":"1Gi"}}}`: {
 			{services, "..replicas", "1"},
 			{services, "..args[2:]", "--annotation-key=k8s.ovn.org/pod-networks --pprof"},
-			{services, "..resources", `{"limits":{"memory":"1Gi"}}`},
+			{services, "..resources", `{"limits":{"memory":"1Gi"},"requests":{"cpu":"10m"}}`},
 			{services, "..env[0].value", "interconnect"},
 			{"Role ovn-dhcp-ipam/ovn-dhcp-ipam-services-scc", "..resourceNames[*]", "nonroot-v2"},
 		},

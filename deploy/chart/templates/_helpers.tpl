@@ -108,12 +108,7 @@ livenessProbe:
   httpGet: {port: metrics, path: /livez}
   periodSeconds: 10
   failureThreshold: 6
-resources:
-  {{- with last . }}
-  {{- toYaml . | nindent 2 }}
-  {{- else }}
-  requests: {cpu: 10m, memory: 60Mi}
-  {{- end }}
+resources: {{- include "ovn-dhcp-ipam.daemonResources" (last .) | nindent 2 }}
 {{- end }}
 
 {{/* Not empty if OVN-Kubernetes keeps its plugin type, and generates the NADs of user-defined networks. */}}

@@ -103,15 +103,14 @@ host-{{ sha256sum . | trunc 12 }}
 
 {{- /*
 The daemon looks for ovn-controller's control socket there, and in the directories ovn and ovn-ic next to it. These can
-have the sockets of OVN's databases too, so only the sidecar gets them. They are left out if --max-ports makes the daemon
-not ask for OVN's version, or if OVN has its sockets in the directory of Open vSwitch, as with OVN-Kubernetes' chart.
+have the sockets of OVN's databases too, so only the sidecar gets them. They are left out if OVN has its sockets in the
+directory of Open vSwitch, as with OVN-Kubernetes' chart.
 */}}
 {{- $ovnRun := ($values.paths).ovnRun | default "/var/run/openvswitch" }}
 {{- $hasZones := eq (include "ovn-dhcp-ipam.form" (dict "Values" $values)) "interconnect" }}
 {{- $namesDatabase := include "ovn-dhcp-ipam.flagValue" (list $values.controller.args "--nb") }}
 {{- $sharesDirectory := and $hasZones (not $namesDatabase) (eq (include "ovn-dhcp-ipam.belowRun" $ovnRun) $ovs) }}
-{{- $asksForVersion := has (include "ovn-dhcp-ipam.flagValue" (list $args "--max-ports")) (list "" "0") }}
-{{- if and $asksForVersion (not $sharesDirectory) (include "ovn-dhcp-ipam.belowRun" $ovs) (not (include "ovn-dhcp-ipam.flagValue" (list $args "--ovn-run-dir"))) }}
+{{- if and (not $sharesDirectory) (include "ovn-dhcp-ipam.belowRun" $ovs) (not (include "ovn-dhcp-ipam.flagValue" (list $args "--ovn-run-dir"))) }}
 {{- $databasePaths := printf "%s/ %s" $ovnRun (join " " $values.controller.args) }}
 {{- $name := ternary "ovn-ic" "ovn" (contains "/ovn-ic/" $databasePaths) }}
 {{- $ovn := printf "%s/%s" (dir $ovs) $name }}

@@ -7,6 +7,7 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
   name: ovn-dhcp-ipam-controller-leases
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -14,7 +15,7 @@ spec:
     - {apiGroups: [coordination.k8s.io], apiVersions: [v1], operations: [CREATE, UPDATE, DELETE], resources: [leases]}
   matchConditions:
   - name: controller
-    expression: request.userInfo.username == "system:serviceaccount:{{ .Release.Namespace }}:ovn-dhcp-ipam-controller"
+    expression: request.userInfo.username == "system:serviceaccount:{{ include "ovn-dhcp-ipam.namespace" $ }}:ovn-dhcp-ipam-controller"
   validations:
   - expression: >-
       (object == null ? oldObject : object).metadata.name.matches(
@@ -27,6 +28,7 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: ovn-dhcp-ipam-controller-leases
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 spec:
   policyName: ovn-dhcp-ipam-controller-leases
   validationActions: [Deny]
@@ -37,6 +39,7 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
   name: ovn-dhcp-ipam-controller-settings
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -44,7 +47,7 @@ spec:
     - {apiGroups: [""], apiVersions: [v1], operations: [CREATE, UPDATE], resources: [configmaps]}
   matchConditions:
   - name: controller
-    expression: request.userInfo.username == "system:serviceaccount:{{ .Release.Namespace }}:ovn-dhcp-ipam-controller"
+    expression: request.userInfo.username == "system:serviceaccount:{{ include "ovn-dhcp-ipam.namespace" $ }}:ovn-dhcp-ipam-controller"
   variables:
   # The chart value annotationKey. If it is set, the controller may replace the recorded annotation with it.
   - name: configuredKey
@@ -77,6 +80,7 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: ovn-dhcp-ipam-controller-settings
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 spec:
   policyName: ovn-dhcp-ipam-controller-settings
   validationActions: [Deny]
@@ -86,6 +90,7 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
   name: ovn-dhcp-ipam-controller-nads
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -93,7 +98,7 @@ spec:
     - {apiGroups: [k8s.cni.cncf.io], apiVersions: [v1], operations: [CREATE, UPDATE, DELETE], resources: [network-attachment-definitions]}
   matchConditions:
   - name: controller
-    expression: request.userInfo.username == "system:serviceaccount:{{ .Release.Namespace }}:ovn-dhcp-ipam-controller"
+    expression: request.userInfo.username == "system:serviceaccount:{{ include "ovn-dhcp-ipam.namespace" $ }}:ovn-dhcp-ipam-controller"
   variables:
   # The allowed values of the controller's flag --plugin-type. If you use another type, add it here.
   - name: pluginTypes
@@ -125,6 +130,7 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: ovn-dhcp-ipam-controller-nads
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 spec:
   policyName: ovn-dhcp-ipam-controller-nads
   validationActions: [Deny]
@@ -135,6 +141,7 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
   name: ovn-dhcp-ipam-controller-finalizer
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -142,7 +149,7 @@ spec:
     - {apiGroups: [k8s.ovn.org], apiVersions: [v1], operations: [UPDATE], resources: [clusteruserdefinednetworks]}
   matchConditions:
   - name: controller
-    expression: request.userInfo.username == "system:serviceaccount:{{ .Release.Namespace }}:ovn-dhcp-ipam-controller"
+    expression: request.userInfo.username == "system:serviceaccount:{{ include "ovn-dhcp-ipam.namespace" $ }}:ovn-dhcp-ipam-controller"
   variables:
   - name: finalizers
     expression: >-
@@ -157,6 +164,7 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: ovn-dhcp-ipam-controller-finalizer
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 spec:
   policyName: ovn-dhcp-ipam-controller-finalizer
   validationActions: [Deny]
@@ -167,6 +175,7 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
   name: ovn-dhcp-ipam-crds
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -176,8 +185,8 @@ spec:
   - name: installers
     expression: >-
       request.userInfo.username in [
-      "system:serviceaccount:{{ .Release.Namespace }}:ovn-dhcp-ipam-controller",
-      "system:serviceaccount:{{ .Release.Namespace }}:ovn-dhcp-ipam-crd"]
+      "system:serviceaccount:{{ include "ovn-dhcp-ipam.namespace" $ }}:ovn-dhcp-ipam-controller",
+      "system:serviceaccount:{{ include "ovn-dhcp-ipam.namespace" $ }}:ovn-dhcp-ipam-crd"]
   validations:
   - expression: >-
       oldObject == null ? !has(dyn(object).metadata.ownerReferences) && !dyn(object).spec.?conversion.?webhook.hasValue() :
@@ -189,6 +198,7 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: ovn-dhcp-ipam-crds
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 spec:
   policyName: ovn-dhcp-ipam-crds
   validationActions: [Deny]

@@ -6,6 +6,7 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
   name: ovn-dhcp-ipam-daemons
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -15,12 +16,12 @@ spec:
   - name: daemons
     expression: >-
       request.userInfo.username in [
-      "system:serviceaccount:{{ .Release.Namespace }}:ovn-dhcp-ipam-node",
-      "system:serviceaccount:{{ .Release.Namespace }}:ovn-dhcp-ipam-controller"]
+      "system:serviceaccount:{{ include "ovn-dhcp-ipam.namespace" $ }}:ovn-dhcp-ipam-node",
+      "system:serviceaccount:{{ include "ovn-dhcp-ipam.namespace" $ }}:ovn-dhcp-ipam-controller"]
   variables:
   # These accounts may annotate the pods of all nodes. The other accounts may annotate only the pods of their own node.
   - name: everywhere
-    expression: '[{{ if ne (include "ovn-dhcp-ipam.form" .) "interconnect" }}"system:serviceaccount:{{ .Release.Namespace }}:ovn-dhcp-ipam-controller"{{ end }}]'
+    expression: '[{{ if ne (include "ovn-dhcp-ipam.form" .) "interconnect" }}"system:serviceaccount:{{ include "ovn-dhcp-ipam.namespace" $ }}:ovn-dhcp-ipam-controller"{{ end }}]'
   # Further annotations that the node daemon may write, for optional features.
   - name: nodeKeys
     expression: '[{{ if .Values.updateNetworkStatus }}"k8s.v1.cni.cncf.io/network-status"{{ end }}]'
@@ -56,6 +57,7 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: ovn-dhcp-ipam-daemons
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 spec:
   policyName: ovn-dhcp-ipam-daemons
   validationActions: [Deny]
@@ -64,6 +66,7 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
   name: ovn-dhcp-ipam-annotation
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -74,8 +77,8 @@ spec:
   - name: not-the-daemons
     expression: >-
       !(request.userInfo.username in [
-      "system:serviceaccount:{{ .Release.Namespace }}:ovn-dhcp-ipam-node",
-      "system:serviceaccount:{{ .Release.Namespace }}:ovn-dhcp-ipam-controller"])
+      "system:serviceaccount:{{ include "ovn-dhcp-ipam.namespace" $ }}:ovn-dhcp-ipam-node",
+      "system:serviceaccount:{{ include "ovn-dhcp-ipam.namespace" $ }}:ovn-dhcp-ipam-controller"])
   variables:
   - name: changed
     expression: >-
@@ -110,6 +113,7 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: ovn-dhcp-ipam-annotation
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 spec:
   policyName: ovn-dhcp-ipam-annotation
   validationActions: [Deny]
@@ -119,6 +123,7 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
   name: ovn-dhcp-ipam-nodes
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -126,7 +131,7 @@ spec:
     - {apiGroups: [""], apiVersions: [v1], operations: [UPDATE], resources: [nodes/status]}
   matchConditions:
   - name: node-daemon
-    expression: request.userInfo.username == "system:serviceaccount:{{ .Release.Namespace }}:ovn-dhcp-ipam-node"
+    expression: request.userInfo.username == "system:serviceaccount:{{ include "ovn-dhcp-ipam.namespace" $ }}:ovn-dhcp-ipam-node"
   variables:
   - name: before
     expression: 'oldObject.metadata.?annotations.orValue({})'
@@ -172,6 +177,7 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: ovn-dhcp-ipam-nodes
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 spec:
   policyName: ovn-dhcp-ipam-nodes
   validationActions: [Deny]
@@ -181,6 +187,7 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
   name: ovn-dhcp-ipam-node-tests
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -188,7 +195,7 @@ spec:
     - {apiGroups: [coordination.k8s.io], apiVersions: [v1], operations: [CREATE, UPDATE, DELETE], resources: [leases]}
   matchConditions:
   - name: node-daemon
-    expression: request.userInfo.username == "system:serviceaccount:{{ .Release.Namespace }}:ovn-dhcp-ipam-node"
+    expression: request.userInfo.username == "system:serviceaccount:{{ include "ovn-dhcp-ipam.namespace" $ }}:ovn-dhcp-ipam-node"
   validations:
   - expression: >-
       request.userInfo.?extra["authentication.kubernetes.io/node-name"].orValue([]).exists(node,
@@ -205,6 +212,7 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: ovn-dhcp-ipam-node-tests
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 spec:
   policyName: ovn-dhcp-ipam-node-tests
   validationActions: [Deny]
@@ -214,6 +222,7 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
   name: ovn-dhcp-ipam-events
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -223,9 +232,9 @@ spec:
   - name: daemons
     expression: >-
       request.userInfo.username in [
-      "system:serviceaccount:{{ .Release.Namespace }}:ovn-dhcp-ipam-node",
-      "system:serviceaccount:{{ .Release.Namespace }}:ovn-dhcp-ipam-controller",
-      "system:serviceaccount:{{ .Release.Namespace }}:ovn-dhcp-ipam-services"]
+      "system:serviceaccount:{{ include "ovn-dhcp-ipam.namespace" $ }}:ovn-dhcp-ipam-node",
+      "system:serviceaccount:{{ include "ovn-dhcp-ipam.namespace" $ }}:ovn-dhcp-ipam-controller",
+      "system:serviceaccount:{{ include "ovn-dhcp-ipam.namespace" $ }}:ovn-dhcp-ipam-services"]
   variables:
   - name: account
     expression: request.userInfo.username.split(":")[3]
@@ -239,6 +248,7 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: ovn-dhcp-ipam-events
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 spec:
   policyName: ovn-dhcp-ipam-events
   validationActions: [Deny]

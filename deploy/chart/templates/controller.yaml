@@ -2,23 +2,25 @@
 {{- include "ovn-dhcp-ipam.checkArgs" (list . "controller" "controller") }}
 {{- $controller := .Values.controller }}
 {{- $replicas := dig "replicas" 2 $controller | int }}
+{{- $annotations := dict }}
+{{- if .Values.databases.northbound }}
+{{- /* This checksum restarts the controllers when the addresses of the databases change. */}}
+{{- $_ := set $annotations "ovn-dhcp-ipam/databases" (toJson .Values.databases | sha256sum) }}
+{{- end }}
 apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: ovn-dhcp-ipam-controller
-  namespace: {{ quote .Release.Namespace }}
+  namespace: {{ include "ovn-dhcp-ipam.namespace" $ | quote }}
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 spec:
   replicas: {{ $replicas }}
   selector:
     matchLabels: {app.kubernetes.io/name: ovn-dhcp-ipam-controller}
+  {{- include "ovn-dhcp-ipam.deploymentStrategy" (list . "controller") | nindent 2 }}
   template:
     metadata:
-      labels: {app.kubernetes.io/name: ovn-dhcp-ipam-controller}
-      {{- if .Values.databases.northbound }}
-      annotations:
-        # This checksum restarts the controllers when the addresses of the databases change.
-        ovn-dhcp-ipam/databases: {{ toJson .Values.databases | sha256sum | quote }}
-      {{- end }}
+      {{- include "ovn-dhcp-ipam.podMetadata" (list . "controller" "ovn-dhcp-ipam-controller" $annotations) | nindent 6 }}
     spec:
       serviceAccountName: ovn-dhcp-ipam-controller
       {{- with .Values.imagePullSecrets }}
@@ -93,6 +95,7 @@ spec:
           valueFrom: {configMapKeyRef: {name: ovn-databases, key: OVN_NB_DB}}
         - name: OVN_SB_DB
           valueFrom: {configMapKeyRef: {name: ovn-databases, key: OVN_SB_DB, optional: true}}
+        {{- with include "ovn-dhcp-ipam.extraEnv" (list . "controller") }}{{ trim . | nindent 8 }}{{ end }}
         securityContext:
           readOnlyRootFilesystem: true
           allowPrivilegeEscalation: false
@@ -110,7 +113,8 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: ovn-dhcp-ipam-controller
-  namespace: {{ quote .Release.Namespace }}
+  namespace: {{ include "ovn-dhcp-ipam.namespace" $ | quote }}
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 spec:
   minAvailable: 1
   # A controller that is not ready because of OVN or the API must not block a drain.

@@ -5,19 +5,21 @@ apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: ovn-dhcp-ipam-crd
-  namespace: {{ quote .Release.Namespace }}
+  namespace: {{ include "ovn-dhcp-ipam.namespace" $ | quote }}
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 ---
 apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: ovn-dhcp-ipam-crd
-  namespace: {{ quote .Release.Namespace }}
+  namespace: {{ include "ovn-dhcp-ipam.namespace" $ | quote }}
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 spec:
   selector:
     matchLabels: {app.kubernetes.io/name: ovn-dhcp-ipam-crd}
   template:
     metadata:
-      labels: {app.kubernetes.io/name: ovn-dhcp-ipam-crd}
+      {{- include "ovn-dhcp-ipam.podMetadata" (list . "crdInstaller" "ovn-dhcp-ipam-crd" (dict)) | nindent 6 }}
     spec:
       serviceAccountName: ovn-dhcp-ipam-crd
       {{- with .Values.imagePullSecrets }}
@@ -44,10 +46,13 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
       - name: crd
-        {{- include "ovn-dhcp-ipam.container" (list . .Values.controller.resources) | nindent 8 }}
+        {{- include "ovn-dhcp-ipam.container" (list . ($installer.resources | default .Values.controller.resources)) | nindent 8 }}
         args:
         - crd
         - --metrics-bind-address=:9410
+        {{- with include "ovn-dhcp-ipam.extraEnv" (list . "crdInstaller") }}
+        env: {{- trim . | nindent 8 }}
+        {{- end }}
         securityContext:
           readOnlyRootFilesystem: true
           allowPrivilegeEscalation: false

@@ -26,8 +26,9 @@
 {{- end }}
 {{- end }}
 {{- if or $alone (include "ovn-dhcp-ipam.runsPluginDaemon" .) }}
-{{- $daemon := ternary .Values.node .Values.dhcpPlugin $alone }}
-{{- include "ovn-dhcp-ipam.checkArgs" (list . "dhcp" (ternary "node" "dhcpPlugin" $alone)) }}
+{{- $section := ternary "node" "dhcpPlugin" $alone }}
+{{- $daemon := get .Values $section }}
+{{- include "ovn-dhcp-ipam.checkArgs" (list . "dhcp" $section) }}
 {{- $args := $daemon.args | default list }}
 {{- $mounts := dict }}
 {{- if not (include "ovn-dhcp-ipam.flagValue" (list $args "--socket")) }}
@@ -39,19 +40,17 @@ apiVersion: apps/v1
 kind: DaemonSet
 metadata:
   name: ovn-dhcp-ipam-dhcp
-  namespace: {{ quote .Release.Namespace }}
+  namespace: {{ include "ovn-dhcp-ipam.namespace" $ | quote }}
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 spec:
   selector:
     matchLabels: {app.kubernetes.io/name: ovn-dhcp-ipam-dhcp}
   # A daemon that can't see the pods' network namespaces exits at once, and that must stop the rollout.
   minReadySeconds: 10
-  updateStrategy:
-    type: RollingUpdate
-    # Never set maxSurge, because two daemons on one node can't share the directory with the DHCP leases.
-    rollingUpdate: {maxUnavailable: 10%}
+  {{- include "ovn-dhcp-ipam.daemonSetStrategy" (list . $section) | nindent 2 }}
   template:
     metadata:
-      labels: {app.kubernetes.io/name: ovn-dhcp-ipam-dhcp}
+      {{- include "ovn-dhcp-ipam.podMetadata" (list . $section "ovn-dhcp-ipam-dhcp" (dict)) | nindent 6 }}
     spec:
       {{- if .Values.securityContextConstraints }}
       serviceAccountName: ovn-dhcp-ipam-node
@@ -75,12 +74,10 @@ spec:
         {{- toYaml . | nindent 8 }}
         {{- end }}
         terminationMessagePolicy: FallbackToLogsOnError
-        resources:
-          {{- with $daemon.resources }}
-          {{- toYaml . | nindent 10 }}
-          {{- else }}
-          requests: {cpu: 10m, memory: 45Mi}
-          {{- end }}
+        {{- with include "ovn-dhcp-ipam.extraEnv" (list . $section) }}
+        env: {{- trim . | nindent 8 }}
+        {{- end }}
+        resources: {{- include "ovn-dhcp-ipam.resources" (list $daemon.resources (dict "cpu" "10m" "memory" "45Mi")) | nindent 10 }}
         securityContext:
           runAsUser: 0
           readOnlyRootFilesystem: true

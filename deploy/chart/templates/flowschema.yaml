@@ -6,6 +6,7 @@ apiVersion: flowcontrol.apiserver.k8s.io/v1
 kind: FlowSchema
 metadata:
   name: ovn-dhcp-ipam
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 spec:
   priorityLevelConfiguration: {name: system}
   matchingPrecedence: 500
@@ -13,9 +14,9 @@ spec:
   rules:
   - subjects:
     - kind: ServiceAccount
-      serviceAccount: {name: ovn-dhcp-ipam-node, namespace: "{{ .Release.Namespace }}"}
+      serviceAccount: {name: ovn-dhcp-ipam-node, namespace: "{{ include "ovn-dhcp-ipam.namespace" $ }}"}
     - kind: ServiceAccount
-      serviceAccount: {name: ovn-dhcp-ipam-controller, namespace: "{{ .Release.Namespace }}"}
+      serviceAccount: {name: ovn-dhcp-ipam-controller, namespace: "{{ include "ovn-dhcp-ipam.namespace" $ }}"}
     resourceRules:
     - {verbs: ["*"], apiGroups: ["*"], resources: ["*"], namespaces: ["*"], clusterScope: true}
     nonResourceRules:

@@ -6,6 +6,7 @@ apiVersion: {{ $api }}
 kind: MutatingAdmissionPolicy
 metadata:
   name: ovn-dhcp-ipam-labelled-networks
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 spec:
   failurePolicy: Fail
   reinvocationPolicy: Never
@@ -49,6 +50,7 @@ apiVersion: {{ $api }}
 kind: MutatingAdmissionPolicyBinding
 metadata:
   name: ovn-dhcp-ipam-labelled-networks
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 spec:
   policyName: ovn-dhcp-ipam-labelled-networks
 {{- end }}

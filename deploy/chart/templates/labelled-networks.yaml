@@ -6,6 +6,7 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
   name: ovn-dhcp-ipam-labelled-networks
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -41,6 +42,7 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: ovn-dhcp-ipam-labelled-networks
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 spec:
   policyName: ovn-dhcp-ipam-labelled-networks
   validationActions: [Deny]

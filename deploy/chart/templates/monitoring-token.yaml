@@ -6,7 +6,8 @@ apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: ovn-dhcp-ipam-metrics
-  namespace: "{{ .Release.Namespace }}"
+  namespace: "{{ include "ovn-dhcp-ipam.namespace" $ }}"
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 automountServiceAccountToken: false
 ---
 # Kubernetes puts the token into this Secret.
@@ -14,14 +15,15 @@ apiVersion: v1
 kind: Secret
 metadata:
   name: ovn-dhcp-ipam-metrics
-  namespace: "{{ .Release.Namespace }}"
-  annotations: {kubernetes.io/service-account.name: ovn-dhcp-ipam-metrics}
+  namespace: "{{ include "ovn-dhcp-ipam.namespace" $ }}"
+  {{- include "ovn-dhcp-ipam.metadata" (list $ (fromYaml `{annotations: {kubernetes.io/service-account.name: ovn-dhcp-ipam-metrics}}`)) }}
 type: kubernetes.io/service-account-token
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
   name: ovn-dhcp-ipam-metrics
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 rules:
 - nonResourceURLs: [/metrics]
   verbs: [get]
@@ -30,7 +32,8 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
   name: ovn-dhcp-ipam-metrics
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: ovn-dhcp-ipam-metrics}
 subjects:
-- {kind: ServiceAccount, name: ovn-dhcp-ipam-metrics, namespace: "{{ .Release.Namespace }}"}
+- {kind: ServiceAccount, name: ovn-dhcp-ipam-metrics, namespace: "{{ include "ovn-dhcp-ipam.namespace" $ }}"}
 {{- end }}

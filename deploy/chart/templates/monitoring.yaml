@@ -6,8 +6,8 @@ apiVersion: v1
 kind: Service
 metadata:
   name: ovn-dhcp-ipam-node
-  namespace: {{ quote .Release.Namespace }}
-  labels: {app.kubernetes.io/name: ovn-dhcp-ipam-node}
+  namespace: {{ include "ovn-dhcp-ipam.namespace" $ | quote }}
+  {{- include "ovn-dhcp-ipam.metadata" (list $ (dict "labels" (dict "app.kubernetes.io/name" "ovn-dhcp-ipam-node"))) }}
 spec:
   clusterIP: None
   selector: {app.kubernetes.io/name: ovn-dhcp-ipam-node}
@@ -18,10 +18,8 @@ apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
   name: ovn-dhcp-ipam-node
-  namespace: {{ quote .Release.Namespace }}
-  {{- with .Values.monitorLabels }}
-  labels: {{- toYaml . | nindent 4 }}
-  {{- end }}
+  namespace: {{ include "ovn-dhcp-ipam.namespace" $ | quote }}
+  {{- include "ovn-dhcp-ipam.metadata" (list $ (dict "labels" .Values.monitorLabels)) }}
 spec:
   selector:
     matchLabels: {app.kubernetes.io/name: ovn-dhcp-ipam-node}
@@ -31,7 +29,7 @@ spec:
     {{- with .Values.metricsCertificate }}
     tlsConfig:
       ca: {secret: {name: {{ quote . }}, key: ca.crt}}
-      serverName: ovn-dhcp-ipam-node.{{ $.Release.Namespace }}.svc
+      serverName: ovn-dhcp-ipam-node.{{ include "ovn-dhcp-ipam.namespace" $ }}.svc
     {{- else }}
     tlsConfig: {insecureSkipVerify: true}
     {{- end }}
@@ -42,10 +40,8 @@ apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
   name: ovn-dhcp-ipam-controller
-  namespace: {{ quote .Release.Namespace }}
-  {{- with .Values.monitorLabels }}
-  labels: {{- toYaml . | nindent 4 }}
-  {{- end }}
+  namespace: {{ include "ovn-dhcp-ipam.namespace" $ | quote }}
+  {{- include "ovn-dhcp-ipam.metadata" (list $ (dict "labels" .Values.monitorLabels)) }}
 spec:
   selector:
     matchExpressions:
@@ -57,10 +53,8 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   name: ovn-dhcp-ipam
-  namespace: {{ quote .Release.Namespace }}
-  {{- with .Values.monitorLabels }}
-  labels: {{- toYaml . | nindent 4 }}
-  {{- end }}
+  namespace: {{ include "ovn-dhcp-ipam.namespace" $ | quote }}
+  {{- include "ovn-dhcp-ipam.metadata" (list $ (dict "labels" .Values.monitorLabels)) }}
 spec:
-  {{- .Files.Get "files/alerts.yaml" | replace "namespace: ovn-dhcp-ipam}" (printf "namespace: %q}" .Release.Namespace) | nindent 2 }}
+  {{- .Files.Get "files/alerts.yaml" | replace "namespace: ovn-dhcp-ipam}" (printf "namespace: %q}" (include "ovn-dhcp-ipam.namespace" $)) | nindent 2 }}
 {{- end }}

@@ -22,18 +22,15 @@ apiVersion: apps/v1
 kind: DaemonSet
 metadata:
   name: ovn-dhcp-ipam-node
-  namespace: {{ quote .Release.Namespace }}
+  namespace: {{ include "ovn-dhcp-ipam.namespace" $ | quote }}
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 spec:
   selector:
     matchLabels: {app.kubernetes.io/name: ovn-dhcp-ipam-node}
-  updateStrategy:
-    type: RollingUpdate
-    # Never set maxSurge, because two daemons on one node can't share the directory with the DHCP leases.
-    rollingUpdate: {maxUnavailable: 10%}
+  {{- include "ovn-dhcp-ipam.daemonSetStrategy" (list . "node") | nindent 2 }}
   template:
     metadata:
-      labels: {app.kubernetes.io/name: ovn-dhcp-ipam-node}
-      annotations: {kubectl.kubernetes.io/default-container: node}
+      {{- include "ovn-dhcp-ipam.podMetadata" (list . "node" "ovn-dhcp-ipam-node" (dict "kubectl.kubernetes.io/default-container" "node")) | nindent 6 }}
     spec:
       serviceAccountName: ovn-dhcp-ipam-node
       hostNetwork: true
@@ -60,6 +57,8 @@ spec:
         {{- include "ovn-dhcp-ipam.env" . | nindent 8 }}
         - name: NODE_NAME
           valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
+        {{- with include "ovn-dhcp-ipam.extraEnv" (list . "node") }}{{ trim . | nindent 8 }}{{ end }}
+        resources: {{- include "ovn-dhcp-ipam.daemonResources" (.Values.node.initResources | default .Values.node.resources) | nindent 10 }}
         securityContext:
           runAsUser: 0
           readOnlyRootFilesystem: true
@@ -77,8 +76,10 @@ spec:
         args: [appctl-proxy]
         restartPolicy: Always
         terminationMessagePolicy: FallbackToLogsOnError
-        resources:
-          requests: {cpu: 1m, memory: 10Mi}
+        {{- with include "ovn-dhcp-ipam.extraEnv" (list . "node") }}
+        env: {{- trim . | nindent 8 }}
+        {{- end }}
+        resources: {{- include "ovn-dhcp-ipam.sidecarResources" .Values.node | nindent 10 }}
         securityContext:
           runAsUser: 0
           readOnlyRootFilesystem: true
@@ -140,15 +141,11 @@ spec:
         {{- include "ovn-dhcp-ipam.env" . | nindent 8 }}
         - name: NODE_NAME
           valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
+        {{- with include "ovn-dhcp-ipam.extraEnv" (list . "node") }}{{ trim . | nindent 8 }}{{ end }}
         readinessProbe:
           httpGet: {host: 127.0.0.1, port: {{ $localPort }}, path: /readyz}
           periodSeconds: 5
-        resources:
-          {{- with .Values.node.resources }}
-          {{- toYaml . | nindent 10 }}
-          {{- else }}
-          requests: {cpu: 10m, memory: 60Mi}
-          {{- end }}
+        resources: {{- include "ovn-dhcp-ipam.daemonResources" .Values.node.resources | nindent 10 }}
         securityContext:
           runAsUser: 0
           readOnlyRootFilesystem: true

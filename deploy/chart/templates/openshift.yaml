@@ -15,7 +15,8 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: {{ $account }}-scc
-  namespace: {{ quote $.Release.Namespace }}
+  namespace: {{ include "ovn-dhcp-ipam.namespace" $ | quote }}
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 rules:
 - apiGroups: [security.openshift.io]
   resources: [securitycontextconstraints]
@@ -26,9 +27,10 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: {{ $account }}-scc
-  namespace: {{ quote $.Release.Namespace }}
+  namespace: {{ include "ovn-dhcp-ipam.namespace" $ | quote }}
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $account }}-scc}
 subjects:
-- {kind: ServiceAccount, name: {{ $account }}, namespace: {{ quote $.Release.Namespace }}}
+- {kind: ServiceAccount, name: {{ $account }}, namespace: {{ include "ovn-dhcp-ipam.namespace" $ | quote }}}
 {{- end }}
 {{- end }}

@@ -7,6 +7,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
   name: ovn-dhcp-ipam-node
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 rules:
 # The node daemon watches the pods of its node. It also reads the other pods of a migrating VM, and before
 # it releases a DHCP lease, it checks that no other pod has taken the lease over.
@@ -57,6 +58,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
   name: ovn-dhcp-ipam-node-dra
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 rules:{{ if not (include "ovn-dhcp-ipam.hasRight" (list . "dra")) }} []{{ else }}
 # The node daemon looks up the PCI address of a device that a pod has got through a ResourceClaim.
 - apiGroups: [resource.k8s.io]
@@ -68,14 +70,16 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
   name: ovn-dhcp-ipam-node-dra
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: ovn-dhcp-ipam-node-dra}
 subjects:
-- {kind: ServiceAccount, name: ovn-dhcp-ipam-node, namespace: "{{ .Release.Namespace }}"}
+- {kind: ServiceAccount, name: ovn-dhcp-ipam-node, namespace: "{{ include "ovn-dhcp-ipam.namespace" $ }}"}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
   name: ovn-dhcp-ipam-node-kubevirt
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 rules:{{ if not (include "ovn-dhcp-ipam.hasRight" (list . "kubevirt")) }} []{{ else }}
 # The node daemon checks that a VM really migrates to another namespace, before it hands over the VM's addresses.
 - apiGroups: [kubevirt.io]
@@ -87,14 +91,16 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
   name: ovn-dhcp-ipam-node-kubevirt
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: ovn-dhcp-ipam-node-kubevirt}
 subjects:
-- {kind: ServiceAccount, name: ovn-dhcp-ipam-node, namespace: "{{ .Release.Namespace }}"}
+- {kind: ServiceAccount, name: ovn-dhcp-ipam-node, namespace: "{{ include "ovn-dhcp-ipam.namespace" $ }}"}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
   name: ovn-dhcp-ipam-node-scheduling
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 rules:{{ if not (include "ovn-dhcp-ipam.hasRight" (list . "scheduling")) }} []{{ else }}
 # The node daemon finds the networks that it should offer to the scheduler.
 - apiGroups: [k8s.cni.cncf.io]
@@ -106,14 +112,16 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
   name: ovn-dhcp-ipam-node-scheduling
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: ovn-dhcp-ipam-node-scheduling}
 subjects:
-- {kind: ServiceAccount, name: ovn-dhcp-ipam-node, namespace: "{{ .Release.Namespace }}"}
+- {kind: ServiceAccount, name: ovn-dhcp-ipam-node, namespace: "{{ include "ovn-dhcp-ipam.namespace" $ }}"}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
   name: ovn-dhcp-ipam-controller
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 rules:
 - apiGroups: [""]
   resources: [pods, nodes, namespaces]
@@ -165,6 +173,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
   name: ovn-dhcp-ipam-crd
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 rules:
 - apiGroups: [apiextensions.k8s.io]
   resources: [customresourcedefinitions]
@@ -175,9 +184,10 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
   name: ovn-dhcp-ipam-crd
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: ovn-dhcp-ipam-crd}
 subjects:
-- {kind: ServiceAccount, name: ovn-dhcp-ipam-{{ if eq (include "ovn-dhcp-ipam.form" .) "interconnect" }}crd{{ else }}controller{{ end }}, namespace: "{{ .Release.Namespace }}"}
+- {kind: ServiceAccount, name: ovn-dhcp-ipam-{{ if eq (include "ovn-dhcp-ipam.form" .) "interconnect" }}crd{{ else }}controller{{ end }}, namespace: "{{ include "ovn-dhcp-ipam.namespace" $ }}"}
 {{- if eq (include "ovn-dhcp-ipam.form" .) "in-place" }}
 ---
 # With this role, the controller generates NetworkAttachmentDefinitions from ClusterUserDefinedNetworks.
@@ -186,6 +196,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
   name: ovn-dhcp-ipam-controller-networks
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 rules:
 - apiGroups: [k8s.ovn.org]
   resources: [clusteruserdefinednetworks, userdefinednetworks]
@@ -226,6 +237,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
   name: ovn-dhcp-ipam-controller-leader
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 rules:
 - apiGroups: [coordination.k8s.io]
   resources: [leases]
@@ -242,36 +254,40 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
   name: ovn-dhcp-ipam-node
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: ovn-dhcp-ipam-node}
 subjects:
-- {kind: ServiceAccount, name: ovn-dhcp-ipam-node, namespace: "{{ .Release.Namespace }}"}
+- {kind: ServiceAccount, name: ovn-dhcp-ipam-node, namespace: "{{ include "ovn-dhcp-ipam.namespace" $ }}"}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
   name: ovn-dhcp-ipam-controller
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: ovn-dhcp-ipam-controller}
 subjects:
-- {kind: ServiceAccount, name: ovn-dhcp-ipam-controller, namespace: "{{ .Release.Namespace }}"}
+- {kind: ServiceAccount, name: ovn-dhcp-ipam-controller, namespace: "{{ include "ovn-dhcp-ipam.namespace" $ }}"}
 {{- if eq (include "ovn-dhcp-ipam.form" .) "in-place" }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
   name: ovn-dhcp-ipam-controller-networks
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: ovn-dhcp-ipam-controller-networks}
 subjects:
-- {kind: ServiceAccount, name: ovn-dhcp-ipam-controller, namespace: "{{ .Release.Namespace }}"}
+- {kind: ServiceAccount, name: ovn-dhcp-ipam-controller, namespace: "{{ include "ovn-dhcp-ipam.namespace" $ }}"}
 {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: ovn-dhcp-ipam-controller-leader
-  namespace: "{{ .Release.Namespace }}"
+  namespace: "{{ include "ovn-dhcp-ipam.namespace" $ }}"
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: ovn-dhcp-ipam-controller-leader}
 subjects:
-- {kind: ServiceAccount, name: ovn-dhcp-ipam-controller, namespace: "{{ .Release.Namespace }}"}
+- {kind: ServiceAccount, name: ovn-dhcp-ipam-controller, namespace: "{{ include "ovn-dhcp-ipam.namespace" $ }}"}
 ---
 # This role is bound only in the daemons' namespace. Each node publishes the results of its VLAN tests in a Lease object,
 # and admission.yaml keeps it from writing the Leases of others.
@@ -279,6 +295,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
   name: ovn-dhcp-ipam-node-tests
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 rules:{{ if not (include "ovn-dhcp-ipam.hasRight" (list . "scheduling")) }} []{{ else }}
 - apiGroups: [coordination.k8s.io]
   resources: [leases]
@@ -289,8 +306,9 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: ovn-dhcp-ipam-node-tests
-  namespace: "{{ .Release.Namespace }}"
+  namespace: "{{ include "ovn-dhcp-ipam.namespace" $ }}"
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: ovn-dhcp-ipam-node-tests}
 subjects:
-- {kind: ServiceAccount, name: ovn-dhcp-ipam-node, namespace: "{{ .Release.Namespace }}"}
+- {kind: ServiceAccount, name: ovn-dhcp-ipam-node, namespace: "{{ include "ovn-dhcp-ipam.namespace" $ }}"}
 {{- end }}

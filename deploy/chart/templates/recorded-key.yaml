@@ -6,6 +6,7 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
   name: ovn-dhcp-ipam-recorded-key
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 spec:
   # The API server looks for the ConfigMap before it checks who is asking. With Fail, it would reject the writes of kubelets
   # and OVN-Kubernetes while it is still loading its ConfigMaps.
@@ -18,8 +19,8 @@ spec:
   - name: daemons
     expression: >-
       request.userInfo.username in [
-      "system:serviceaccount:{{ .Release.Namespace }}:ovn-dhcp-ipam-node",
-      "system:serviceaccount:{{ .Release.Namespace }}:ovn-dhcp-ipam-controller"]
+      "system:serviceaccount:{{ include "ovn-dhcp-ipam.namespace" $ }}:ovn-dhcp-ipam-node",
+      "system:serviceaccount:{{ include "ovn-dhcp-ipam.namespace" $ }}:ovn-dhcp-ipam-controller"]
   validations:
   - expression: >-
       params.?data[?"annotation-key"].orValue("") != "ovn-dhcp-ipam/pod-networks" ||
@@ -32,11 +33,12 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: ovn-dhcp-ipam-recorded-key
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 spec:
   policyName: ovn-dhcp-ipam-recorded-key
   validationActions: [Deny]
   paramRef:
     name: ovn-dhcp-ipam-installation
-    namespace: "{{ .Release.Namespace }}"
+    namespace: "{{ include "ovn-dhcp-ipam.namespace" $ }}"
     parameterNotFoundAction: Allow
 {{- end }}

@@ -3,7 +3,8 @@ apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: ovn-dhcp-ipam-node
-  namespace: {{ quote .Release.Namespace }}
+  namespace: {{ include "ovn-dhcp-ipam.namespace" $ | quote }}
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 {{- end }}
 {{- if ne (include "ovn-dhcp-ipam.form" .) "dhcp" }}
 ---
@@ -11,5 +12,6 @@ apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: ovn-dhcp-ipam-controller
-  namespace: {{ quote .Release.Namespace }}
+  namespace: {{ include "ovn-dhcp-ipam.namespace" $ | quote }}
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 {{- end }}

@@ -5,6 +5,7 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
   name: ovn-dhcp-ipam-services
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -13,7 +14,7 @@ spec:
     - {apiGroups: [coordination.k8s.io], apiVersions: [v1], operations: [CREATE, UPDATE], resources: [leases]}
   matchConditions:
   - name: writer
-    expression: request.userInfo.username == "system:serviceaccount:{{ .Release.Namespace }}:ovn-dhcp-ipam-services"
+    expression: request.userInfo.username == "system:serviceaccount:{{ include "ovn-dhcp-ipam.namespace" $ }}:ovn-dhcp-ipam-services"
   validations:
   - expression: >-
       request.resource.resource == "leases" || [object, oldObject].all(slice, slice == null ||
@@ -28,6 +29,7 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: ovn-dhcp-ipam-services
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 spec:
   policyName: ovn-dhcp-ipam-services
   validationActions: [Deny]

@@ -5,12 +5,14 @@ apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: ovn-dhcp-ipam-services
-  namespace: "{{ .Release.Namespace }}"
+  namespace: "{{ include "ovn-dhcp-ipam.namespace" $ }}"
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
   name: ovn-dhcp-ipam-services
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 rules:
 - apiGroups: [""]
   resources: [services, pods, nodes]
@@ -38,7 +40,8 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: ovn-dhcp-ipam-services
-  namespace: "{{ .Release.Namespace }}"
+  namespace: "{{ include "ovn-dhcp-ipam.namespace" $ }}"
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 rules:
 - apiGroups: [coordination.k8s.io]
   resources: [leases]
@@ -56,16 +59,18 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
   name: ovn-dhcp-ipam-services
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: ovn-dhcp-ipam-services}
 subjects:
-- {kind: ServiceAccount, name: ovn-dhcp-ipam-services, namespace: "{{ .Release.Namespace }}"}
+- {kind: ServiceAccount, name: ovn-dhcp-ipam-services, namespace: "{{ include "ovn-dhcp-ipam.namespace" $ }}"}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: ovn-dhcp-ipam-services
-  namespace: "{{ .Release.Namespace }}"
+  namespace: "{{ include "ovn-dhcp-ipam.namespace" $ }}"
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: ovn-dhcp-ipam-services}
 subjects:
-- {kind: ServiceAccount, name: ovn-dhcp-ipam-services, namespace: "{{ .Release.Namespace }}"}
+- {kind: ServiceAccount, name: ovn-dhcp-ipam-services, namespace: "{{ include "ovn-dhcp-ipam.namespace" $ }}"}
 {{- end }}

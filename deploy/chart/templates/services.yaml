@@ -8,14 +8,16 @@ apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: ovn-dhcp-ipam-services
-  namespace: {{ quote .Release.Namespace }}
+  namespace: {{ include "ovn-dhcp-ipam.namespace" $ | quote }}
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 spec:
   replicas: {{ dig "replicas" 2 $services | int }}
   selector:
     matchLabels: {app.kubernetes.io/name: ovn-dhcp-ipam-services}
+  {{- include "ovn-dhcp-ipam.deploymentStrategy" (list . "services") | nindent 2 }}
   template:
     metadata:
-      labels: {app.kubernetes.io/name: ovn-dhcp-ipam-services}
+      {{- include "ovn-dhcp-ipam.podMetadata" (list . "services" "ovn-dhcp-ipam-services" (dict)) | nindent 6 }}
     spec:
       serviceAccountName: ovn-dhcp-ipam-services
       {{- with .Values.imagePullSecrets }}
@@ -69,6 +71,7 @@ spec:
         {{- end }}
         env:
         {{- include "ovn-dhcp-ipam.env" . | nindent 8 }}
+        {{- with include "ovn-dhcp-ipam.extraEnv" (list . "services") }}{{ trim . | nindent 8 }}{{ end }}
         securityContext:
           readOnlyRootFilesystem: true
           allowPrivilegeEscalation: false

@@ -6,6 +6,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
   name: ovn-dhcp-ipam-view
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 rules:
 - apiGroups: [""]
   resources: [pods, events]

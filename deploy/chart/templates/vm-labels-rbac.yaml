@@ -5,6 +5,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
   name: ovn-dhcp-ipam-controller-vm-labels
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 rules:
 # The controller reads the labels of VirtualMachines. It asks only for metadata, but RBAC can't limit a right to that.
 - apiGroups: [kubevirt.io]
@@ -20,7 +21,8 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
   name: ovn-dhcp-ipam-controller-vm-labels
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: ovn-dhcp-ipam-controller-vm-labels}
 subjects:
-- {kind: ServiceAccount, name: ovn-dhcp-ipam-controller, namespace: "{{ .Release.Namespace }}"}
+- {kind: ServiceAccount, name: ovn-dhcp-ipam-controller, namespace: "{{ include "ovn-dhcp-ipam.namespace" $ }}"}
 {{- end }}

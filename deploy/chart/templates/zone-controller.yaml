@@ -21,16 +21,15 @@ apiVersion: apps/v1
 kind: DaemonSet
 metadata:
   name: ovn-dhcp-ipam-controller
-  namespace: {{ quote .Release.Namespace }}
+  namespace: {{ include "ovn-dhcp-ipam.namespace" $ | quote }}
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
 spec:
   selector:
     matchLabels: {app.kubernetes.io/name: ovn-dhcp-ipam-controller}
-  updateStrategy:
-    type: RollingUpdate
-    rollingUpdate: {maxUnavailable: 10%}
+  {{- include "ovn-dhcp-ipam.daemonSetStrategy" (list . "controller") | nindent 2 }}
   template:
     metadata:
-      labels: {app.kubernetes.io/name: ovn-dhcp-ipam-controller}
+      {{- include "ovn-dhcp-ipam.podMetadata" (list . "controller" "ovn-dhcp-ipam-controller" (dict)) | nindent 6 }}
     spec:
       serviceAccountName: ovn-dhcp-ipam-controller
       priorityClassName: {{ .Values.controller.priorityClassName | default "system-node-critical" | quote }}
@@ -69,6 +68,7 @@ spec:
         {{- include "ovn-dhcp-ipam.env" . | nindent 8 }}
         - name: NODE_NAME
           valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
+        {{- with include "ovn-dhcp-ipam.extraEnv" (list . "controller") }}{{ trim . | nindent 8 }}{{ end }}
         securityContext:
           runAsUser: 0 # for the sockets
           readOnlyRootFilesystem: true

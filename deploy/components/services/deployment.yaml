@@ -7,6 +7,9 @@ spec:
   replicas: 2
   selector:
     matchLabels: {app.kubernetes.io/name: ovn-dhcp-ipam-services}
+  strategy:
+    type: RollingUpdate
+    rollingUpdate: {maxSurge: 25%, maxUnavailable: 25%}
   template:
     metadata:
       labels: {app.kubernetes.io/name: ovn-dhcp-ipam-services}
