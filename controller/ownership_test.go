@@ -51,9 +51,14 @@ func (db *sharedDatabase) Apply(ctx context.Context, changes ...nbdb.Change) err
 
 // control starts a controller with a source of its own, and lets it settle.
 func (db *sharedDatabase) control(t *testing.T, plugin string, objects ...string) (m *memory, stop func()) {
+	return db.controlThrough(t, db, plugin, objects...)
+}
+
+// controlThrough is like control for a controller that reaches the database through a wrapper.
+func (db *sharedDatabase) controlThrough(t *testing.T, wrapper Database, plugin string, objects ...string) (m *memory, stop func()) {
 	m = newMemory()
 	m.set(t, strings.Join(objects, "\n---\n"))
-	c, err := New(Config{Source: m, Database: db, PluginType: plugin, Log: slog.New(slog.DiscardHandler)})
+	c, err := New(Config{Source: m, Database: wrapper, PluginType: plugin, Log: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
@@ -85,6 +86,37 @@ func TestControllerOfTheWrittenTypeGetsTheNetwork(t *testing.T) {
 			}
 		})
 	}
+}
+
+// slowPlanner lets a second pass between a controller's verdict on a network and its comparison of the switch.
+type slowPlanner struct{ *sharedDatabase }
+
+func (db slowPlanner) Rows(key string, want nbdb.Rows) nbdb.Rows {
+	if len(want.Switches) > 0 {
+		time.Sleep(time.Second)
+	}
+	return db.sharedDatabase.Rows(key, want)
+}
+
+func TestNetworkIsTakenDuringRoundOfItsHolder(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		db := &sharedDatabase{}
+		before, after := networkObjects(DefaultPluginType, "red", "red"), networkObjects(plugintype.Beside, "red", "red")
+		holder, _ := db.controlThrough(t, slowPlanner{db}, DefaultPluginType, before)
+		successor, _ := db.control(t, plugintype.Beside, before)
+		holder.set(t, after)
+		synctest.Wait()
+		successor.set(t, after)
+		synctest.Wait()
+		taken := db.Transactions()
+		settle()
+		if rows := strings.Count(db.String(), nbrows.PluginKey+` = "`+plugintype.Beside+`"`); rows != 2 || successor.reported() != "" {
+			t.Errorf("%d rows name the new type, want switch and port; problems: %s", rows, successor.reported())
+		}
+		if got := db.Transactions() - taken; got > 0 {
+			t.Errorf("%d transactions after the network had changed hands", got)
+		}
+	})
 }
 
 func TestNADOfSecondInstallationIsNotReported(t *testing.T) {

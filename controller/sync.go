@@ -170,14 +170,19 @@ func (l *loop) plan(db Database, k rowgroup.Key, desired derived.Outcome) (s ste
 		l.setEdit(k, recordEdit, portRecordEdit(s.outcome.Record))
 		return s, false
 	}
+	have := db.Rows(k.String(), s.want)
 	var err error
-	if s.change, err = nbdb.Diff(k.String(), db.Rows(k.String(), s.want), s.want); err != nil {
+	if s.change, err = nbdb.Diff(k.String(), have, s.want); err != nil {
 		l.refused(s, err)
 		return s, false
 	}
 	if s.change.Empty() {
 		l.retries.Forget(k)
 		l.editAfterRows(s)
+		return s, false
+	}
+	if l.ownership.WasTaken(db, k, have) {
+		l.pending.addOwner(k.String())
 		return s, false
 	}
 	return s, true

@@ -25,6 +25,10 @@ import (
 // holds. Nothing reports changes of OVN-Kubernetes' rows.
 const recheckAfter = 10 * time.Second
 
+// longestLag is how much later than this controller another one may see a change of a NAD. Until then it may take a network
+// because of the NAD's previous type, so this controller takes that network back.
+const longestLag = time.Minute
+
 // Database is the part of controller.Database that a Tracker needs.
 type Database interface {
 	Keys() []string
@@ -41,6 +45,7 @@ type Tracker struct {
 	byName    map[string]input.NADInfo
 	nads      map[string]map[string]input.NADInfo // those of all plugins, by network and name
 	verdicts  map[string]verdict                  // by network
+	changedAt map[string]time.Time                // by network, when one of its NADs last changed
 	stale     sets.Set[string]                    // networks to decide about in the next round
 	contested sets.Set[string]                    // networks to decide about at recheckAt
 	recheckAt time.Time
@@ -49,6 +54,8 @@ type Tracker struct {
 type verdict struct {
 	holder  string
 	yielded bool
+	// marked is the plugin type that the network's switch named when the verdict was made.
+	marked string
 }
 
 // NewTracker returns a Tracker for the controller of a plugin type, which passes that controller's rows on to state.
@@ -60,6 +67,7 @@ func NewTracker(pluginType string, state *derive.State, log *slog.Logger) *Track
 		byName:    map[string]input.NADInfo{},
 		nads:      map[string]map[string]input.NADInfo{},
 		verdicts:  map[string]verdict{},
+		changedAt: map[string]time.Time{},
 		stale:     sets.New[string](),
 		contested: sets.New[string](),
 	}
@@ -67,9 +75,13 @@ func NewTracker(pluginType string, state *derive.State, log *slog.Logger) *Track
 
 // SetNAD records the new state of the NAD with this namespace/name; the zero value means that it is gone.
 func (t *Tracker) SetNAD(name string, now input.NADInfo) {
-	if old := t.byName[name]; old.Network != "" {
+	old := t.byName[name]
+	if old.Network != "" {
 		collections.Delete(t.nads, old.Network, name)
 		t.stale.Insert(old.Network)
+	}
+	if now.Valid && now != old {
+		t.changedAt[now.Network] = time.Now()
 	}
 	if now == (input.NADInfo{}) {
 		delete(t.byName, name)
@@ -107,8 +119,36 @@ func (t *Tracker) takeStale(now time.Time, keys map[rowgroup.Key]bool) sets.Set[
 	if !now.Before(t.recheckAt) {
 		maps.Copy(stale, t.contested)
 		t.recheckAt = now.Add(recheckAfter)
+		t.stopYielding(now)
 	}
 	return stale
+}
+
+// stopYielding lets the controller take back the networks whose NADs have changed within longestLag.
+func (t *Tracker) stopYielding(now time.Time) {
+	maps.DeleteFunc(t.changedAt, func(_ string, at time.Time) bool { return now.Sub(at) >= longestLag })
+	for network := range t.changedAt {
+		if v := t.verdicts[network]; v.yielded {
+			v.yielded = false
+			t.verdicts[network] = v
+		}
+	}
+}
+
+// WasTaken reports whether another controller has taken the network of a group since Observe. The caller has just read
+// the group's rows, and must not change them in that case. The next Observe decides about the network again.
+func (t *Tracker) WasTaken(db Database, k rowgroup.Key, rows nbdb.Rows) bool {
+	if rows.Empty() {
+		return false
+	}
+	network := nbrows.NetworkOfRows(k, rows)
+	v, known := t.verdicts[network]
+	marked := markOf(ownedSwitch(db, network))
+	if !known || marked == "" || marked == t.plugin || marked == v.marked {
+		return false
+	}
+	t.stale.Insert(network)
+	return true
 }
 
 // Observe tells the State which rows of ours some groups have. If a network changes hands, it adds all groups to keys.
@@ -160,9 +200,9 @@ func (t *Tracker) Observe(ctx context.Context, db Database, keys map[rowgroup.Ke
 func (t *Tracker) decideHolder(s networkState) (changedHands bool) {
 	old, known := t.verdicts[s.name]
 	// Controllers that don't see each other's NADs must not take a network back and forth.
-	hadSwitch := t.state.HasSwitch(s.name)
+	hadSwitch := old.marked == t.plugin || t.state.HasSwitch(s.name)
 	s.yielded = s.wanted && (old.yielded || hadSwitch)
-	now := verdict{holder: s.holder()}
+	now := verdict{holder: s.holder(), marked: markOf(s.ownedSwitch)}
 	now.yielded = s.yielded && now.holder != ""
 	if now.holder != old.holder {
 		t.state.SetOtherNetworkOwner(s.name, now.holder)
@@ -193,13 +233,28 @@ func (t *Tracker) networkState(db Database, network string, ports func() map[str
 			s.others = append(s.others, n)
 		}
 	}
-	for _, row := range db.Rows(rowgroup.Network(network).String(), nbdb.Rows{}).Switches {
-		s.ownedSwitch = &row
-	}
+	s.ownedSwitch = ownedSwitch(db, network)
 	if s.wanted || s.ownedSwitch != nil {
 		s.unowned = unownedRows(db, network)
 	}
 	return s
+}
+
+// ownedSwitch returns the switch that a controller of any plugin type has for a network, or nil.
+func ownedSwitch(db Database, network string) *nbdb.Switch {
+	switches := db.Rows(rowgroup.Network(network).String(), nbdb.Rows{}).Switches
+	if len(switches) == 0 {
+		return nil
+	}
+	return &switches[len(switches)-1]
+}
+
+// markOf returns the plugin type that a switch names, or "". The switch may be nil.
+func markOf(row *nbdb.Switch) string {
+	if row == nil {
+		return ""
+	}
+	return row.ExternalIDs[nbrows.PluginKey]
 }
 
 // summarizePorts reads the ports of all controllers, and returns what they say by network.

@@ -72,7 +72,7 @@ func (s *Objects) setNAD(o object.Ref, from *unstructured.Unstructured) NADInfo 
 
 func (s *Objects) storeNAD(o object.Ref, n *NAD) NADInfo {
 	s.NADs.Set(o.NamespacedName(), n, true)
-	return NADInfo{Name: n.Name, Created: n.created, Declaration: n.Declared, Ours: n.Ours, Valid: n.Conf != nil, Generated: n.isGenerated()}
+	return NADInfo{Name: n.Name, Created: n.created, Generation: n.Source.GetGeneration(), Declaration: n.Declared, Ours: n.Ours, Valid: n.Conf != nil, Generated: n.isGenerated()}
 }
 
 // IndexPod adds a pod to the indexes by node and by VM if n is 1, and removes it if n is -1.
@@ -161,6 +161,8 @@ const NoZone = "\x00"
 type NADInfo struct {
 	Name    string // namespace/name
 	Created time.Time
+	// Generation shows that a NAD has been edited, even if the edit was undone before the controller read it.
+	Generation int64
 	Declaration
 	// Ours means that the NAD is a DHCP network of our plugin type. Valid means that its configuration is also valid.
 	Ours, Valid bool
