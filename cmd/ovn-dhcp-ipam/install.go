@@ -6,10 +6,12 @@ package main
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
 
 	"github.com/google/renameio/v2"
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plugintype"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
@@ -46,9 +48,21 @@ func runInstall(ctx context.Context, args []string) error {
 		return fmt.Errorf("find the CNI plugin: %w", err)
 	}
 	plugin := filepath.Join(filepath.Dir(self), plugintype.OVNKubernetes)
-	if err := install(plugin, path); err != nil || flags.pluginType != plugintype.OVNKubernetes {
+	if err := install(plugin, path); err != nil {
 		return err
 	}
+	if flags.pluginType == plugintype.OVNKubernetes {
+		if err := installSecondName(plugin, folder, log); err != nil {
+			return err
+		}
+	}
+	if err := installation.ReportPluginDirectory(folder, corev1.TerminationMessagePathDefault); err != nil {
+		log.Warn("can't report whether the directory has other plugins, so health won't notice if it is the wrong one", "err", err)
+	}
+	return nil
+}
+
+func installSecondName(plugin, folder string, log *slog.Logger) error {
 	second := filepath.Join(folder, plugintype.Beside)
 	if installation.CheckPlugin(second) != nil {
 		log.Warn("another program has the plugin's second name, so NADs of that type won't work on this node", "path", second)

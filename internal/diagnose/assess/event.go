@@ -143,7 +143,7 @@ func (a *attachment) eventFindings() (findings []finding.Finding) {
 			f.Impact = finding.Advice
 		}
 		if e.Reason == podevent.FailedCreatePodSandBox {
-			f.Remedies = append(f.Remedies, a.cancelRemedies()...)
+			f.Remedies = slices.Concat(sandboxRemedies(e, f.Remedies), a.cancelRemedies())
 		}
 		if !e.isAbout(a.NADKey) && !(e.Reason == podevent.FailedCreatePodSandBox && a.isOnlySelection()) { // It may be about another attachment of the pod.
 			f.Subject.Network = ""

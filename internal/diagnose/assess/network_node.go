@@ -120,6 +120,8 @@ func (n networkNode) checkDaemon() Result {
 		return checkVSwitch(n.pod)
 	case n.Answer.PluginError != "":
 		return warning(podevent.PluginNotInstalled, "the CNI plugin is not in the daemon's --cni-bin-dir: %s", n.Answer.PluginError).advise(installPlugin)
+	case n.MisplacedPlugin != nil:
+		return n.MisplacedPlugin.result()
 	}
 	return daemon
 }

@@ -42,6 +42,8 @@ type CheckedNode struct {
 	ControlPlane bool
 	// ZoneProblem says what is wrong with the controller of the node's own zone; "" for nothing.
 	ZoneProblem string
+	// MisplacedPlugin is nil if nothing speaks against the directory into which the daemon's pod installs the plugin.
+	MisplacedPlugin *MisplacedPlugin
 	// Answer is nil if the daemon was not asked or has not answered. Err says why.
 	Answer *evidence.Node
 	Err    error

@@ -36,6 +36,8 @@ type Cluster struct {
 	NADsCreated map[string]time.Time
 	Objects     []ReportedObject
 	Attachments []ListedAttachment
+	// Prerequisites is nil if they were not checked.
+	Prerequisites *assess.Prerequisites
 	// Unread says what could not be read, and why.
 	Unread []string
 }
@@ -93,6 +95,7 @@ type Health struct {
 	Objects map[string]ObjectCounts `json:"objects"`
 	// Findings are the failed dependencies, the other outages, and then the risks.
 	Findings []finding.Finding `json:"findings"`
+	PrerequisiteHealth
 	// Pending has the reasons for the state NotReady, and Unread those for HealthUnknown.
 	Pending []string `json:"pending"`
 	Unread  []string `json:"unread"`
@@ -109,6 +112,7 @@ func OfCluster(c Cluster) Health {
 		Pending:   []string{},
 		Unread:    append([]string{}, c.Unread...),
 	}
+	h.addPrerequisites(c)
 	h.addDaemons(c)
 	h.addDisabledObservers(c)
 	h.addResources(c)

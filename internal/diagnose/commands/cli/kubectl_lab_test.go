@@ -87,4 +87,5 @@ func TestKubectl(t *testing.T) {
 	}
 	t.Run("trace network", func(t *testing.T) { traceNetworkWithKubectl(t, plane) })
 	t.Run("role of users", testViewRole)
+	t.Run("prerequisites in health", testHealthRepeatsPreflight)
 }

@@ -29,6 +29,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/commands/kubeuser"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/commands/lookup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/commands/netcheck"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/commands/preflight"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
 )
 
@@ -309,6 +310,7 @@ func (d daemons) nodesFor(ctx context.Context, network *netcheck.Network, flags 
 	}
 	h.ask(ctx, d.api, d.namespace, 0)
 	network.Daemons = h.Daemons
+	misplaced := preflight.MisplacedPlugins(ctx, d.api.RESTConfig(), d.namespace, slices.Collect(maps.Values(pods)))
 	nodes, err := d.selectNodes(ctx, flags, slices.Sorted(maps.Keys(pods)))
 	for i, node := range nodes {
 		pod := pods[node.Name]
@@ -316,6 +318,7 @@ func (d daemons) nodesFor(ctx context.Context, network *netcheck.Network, flags 
 			continue
 		}
 		nodes[i].Daemon = pod.Name
+		nodes[i].MisplacedPlugin = misplaced[node.Name]
 		nodes[i].ZoneProblem = h.ZoneProblem(node.Name)
 		if pod.Status.Phase != corev1.PodRunning {
 			nodes[i].Err = fmt.Errorf("pod %s/%s is %s", pod.Namespace, pod.Name, pod.Status.Phase)

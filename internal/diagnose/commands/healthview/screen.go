@@ -41,7 +41,7 @@ type Screen struct {
 
 // Text returns the findings, the summary and the table of networks.
 func (s Screen) Text() string {
-	head := slices.Concat(s.summary(), s.cutEnds(s.turnedOff()), s.resources())
+	head := slices.Concat(s.warnings(), s.summary(), s.prerequisites(), s.cutEnds(s.turnedOff()), s.resources())
 	unread := s.listed("not read", s.Unread)
 	for i, line := range unread {
 		unread[i] = s.fit(line, s.Width) // An error has its cause at the end.

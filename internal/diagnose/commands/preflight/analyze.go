@@ -12,7 +12,6 @@ import (
 	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/util/version"
 	"k8s.io/utils/ptr"
 
@@ -65,6 +64,7 @@ func Analyze(c Cluster, o Options) Report {
 	a.dpuNodes()
 	a.image()
 	a.multus()
+	a.multusIsolation()
 	a.crds()
 	a.networks()
 	a.directory("CNI plugins", "paths.cniBin", c.cniBinDir(), defaultCNIBinDir)
@@ -87,7 +87,7 @@ func (a *analysis) kubernetes() (supported bool) {
 	} else {
 		a.found("cluster ID", "%s; MAC addresses derive from it", cmp.Or(flagValue(c.nodeDaemons(), "--cluster-id"), c.ID))
 	}
-	if strings.Contains(c.Version, "+k3s") {
+	if c.isK3s() {
 		a.helm.valuesFile = "values-k3s.yaml"
 	}
 	if v, err := version.ParseGeneric(c.Version); err == nil && v.LessThan(version.MajorMinor(1, 30)) {
@@ -134,6 +134,8 @@ func (a *analysis) ovnKubernetes() {
 	a.helm.valuesFile = cmp.Or(a.helm.valuesFile, "values-ovn-kubernetes.yaml")
 }
 
+func (c Cluster) isK3s() bool { return strings.Contains(c.Version, "+k3s") }
+
 func (c Cluster) isOpenShift() bool {
 	ovnkube := c.ovnkubeNode()
 	return ovnkube != nil && ovnkube.Namespace == "openshift-ovn-kubernetes"
@@ -179,40 +181,6 @@ func SplitImage(image string) (repository, tag string) {
 		return name, ""
 	}
 	return name[:colon], image[colon+1:]
-}
-
-func (a *analysis) multus() {
-	ds := a.cluster.multus()
-	if ds == nil {
-		a.unknown("Multus", "no DaemonSet that could be read runs it; make sure that it is installed")
-		return
-	}
-	daemon := containers(ds)[0] // the API refuses a DaemonSet without containers
-	kind := "thin"
-	if isThick(ds) {
-		kind = "thick"
-		a.multusMemory(daemon.Resources.Limits.Memory())
-	}
-	image := daemon.Image
-	_, tag := SplitImage(image)
-	v, err := version.ParseGeneric(tag)
-	if err != nil {
-		a.found("Multus", "%s (%s)", kind, nameOf(ds))
-		a.unknown("Multus' version", "the name of its image has none: %s", image)
-		return
-	}
-	a.found("Multus", "%s, %s (%s)", v, kind, nameOf(ds))
-	if v.LessThan(version.MajorMinor(4, 1)) {
-		a.todo("Upgrade Multus to 4.1 or later to use ClusterUserDefinedNetworks (docs/reference/limits.md).")
-	}
-}
-
-// multusMemory checks the limit of thick Multus, in whose container each ADD waits for its lease.
-func (a *analysis) multusMemory(limit *resource.Quantity) {
-	const needed = "300Mi"
-	if !limit.IsZero() && limit.Cmp(resource.MustParse(needed)) < 0 {
-		a.todo("Raise Multus' memory limit from %s to %s: pods that wait for DHCP can exhaust it (docs/installation/kubernetes.md#thin-and-thick-multus).", limit, needed)
-	}
 }
 
 // directory reports a directory of the nodes, and sets the chart's value for it.

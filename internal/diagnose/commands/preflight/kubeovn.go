@@ -4,11 +4,8 @@
 package preflight
 
 import (
-	"cmp"
 	"context"
 	"slices"
-	"strconv"
-	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -22,6 +19,7 @@ import (
 const (
 	kubeOVNController = "kube-ovn-controller"
 	kubeOVNSetting    = "--enable-external-vpc"
+	kubeOVNValues     = "In its charts, set func.ENABLE_EXTERNAL_VPC or features.enableExternalVpcs."
 )
 
 // kubeOVNNode returns the DaemonSet of Kube-OVN's node daemons; nil if there is none.
@@ -62,7 +60,7 @@ func (a *analysis) kubeOVN() (safe bool) {
 	setting := kubeOVNProtection(c.KubeOVNController)
 	if setting == "" {
 		a.found(subject, "without %s=true, so it would delete our ports, switches and routers (%s)", kubeOVNSetting, deployment)
-		a.todo("Give Kube-OVN's controller %s=true, and run this again. In its charts, set func.ENABLE_EXTERNAL_VPC or features.enableExternalVpcs.", kubeOVNSetting)
+		a.todo("Give Kube-OVN's controller %s=true, and run this again. %s", kubeOVNSetting, kubeOVNValues)
 		return false
 	}
 	a.found(subject, "with %s, so it keeps our ports, switches and routers (%s)", setting, deployment)
@@ -71,30 +69,20 @@ func (a *analysis) kubeOVN() (safe bool) {
 }
 
 // kubeOVNProtection returns the setting of Kube-OVN's controller that protects our rows; "" if it has none.
-// The last value of a flag counts, and a boolean flag takes a value only after "=".
 //
 // We recommend --enable-external-vpc, because with --gc-interval=0 Kube-OVN stops collecting its own rows too. With the
 // former it tries to create a Vpc for each of our routers every 5 seconds. Their names are invalid in Kubernetes, so it logs
 // an error, and may be slower to import other routers. Neither setting keeps v1.13.15 and v1.14.41 from deleting our ACLs at
 // each start.
 func kubeOVNProtection(containers []corev1.Container) string {
-	var externalVPC bool
-	var interval string
+	var args []string
 	for _, container := range containers {
-		args := slices.Concat(container.Command, container.Args)
-		interval = cmp.Or(lastValue(args, "--gc-interval"), interval)
-		for _, arg := range args {
-			name, value, hasValue := strings.Cut(arg, "=")
-			if name == kubeOVNSetting {
-				enabled, err := strconv.ParseBool(value)
-				externalVPC = !hasValue || err == nil && enabled
-			}
-		}
+		args = slices.Concat(args, container.Command, container.Args)
 	}
-	if externalVPC {
+	if isEnabled(args, kubeOVNSetting) {
 		return kubeOVNSetting + "=true"
 	}
-	if interval == "0" {
+	if lastValue(args, "--gc-interval") == "0" {
 		return "--gc-interval=0"
 	}
 	return ""
