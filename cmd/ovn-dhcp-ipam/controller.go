@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/dependency"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/vmlabels"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/commands/cli"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/grants/staticrange"
@@ -32,20 +33,18 @@ func runController(ctx context.Context, args []string) error {
 	flags.addSource(true)
 	cfg := addControllerFlags(flags)
 	metrics := flags.addMetrics()
-	var elect, withNetworks, sparseConditions bool
-	election := kube.Election{Name: installation.Election}
+	o := clusterOptions{election: kube.Election{Name: installation.Election}}
 	flags.set.StringVar(&cfg.Zone, "zone", "", "serve only the nodes of this OVN `zone`; set it if each zone has its own northbound database")
-	flags.set.BoolVar(&sparseConditions, "sparse-conditions", false, "with --zone, write a status condition to a policy or NetworkQoS only if it has a problem or selects a pod in this controller's OVN zone")
-	var vmLabelPrefixes vmlabels.Prefixes
+	flags.set.BoolVar(&o.sparseConditions, "sparse-conditions", false, "with --zone, write a status condition to a policy or NetworkQoS only if it has a problem or selects a pod in this controller's OVN zone")
 	flags.set.Func(vmlabels.Flag, "comma-separated `prefixes` of the label keys that policies, QoS and NetworkGrants read from a VirtualMachine instead of its pod, such as security.example.com/", func(list string) error {
 		more, err := vmlabels.Parse(list)
-		vmLabelPrefixes = append(vmLabelPrefixes, more...)
+		o.vmLabelPrefixes = append(o.vmLabelPrefixes, more...)
 		return err
 	})
-	flags.set.BoolVar(&withNetworks, "networks", true, "create NetworkAttachmentDefinitions from ClusterUserDefinedNetworks; set it to false if OVN-Kubernetes creates them")
-	flags.set.BoolVar(&elect, "leader-elect", true, "elect a leader among the controllers")
-	flags.set.StringVar(&election.Namespace, "leader-elect-resource-namespace", defaultNamespace, "`namespace` of the controllers' Kubernetes Lease objects, which elect the leader and record the static addresses of imported virtual machines")
-	flags.set.DurationVar(&election.Duration, "leader-elect-lease-duration", 15*time.Second, "how long to wait before replacing an unresponsive leader")
+	flags.set.BoolVar(&o.withNetworks, "networks", true, "create NetworkAttachmentDefinitions from ClusterUserDefinedNetworks; set it to false if OVN-Kubernetes creates them")
+	flags.set.BoolVar(&o.elect, "leader-elect", true, "elect a leader among the controllers")
+	flags.set.StringVar(&o.election.Namespace, "leader-elect-resource-namespace", defaultNamespace, "`namespace` of the controllers' Kubernetes Lease objects, which elect the leader and record the static addresses of imported virtual machines")
+	flags.set.DurationVar(&o.election.Duration, "leader-elect-lease-duration", 15*time.Second, "how long to wait before replacing an unresponsive leader")
 	log, err := flags.parse(args)
 	if err != nil {
 		return err
@@ -55,71 +54,96 @@ func runController(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	if from.kube == nil && len(vmLabelPrefixes) > 0 {
+	if from.kube == nil && len(o.vmLabelPrefixes) > 0 {
 		return fmt.Errorf("flags --objects and --%s can't be used together: a directory has no VirtualMachines, so put the labels on the pods", vmlabels.Flag)
 	}
-	if err := flags.setUpController(ctx, from, log); err != nil {
-		return err
-	}
-	election.Labels = installation.ElectionLabels(flags.annotationKey)
-	flags.completeController(cfg, from, metrics, log)
-	if source, ok := cfg.Source.(*kube.Source); ok {
-		source.WithAdoptionsIn(election.Namespace).WithRelayIn(election.Namespace).WithStoredLeasesIn(election.Namespace).WithGrants()
-		if sparseConditions {
-			source.WithSparseConditions()
-		}
-		if withNetworks {
-			source.WithClusterNetworks()
-		}
-		if err := source.UseVMLabels(vmLabelPrefixes); err != nil {
-			return fmt.Errorf("flag --%s: %w", vmlabels.Flag, err)
-		}
-	}
-	ofZone := election
-	if elect = elect && from.kube != nil; elect {
-		if election.Identity, err = newIdentity(); err != nil {
+	o.elect = o.elect && from.kube != nil
+	metrics.log = log
+	return metrics.runFromStart(ctx, func(ctx context.Context, started func(readiness)) error {
+		defer answerAsStandby(cfg.Socket, metrics.dependencies, log)()
+		if err := flags.setUpController(ctx, from, log); err != nil {
 			return err
 		}
-		if ofZone = election; cfg.Zone != "" {
+		o.election.Labels = installation.ElectionLabels(flags.annotationKey)
+		flags.completeController(cfg, from, metrics, log)
+		if source, ok := cfg.Source.(*kube.Source); ok {
+			if err := o.configure(source); err != nil {
+				return err
+			}
+		}
+		run, ready, err := o.newController(ctx, cfg, from.kube, metrics.dependencies)
+		if err != nil {
+			return err
+		}
+		started(ready)
+		return whileMounted(socketDirectories(cfg.NB, cfg.SB), run)(ctx)
+	})
+}
+
+// clusterOptions holds the controller's flags that apply only with the Kubernetes API.
+type clusterOptions struct {
+	elect, withNetworks, sparseConditions bool
+	election                              kube.Election
+	vmLabelPrefixes                       vmlabels.Prefixes
+}
+
+func (o *clusterOptions) configure(source *kube.Source) error {
+	namespace := o.election.Namespace
+	source.WithAdoptionsIn(namespace).WithRelayIn(namespace).WithStoredLeasesIn(namespace).WithGrants()
+	if o.sparseConditions {
+		source.WithSparseConditions()
+	}
+	if o.withNetworks {
+		source.WithClusterNetworks()
+	}
+	if err := source.UseVMLabels(o.vmLabelPrefixes); err != nil {
+		return fmt.Errorf("flag --%s: %w", vmlabels.Flag, err)
+	}
+	return nil
+}
+
+// newController returns a function that runs the controller, and the maker of NADs if there is one, each once it is elected.
+// api is nil with a directory of objects.
+func (o *clusterOptions) newController(ctx context.Context, cfg *controller.Config, api *kube.Client, list *dependency.List) (run func(context.Context) error, ready readiness, err error) {
+	ofZone := o.election
+	if o.elect {
+		if o.election.Identity, err = newIdentity(); err != nil {
+			return nil, nil, err
+		}
+		if ofZone = o.election; cfg.Zone != "" {
 			ofZone.Name += "-" + cfg.Zone
 		}
-		cfg.Leader = election.Identity
-		cfg.Elected = func(ctx context.Context) (bool, error) { return from.kube.Elected(ctx, ofZone) }
+		cfg.Leader = o.election.Identity
+		cfg.Elected = func(ctx context.Context) (bool, error) { return api.Elected(ctx, ofZone) }
 	}
 	c, err := controller.New(*cfg)
 	if err != nil {
-		return err
+		return nil, nil, err
 	}
-	metrics.ready = func(context.Context) error { return c.Ready() }
-	if elect {
-		if err := reachDatabases(ctx, cfg, metrics.dependencies); err != nil {
-			return err
+	ready = func(context.Context) error { return c.Ready() }
+	if o.elect {
+		if err := reachDatabases(ctx, cfg, list); err != nil {
+			return nil, nil, err
 		}
-	}
-	if elect && cfg.Socket != "" {
-		defer answerAsStandby(cfg.Socket, metrics.dependencies, log)()
 	}
 	lead := func(of kube.Election, run func(context.Context) error) func(context.Context) error {
-		if !elect {
+		if !o.elect {
 			return run
 		}
-		return func(ctx context.Context) error { return from.kube.Lead(ctx, of, run) }
+		return func(ctx context.Context) error { return api.Lead(ctx, of, run) }
 	}
-	runDaemon := func(main func(context.Context) error) error {
-		return metrics.run(ctx, whileMounted(socketDirectories(cfg.NB, cfg.SB), main))
+	if !o.withNetworks || api == nil {
+		return lead(ofZone, c.Run), ready, nil
 	}
-	if !withNetworks || from.kube == nil {
-		return runDaemon(lead(ofZone, c.Run))
-	}
-	n, err := networks.New(networks.Config{Kubernetes: from.kube.RESTConfig(), PluginType: flags.pluginType, AnnotationKey: flags.annotationKey, Metrics: metrics.registry, Log: log})
+	n, err := networks.New(networks.Config{Kubernetes: api.RESTConfig(), PluginType: cfg.PluginType, AnnotationKey: cfg.AnnotationKey, Metrics: cfg.Metrics, Log: cfg.Log})
 	if err != nil {
-		return err
+		return nil, nil, err
 	}
 	if cfg.Zone == "" {
-		return runDaemon(lead(election, together(n.Run, c.Run)))
+		return lead(o.election, together(n.Run, c.Run)), ready, nil
 	}
 	// NADs are made by only one process of the cluster, even if there are zones.
-	return runDaemon(together(lead(ofZone, c.Run), lead(election, n.Run)))
+	return together(lead(ofZone, c.Run), lead(o.election, n.Run)), ready, nil
 }
 
 // newIdentity returns a name for this run of this process in an election.
@@ -168,7 +192,6 @@ func (c *common) addStaticRanges(ranges *string) {
 
 // completeController sets what the controller's own flags don't.
 func (c *common) completeController(cfg *controller.Config, from source, metrics *metricsServer, log *slog.Logger) {
-	metrics.log = log
 	cfg.PluginType, cfg.Learn, cfg.Log = c.pluginType, c.learn, log
 	cfg.AnnotationKey = c.annotationKey
 	cfg.Source, cfg.AnnotatePod, cfg.Metrics = from.follow(cfg.Zone), from.pods.AnnotatePod, metrics.registry

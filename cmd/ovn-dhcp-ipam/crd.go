@@ -5,9 +5,7 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"sync/atomic"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/source/kube"
@@ -30,18 +28,12 @@ func runCRD(ctx context.Context, args []string) error {
 	if err != nil {
 		return fmt.Errorf("create the Kubernetes client: %w", err)
 	}
-	var installed atomic.Bool
-	metrics.ready = func(context.Context) error {
-		if !installed.Load() {
-			return errors.New("the CRD is not installed yet")
-		}
-		return nil
-	}
-	return metrics.run(ctx, func(ctx context.Context) error {
+	metrics.log = log
+	return metrics.runFromStart(ctx, func(ctx context.Context, started func(readiness)) error {
 		if err := cluster.EnsureGrantCRD(ctx); err != nil {
 			return err
 		}
-		installed.Store(true)
+		started(func(context.Context) error { return nil })
 		<-ctx.Done()
 		return nil
 	})

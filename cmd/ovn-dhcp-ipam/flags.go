@@ -149,8 +149,6 @@ type source struct {
 	publish func(ctx context.Context, node, value string)
 	// nodes is cniserver.Config.FollowNodes.
 	nodes func(ctx context.Context, changed func(string, *corev1.Node), synced func()) error
-	// cluster returns the identity of the cluster.
-	cluster func(ctx context.Context) (string, error)
 	// kube is nil with a directory of objects.
 	kube *kube.Client
 }
@@ -181,10 +179,15 @@ func (c *common) source(component string, log *slog.Logger) (source, error) {
 			publish: dir.PublishNodeAddresses,
 			nodes:   dir.FollowNodes,
 			follow:  func(string) controller.Source { return dir },
-			cluster: func(context.Context) (string, error) { return machineID() },
 		}, nil
 	}
-	client, err := kube.New(kube.Config{Kubeconfig: c.kubeconfig, Component: component, Log: log})
+	return c.apiSource(kube.Config{Component: component, Log: log})
+}
+
+// apiSource returns the Kubernetes API as a source.
+func (c *common) apiSource(cfg kube.Config) (source, error) {
+	cfg.Kubeconfig = c.kubeconfig
+	client, err := kube.New(cfg)
 	if err != nil {
 		return source{}, fmt.Errorf("no access to the Kubernetes API; set --kubeconfig, or --objects to use a directory: %w", err)
 	}
@@ -196,8 +199,7 @@ func (c *common) source(component string, log *slog.Logger) (source, error) {
 		follow: func(zone string) controller.Source {
 			return client.NewSource(zone).ForPlugin(c.pluginType).ForAnnotation(c.annotationKey)
 		},
-		cluster: client.ClusterID,
-		kube:    client,
+		kube: client,
 	}, nil
 }
 

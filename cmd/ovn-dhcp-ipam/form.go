@@ -13,6 +13,8 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/source/kube"
 )
 
 // defaultNamespace is that of the manifests.
@@ -29,14 +31,23 @@ func (c *common) addKubeconfig() {
 	c.set.StringVar(&c.kubeconfig, "kubeconfig", "", "kubeconfig `file` (default: use the pod's service account)")
 }
 
-// checkForm returns the cluster if --form fits it. node is as in installation.Cluster.CheckForm.
-func (c *common) checkForm(ctx context.Context, from source, node string, log *slog.Logger) (*installation.Cluster, error) {
+// cluster returns the cluster that has the installation.
+func (c *common) cluster(from source, log *slog.Logger) (*installation.Cluster, error) {
 	if from.kube == nil {
 		return nil, errors.New("flags --form and --objects can't be used together")
 	}
 	cluster, err := installation.NewCluster(from.kube.RESTConfig(), c.namespace, log)
 	if err != nil {
 		return nil, fmt.Errorf("create the Kubernetes client: %w", err)
+	}
+	return cluster, nil
+}
+
+// checkForm returns the cluster if --form fits it. node is as in installation.Cluster.CheckForm.
+func (c *common) checkForm(ctx context.Context, from source, node string, log *slog.Logger) (*installation.Cluster, error) {
+	cluster, err := c.cluster(from, log)
+	if err != nil {
+		return nil, err
 	}
 	return cluster, cluster.CheckForm(ctx, c.form, node)
 }
@@ -76,10 +87,14 @@ func (c *common) setUpNode(ctx context.Context, from source, node string, log *s
 	return err
 }
 
-// withNodeSettings finds out the annotation's key and the cluster's ID, and then runs the node daemon.
-func (c *common) withNodeSettings(ctx context.Context, from source, cfg *cniserver.Config, log *slog.Logger, daemon func(context.Context) error) error {
+// withNodeSettings finds out the annotation's key and the cluster's ID, and then runs the node daemon with the source that it may use.
+func (c *common) withNodeSettings(ctx context.Context, from source, cfg *cniserver.Config, log *slog.Logger, daemon func(context.Context, source) error) error {
 	if from.kube == nil && c.form == "" {
-		return daemon(ctx)
+		return daemon(ctx, from)
+	}
+	cluster, err := c.cluster(from, log)
+	if err != nil {
+		return err
 	}
 	// Resolve may still run while the daemon does, so it works on copies.
 	node := cfg.NodeName
@@ -94,13 +109,20 @@ func (c *common) withNodeSettings(ctx context.Context, from source, cfg *cniserv
 		err := flags.setUpNode(ctx, from, node, log)
 		settings.AnnotationKey = flags.annotationKey
 		if err == nil && settings.ClusterID == "" {
-			settings.ClusterID, err = from.cluster(ctx)
+			settings.ClusterID, err = cluster.ID(ctx)
 		}
 		return settings, err
 	}
-	return start.Run(ctx, func(ctx context.Context, settings installation.NodeSettings) error {
+	return start.Run(ctx, func(ctx context.Context, settings installation.NodeSettings, withoutAPI error) error {
 		c.annotationKey = settings.AnnotationKey
 		cfg.ClusterID = settings.ClusterID
-		return daemon(ctx)
+		if withoutAPI == nil {
+			return daemon(ctx, from)
+		}
+		refusing, err := c.apiSource(kube.Config{Component: podevent.NodeComponent, Log: log, Refusal: withoutAPI})
+		if err != nil {
+			return err
+		}
+		return daemon(ctx, refusing)
 	})
 }

@@ -30,16 +30,20 @@ func runInstall(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
+	path := filepath.Join(folder, flags.pluginType)
 	if flags.form != "" {
 		from, err := flags.source(podevent.NodeComponent, log)
 		if err != nil {
 			return err
 		}
-		if _, err := flags.checkForm(ctx, from, node, log); err != nil {
+		cluster, err := flags.cluster(from, log)
+		if err != nil {
+			return err
+		}
+		if err := cluster.CheckFormForPlugin(ctx, flags.form, node, path); err != nil {
 			return err
 		}
 	}
-	path := filepath.Join(folder, flags.pluginType)
 	if err := installation.CheckPlugin(path); err != nil {
 		return err
 	}

@@ -33,9 +33,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/dependency"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/metrics"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/unixsocket"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/tracesocket"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/source/kube"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/sbdb"
@@ -278,19 +275,4 @@ func reachOnce(ctx context.Context, use *dependency.Use, reach func(context.Cont
 			return
 		}
 	}
-}
-
-// answerAsStandby lets "health" ask a controller why it can't be elected. The controller's own socket is for the leader,
-// since several processes may share a machine.
-func answerAsStandby(socket string, list *dependency.List, log *slog.Logger) (stop func()) {
-	listener, err := unixsocket.ListenFor(socket+tracesocket.StandbySuffix, log)
-	if err != nil {
-		log.Debug("can't listen on the standby's socket", "err", err)
-		return func() {}
-	}
-	answer := func(context.Context, evidence.Question) evidence.Controller {
-		return evidence.Controller{Dependencies: list.States()}
-	}
-	go serve(context.Background(), listener, tracesocket.Handler(answer)) // It ends with the listener.
-	return func() { _ = listener.Close() }
 }

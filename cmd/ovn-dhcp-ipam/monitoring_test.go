@@ -27,7 +27,7 @@ var description = regexp.MustCompile(`^Desc\{fqName: "(\w+)", help: "(.*)", unit
 func ourMetrics(t *testing.T) map[string]described {
 	t.Helper()
 	dir := t.TempDir()
-	_, m, err := newStandalone(t.Context(), []string{
+	_, m, err := newStandalone([]string{
 		"--objects", dir, "--state-dir", filepath.Join(dir, "state"), "--cluster-id", "test", "--node-name", "test", "--sb", "unix:/none", "--log-level", "error",
 	})
 	if err != nil {

@@ -52,18 +52,27 @@ func runNode(ctx context.Context, args []string) error {
 	if !*scheduling {
 		cfg.DisabledObservers = append(cfg.DisabledObservers, string(observer.Scheduling))
 	}
-	if from.kube != nil {
-		cfg.NodeResources = from.kube.NodeResources(flags.namespace)
+	if err := completeNodeFlags(cfg, flags); err != nil {
+		return err
 	}
-	return flags.withNodeSettings(ctx, from, cfg, log, func(ctx context.Context) error {
-		server, err := newServer(ctx, cfg, flags, from, metrics, log)
-		if err != nil {
-			return err
-		}
-		delegation := &dhcpPluginCheck{plugin: cfg.ExternalDHCP, socket: *dhcpSocket, log: log}
-		metrics.ready = func(ctx context.Context) error { return errors.Join(server.Ready(ctx), delegation.ready(ctx)) }
-		metrics.api = from.kube
-		return metrics.run(ctx, whileMounted(nodeSocketDirectories(cfg), server.Run))
+	metrics.log = log
+	metrics.api = from.kube
+	return metrics.runFromStart(ctx, func(ctx context.Context, started func(readiness)) error {
+		endStandby := answerAsStandby(cfg.Socket, metrics.dependencies, log)
+		defer endStandby()
+		return flags.withNodeSettings(ctx, from, cfg, log, func(ctx context.Context, from source) error {
+			if from.kube != nil {
+				cfg.NodeResources = from.kube.NodeResources(flags.namespace)
+			}
+			server, err := newServer(cfg, flags, from, metrics.registry, log)
+			if err != nil {
+				return err
+			}
+			delegation := &dhcpPluginCheck{plugin: cfg.ExternalDHCP, socket: *dhcpSocket, log: log}
+			started(func(ctx context.Context) error { return errors.Join(server.Ready(ctx), delegation.ready(ctx)) })
+			endStandby()
+			return whileMounted(nodeSocketDirectories(cfg), server.Run)(ctx)
+		})
 	})
 }
 
@@ -123,10 +132,26 @@ func addNodeFlags(flags *common) *cniserver.Config {
 	return cfg
 }
 
+// completeNodeFlags chooses the socket, and rejects wrong values before the daemon waits for anything.
+func completeNodeFlags(cfg *cniserver.Config, flags *common) error {
+	if cfg.Socket == "" {
+		cfg.Socket = wire.SocketPath(flags.pluginType)
+	}
+	if cfg.InstallTimeout <= 0 || cfg.AddTimeout <= cfg.InstallTimeout {
+		return fmt.Errorf("flag --add-timeout: %v: must be more than --install-timeout (%v), which must be more than 0", cfg.AddTimeout, cfg.InstallTimeout)
+	}
+	if cfg.MaxPorts < -1 {
+		return fmt.Errorf("flag --max-ports: %d: must be a positive number, 0 for the measured limit, or -1 for no limit", cfg.MaxPorts)
+	}
+	if cfg.Probe && cfg.ExternalDHCP != "" {
+		return errors.New("flag --probe needs --dhcp internal: the CNI dhcp plugin does not probe")
+	}
+	return nil
+}
+
 // newServer returns the node daemon's server. It finds out what the flags leave open.
-func newServer(ctx context.Context, cfg *cniserver.Config, flags *common, from source, metrics *metricsServer, log *slog.Logger) (*cniserver.Server, error) {
-	metrics.log = log
-	cfg.Log, cfg.Pods, cfg.Metrics = log, from.pods, metrics.registry
+func newServer(cfg *cniserver.Config, flags *common, from source, registry *prometheus.Registry, log *slog.Logger) (*cniserver.Server, error) {
+	cfg.Log, cfg.Pods, cfg.Metrics = log, from.pods, registry
 	cfg.PublishNodeAddresses = from.publish
 	cfg.GetNAD = from.nad
 	cfg.FollowNodes = from.nodes
@@ -139,32 +164,20 @@ func newServer(ctx context.Context, cfg *cniserver.Config, flags *common, from s
 			return nil, fmt.Errorf("flag --node-name is not given, and the host has no name: %w", err)
 		}
 	}
-	if cfg.ClusterID == "" {
-		if cfg.ClusterID, err = from.cluster(ctx); err != nil {
+	if cfg.ClusterID == "" { // With the Kubernetes API, withNodeSettings has set it.
+		if cfg.ClusterID, err = machineID(); err != nil {
 			return nil, fmt.Errorf("flag --cluster-id is not given: %w", err)
 		}
 	}
 	checkDeviceOwners(cfg, flags.set.Lookup("pod-resources").Value.String(), from.kube)
-	if cfg.Socket == "" {
-		cfg.Socket = wire.SocketPath(flags.pluginType)
-	}
 	cfg.PluginType, cfg.Learn = flags.pluginType, flags.learn
 	cfg.AnnotationKey = flags.annotationKey
-	if cfg.InstallTimeout <= 0 || cfg.AddTimeout <= cfg.InstallTimeout {
-		return nil, fmt.Errorf("flag --add-timeout: %v: must be more than --install-timeout (%v), which must be more than 0", cfg.AddTimeout, cfg.InstallTimeout)
-	}
-	if cfg.MaxPorts < -1 {
-		return nil, fmt.Errorf("flag --max-ports: %d: must be a positive number, 0 for the measured limit, or -1 for no limit", cfg.MaxPorts)
-	}
-	if cfg.Probe && cfg.ExternalDHCP != "" {
-		return nil, errors.New("flag --probe needs --dhcp internal: the CNI dhcp plugin does not probe")
-	}
 	if cfg.Socket == wire.SocketPath(wire.OVNKubernetes) {
 		if err := installation.ClaimSocket(cfg.Socket, cfg.StateDir); err != nil {
 			return nil, err
 		}
 	}
-	if err := metrics.registry.Register(zoneMetric(flags.form, cfg.NodeName)); err != nil {
+	if err := registry.Register(zoneMetric(flags.form, cfg.NodeName)); err != nil {
 		return nil, fmt.Errorf("register metrics: %w", err)
 	}
 	return cniserver.New(*cfg)

@@ -37,21 +37,23 @@ func runServices(ctx context.Context, args []string) error {
 	if err != nil {
 		return fmt.Errorf("no access to the Kubernetes API; set --kubeconfig: %w", err)
 	}
-	if err := flags.setUpNode(ctx, source{kube: client}, "", log); err != nil {
-		return err
-	}
-	metrics.log = log
-	cfg.Kubernetes, cfg.Log = client.RESTConfig(), log
-	cfg.PluginType, cfg.AnnotationKey = flags.pluginType, flags.annotationKey
-	cfg.Metrics = metrics.registry
-	writer, err := services.New(cfg)
-	if err != nil {
-		return err
-	}
 	election.Namespace = flags.namespace
 	if election.Identity, err = newIdentity(); err != nil {
 		return err
 	}
-	metrics.ready = func(context.Context) error { return writer.Ready() }
-	return metrics.run(ctx, func(ctx context.Context) error { return client.Lead(ctx, election, writer.Run) })
+	metrics.log = log
+	return metrics.runFromStart(ctx, func(ctx context.Context, started func(readiness)) error {
+		if err := flags.setUpNode(ctx, source{kube: client}, "", log); err != nil {
+			return err
+		}
+		cfg.Kubernetes, cfg.Log = client.RESTConfig(), log
+		cfg.PluginType, cfg.AnnotationKey = flags.pluginType, flags.annotationKey
+		cfg.Metrics = metrics.registry
+		writer, err := services.New(cfg)
+		if err != nil {
+			return err
+		}
+		started(func(context.Context) error { return writer.Ready() })
+		return client.Lead(ctx, election, writer.Run)
+	})
 }

@@ -12,7 +12,7 @@ import (
 
 // runStandalone runs both daemons in one process, for a host without Kubernetes.
 func runStandalone(ctx context.Context, args []string) error {
-	run, metrics, err := newStandalone(ctx, args)
+	run, metrics, err := newStandalone(args)
 	if err != nil {
 		return err
 	}
@@ -20,7 +20,7 @@ func runStandalone(ctx context.Context, args []string) error {
 }
 
 // newStandalone creates both daemons, and returns a function that runs them.
-func newStandalone(ctx context.Context, args []string) (run func(context.Context) error, metrics *metricsServer, err error) {
+func newStandalone(args []string) (run func(context.Context) error, metrics *metricsServer, err error) {
 	flags := newFlags("standalone", "Run the node daemon and the controller in one process, using a directory of manifests instead of Kubernetes.")
 	flags.addSource(false)
 	nodeConfig, controllerConfig := addNodeFlags(flags), addControllerFlags(flags)
@@ -36,7 +36,11 @@ func newStandalone(ctx context.Context, args []string) (run func(context.Context
 	if err != nil {
 		return nil, nil, err
 	}
-	server, err := newServer(ctx, nodeConfig, flags, from, metrics, log)
+	if err := completeNodeFlags(nodeConfig, flags); err != nil {
+		return nil, nil, err
+	}
+	metrics.log = log
+	server, err := newServer(nodeConfig, flags, from, metrics.registry, log)
 	if err != nil {
 		return nil, nil, err
 	}

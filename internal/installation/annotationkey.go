@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/tools/pager"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/dependency"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/records/adopted"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/records/storedlease"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -36,7 +37,7 @@ func ElectionLabels(key podnet.AnnotationKey) map[string]string {
 // keeps its key, and a new one gets podnet.OwnAnnotation. A configured key, if it is not empty, replaces the record.
 func (c *Cluster) ChooseAnnotationKey(ctx context.Context, configured podnet.AnnotationKey) (podnet.AnnotationKey, error) {
 	var key podnet.AnnotationKey
-	err := c.retry(ctx, "record the annotation's key", func() error {
+	err := c.retry(ctx, dependency.APIWrite, "record the annotation's key", func() error {
 		settings, err := c.settings(ctx)
 		if err != nil {
 			return err
@@ -62,8 +63,13 @@ func (c *Cluster) ChooseAnnotationKey(ctx context.Context, configured podnet.Ann
 // AwaitAnnotationKey returns the key that ChooseAnnotationKey has recorded.
 func (c *Cluster) AwaitAnnotationKey(ctx context.Context) (podnet.AnnotationKey, error) {
 	var key podnet.AnnotationKey
-	err := c.retry(ctx, "read the annotation's key", func() error {
-		settings, err := c.settings(ctx)
+	err := c.retry(ctx, dependency.AnnotationKey, "read the annotation's key", func() error {
+		var settings *corev1.ConfigMap
+		// An error of the API is no fault of the controller.
+		err := c.retry(ctx, dependency.APIRead, "read the installation's settings", func() (err error) {
+			settings, err = c.settings(ctx)
+			return err
+		})
 		if err != nil {
 			return err
 		}

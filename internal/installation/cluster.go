@@ -4,20 +4,21 @@
 package installation
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/fields"
-	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/metadata"
 	"k8s.io/client-go/rest"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/dependency"
 )
 
 // ConfigMap has what must outlive upgrades of an installation. No manifest has it, so none overwrites it.
@@ -44,6 +45,8 @@ type Cluster struct {
 // NewCluster returns a Cluster. It doesn't connect yet.
 func NewCluster(config *rest.Config, namespace string, log *slog.Logger) (*Cluster, error) {
 	c := &Cluster{namespace: namespace, log: log}
+	config = rest.CopyConfig(config)
+	config.Timeout = cmp.Or(config.Timeout, requestTimeout)
 	var err error
 	if c.typed, err = kubernetes.NewForConfig(config); err != nil {
 		return nil, err
@@ -61,7 +64,7 @@ func NewCluster(config *rest.Config, namespace string, log *slog.Logger) (*Clust
 // A process that can harm only its own node names it, and then only that node's pods count as evidence.
 func (c *Cluster) CheckForm(ctx context.Context, f Form, node string) error {
 	var found OVNKubernetes
-	err := c.retry(ctx, "look for OVN-Kubernetes", func() (err error) {
+	err := c.retry(ctx, dependency.APIRead, "look for OVN-Kubernetes", func() (err error) {
 		found, err = c.findOVNKubernetes(ctx, nodeSample, node)
 		return err
 	})
@@ -69,6 +72,18 @@ func (c *Cluster) CheckForm(ctx context.Context, f Form, node string) error {
 		return err
 	}
 	return found.Check(f)
+}
+
+// ID returns the cluster's identity, which is the UID of the namespace kube-system. It waits for the API.
+func (c *Cluster) ID(ctx context.Context) (id string, err error) {
+	err = c.retry(ctx, dependency.APIRead, "read the cluster's identity", func() error {
+		system, err := c.typed.CoreV1().Namespaces().Get(ctx, metav1.NamespaceSystem, metav1.GetOptions{})
+		if err == nil {
+			id = string(system.UID)
+		}
+		return err
+	})
+	return id, err
 }
 
 // OVNKubernetes looks for OVN-Kubernetes. It reads at most limit nodes; 0 stands for all.
@@ -117,16 +132,4 @@ func (c *Cluster) settings(ctx context.Context) (*corev1.ConfigMap, error) {
 		return nil, fmt.Errorf("read ConfigMap %s/%s: %w", c.namespace, ConfigMap, err)
 	}
 	return settings, nil
-}
-
-// retry calls try until it succeeds or ctx ends. A daemon may start before the API does, or before its rights apply.
-func (c *Cluster) retry(ctx context.Context, what string, try func() error) error {
-	backoff := wait.Backoff{Duration: 200 * time.Millisecond, Factor: 2, Jitter: 0.2, Steps: 10, Cap: 5 * time.Second}
-	return backoff.DelayFunc().Until(ctx, true, true, func(context.Context) (bool, error) {
-		err := try()
-		if err != nil {
-			c.log.Warn("can't "+what+"; trying again", "err", err)
-		}
-		return err == nil, nil
-	})
 }

@@ -23,6 +23,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/deploy/crds"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/backoff"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/dependency"
 )
 
 // digestAnnotation is on the CRDs that a controller has written, and has the digest of their versions. It no longer
@@ -69,7 +70,7 @@ func (c *Cluster) EnsureCRDs(ctx context.Context) error {
 		if err := yaml.Unmarshal(data, crd); err != nil {
 			return fmt.Errorf("CRD %s: %w", file.Name(), err)
 		}
-		err = c.retry(ctx, "install CRD "+crd.GetName(), func() error { return c.ensureCRD(ctx, crd) })
+		err = c.retry(ctx, dependency.APIWrite, "install CRD "+crd.GetName(), func() error { return c.ensureCRD(ctx, crd) })
 		if err != nil {
 			return err
 		}
@@ -160,7 +161,7 @@ func (c *Cluster) EnsureGrantCRD(ctx context.Context) error {
 		return fmt.Errorf("read a CRD: %w", err)
 	}
 	var rejection error
-	err := c.retry(ctx, "install CRD "+crd.GetName(), func() error {
+	err := c.retry(ctx, dependency.APIWrite, "install CRD "+crd.GetName(), func() error {
 		err := c.ensureCRD(ctx, crd)
 		if apierrors.IsForbidden(err) || apierrors.IsInvalid(err) {
 			rejection = fmt.Errorf("install CRD %s: %w", crd.GetName(), err)
@@ -183,6 +184,7 @@ func (c *Cluster) TryGrantCRD(ctx context.Context) {
 	}
 	c.log.Warn("can't install the CRD of NetworkGrant; to use grants, add the rights in deploy/base/rbac.yaml", "err", err)
 	go func() {
+		ctx := dependency.NewContext(ctx, new(dependency.List)) // The controller is ready without the CRD.
 		for apierrors.IsForbidden(err) && backoff.Sleep(ctx, grantCRDRetry) == nil {
 			err = c.EnsureGrantCRD(ctx)
 		}

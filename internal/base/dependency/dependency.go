@@ -31,6 +31,7 @@ const (
 	OVNController  Name = "ovn-controller" // runs, and is connected to the southbound database
 	Chassis        Name = "chassis"
 	StateDirectory Name = "state-directory"
+	AnnotationKey  Name = "annotation-key" // the controller's record of it, which other daemons need at their first start
 )
 
 // kind describes a dependency.
@@ -55,6 +56,7 @@ var kinds = []kind{
 	{OVNController, "has no working ovn-controller", 30 * time.Second},
 	{Chassis, "has no usable chassis", 30 * time.Second},
 	{StateDirectory, "can't write its state directory", 0},
+	{AnnotationKey, "is waiting for the annotation's key", 0},
 }
 
 // Problem returns what a daemon suffers while the dependency fails, as the rest of a sentence about that daemon.

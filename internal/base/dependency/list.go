@@ -74,6 +74,20 @@ type SharedError struct{ error }
 // Shared returns err as a SharedError.
 func Shared(err error) error { return SharedError{err} }
 
+// A CommonError fails all requests to a dependency alike, so it doesn't matter which of them has met it.
+type CommonError interface {
+	error
+	FailsAllRequests()
+}
+
+// Describe returns the text of an error, or only that of the CommonError in it. The cause then fits a short output.
+func Describe(err error) string {
+	if common, ok := errors.AsType[CommonError](err); ok {
+		return common.Error()
+	}
+	return err.Error()
+}
+
 // Track begins a use, which lasts until Close. The daemon is not ready until the first Report or Forget.
 func (l *List) Track(name Name) *Use {
 	l.mu.Lock()
@@ -131,7 +145,7 @@ func (u *Use) report(began time.Time, err error) {
 	u.update()
 	u.overdue = fault{}
 	if err != nil {
-		f := fault{text: err.Error(), since: began, at: time.Now()}
+		f := fault{text: Describe(err), since: began, at: time.Now()}
 		if _, isShared := errors.AsType[SharedError](err); !isShared {
 			f.ownSince = began
 		}

@@ -20,7 +20,7 @@ import (
 // Path is where daemons answer questions on their unix sockets: by POST, in JSON.
 const Path = "/trace"
 
-// StandbySuffix is added to a controller's socket for the one on which it lists its dependencies while it doesn't lead.
+// StandbySuffix is added to a daemon's socket for the one on which it lists its dependencies while it starts or doesn't lead.
 const StandbySuffix = "-standby"
 
 const (

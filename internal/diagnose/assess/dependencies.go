@@ -18,6 +18,16 @@ import (
 // ErrNoNode says that a daemon can't be asked because its Node is deleted.
 var ErrNoNode = errors.New("the Node object does not exist")
 
+// WaitingError says that a daemon doesn't answer because it is waiting for some of its dependencies.
+type WaitingError struct {
+	Err error
+	For dependency.States
+}
+
+func (e WaitingError) Error() string { return e.Err.Error() }
+
+func (e WaitingError) Unwrap() error { return e.Err }
+
 // These are groups of places at which a daemon's fault can look like somebody else's.
 var (
 	placesInOVN  = []string{finding.PlacePort, finding.PlaceBinding, finding.PlaceSecurity, finding.PlaceGatewayNode, finding.PlaceCheck}
@@ -52,6 +62,7 @@ var dependencyRules = []dependencyRule{
 		"check the node's ovn-controller and its log, and that the node reaches the database in external_ids:ovn-remote of Open vSwitch"},
 	{dependency.Chassis, "", placesOnPath, "check the node's external_ids in Open vSwitch, and ovn-controller's log"},
 	{dependency.StateDirectory, "", nil, "make the daemon's --state-dir writable, or free space on its disk"},
+	{dependency.AnnotationKey, "", placesOfEntry, "get the controller running, which records the key"},
 }
 
 // ruleOf returns the rule of a dependency, and its position. One that this version doesn't know comes last.
@@ -65,8 +76,11 @@ func ruleOf(name dependency.Name) (dependencyRule, int) {
 // SortFindings puts failed dependencies first, since they can cause faults on other nodes too, and then the worst findings.
 func SortFindings(findings []finding.Finding) {
 	rank := func(f finding.Finding) int {
-		if f.Dependency == "" {
+		switch dependency.Name(f.Dependency) {
+		case "":
 			return len(dependencyRules) + 1
+		case dependency.AnnotationKey: // The cause is whatever keeps the controller from starting.
+			return len(dependencyRules) + 2
 		}
 		_, position := ruleOf(dependency.Name(f.Dependency))
 		return position
@@ -97,6 +111,9 @@ func disturbs(failed dependency.States, place string) bool {
 
 // dependenciesAfter returns what the error of a question shows about a daemon's dependencies.
 func dependenciesAfter(err error) dependency.States {
+	if waiting, ok := errors.AsType[WaitingError](err); ok {
+		return waiting.For
+	}
 	if !errors.Is(err, ErrNoNode) {
 		return nil
 	}
@@ -135,7 +152,7 @@ func (a *attachment) nodeDaemon() tracedDaemon {
 }
 
 func (a *attachment) controller() tracedDaemon {
-	d := tracedDaemon{place: finding.PlaceController, reason: podevent.ControllerNotReady}
+	d := tracedDaemon{finding.PlaceController, podevent.ControllerNotReady, dependenciesAfter(a.ControllerError)}
 	if a.Controller != nil {
 		d.dependencies = a.Controller.Dependencies
 	}

@@ -8,15 +8,14 @@ package kube
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"log/slog"
+	"net/http"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes"
@@ -25,7 +24,6 @@ import (
 	"k8s.io/client-go/tools/record"
 	"k8s.io/utils/clock"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
@@ -37,6 +35,8 @@ type Config struct {
 	// Component names this program in Events and in the user agent.
 	Component string
 	Log       *slog.Logger
+	// Refusal, unless it is nil, is the error of every request. None is sent then.
+	Refusal error
 }
 
 // Client speaks to the Kubernetes API. It is safe for concurrent use.
@@ -87,6 +87,9 @@ func New(cfg Config) (*Client, error) {
 	}
 	// Each change of a watch would be compressed on its own. That takes more time than it saves.
 	config.DisableCompression = true
+	if cfg.Refusal != nil {
+		config.Wrap(func(http.RoundTripper) http.RoundTripper { return refusal{cfg.Refusal} })
+	}
 	config.Wrap(newRelister)
 	access, err := NewAPI(config, cfg.Component)
 	return &Client{API: access, component: cfg.Component, log: cfg.Log, tooMany: newEventFilter(clock.RealClock{})}, err
@@ -107,6 +110,7 @@ func NewAPI(config *rest.Config, userAgent string) (API, error) {
 	rest.AddUserAgent(config, userAgent)
 	// The API server's priority and fairness limits clients that ask too much.
 	config.QPS = -1
+	nameProxy(config)
 	config.Wrap(newRetryReporter)
 	own := rest.CopyConfig(config)
 	own.ContentType = runtime.ContentTypeProtobuf
@@ -128,17 +132,16 @@ func (a API) RESTConfig() *rest.Config { return rest.CopyConfig(a.config) }
 // retryInterval is the time between tries to reach an API that doesn't answer.
 const retryInterval = time.Second
 
-// ClusterID returns the cluster's identity, which is the UID of the namespace kube-system. It tries
-// until the API answers or ctx ends.
-func (c *Client) ClusterID(ctx context.Context) (string, error) {
-	for {
-		ns, err := c.typed.CoreV1().Namespaces().Get(ctx, metav1.NamespaceSystem, metav1.GetOptions{})
-		if err == nil {
-			return string(ns.UID), nil
-		}
-		c.log.Warn("can't read the cluster's identity; trying again", "err", err)
-		if backoff.Sleep(ctx, retryInterval) != nil {
-			return "", fmt.Errorf("read the cluster's identity: %w", err)
-		}
+// refusal is a transport that fails every request with itself.
+type refusal struct{ error }
+
+// RoundTrip implements http.RoundTripper.
+func (r refusal) RoundTrip(request *http.Request) (*http.Response, error) {
+	if request.Body != nil {
+		_ = request.Body.Close() // It is only in memory.
 	}
+	return nil, r
 }
+
+// FailsAllRequests implements dependency.CommonError.
+func (refusal) FailsAllRequests() {}

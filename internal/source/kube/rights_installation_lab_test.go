@@ -41,6 +41,11 @@ var checkForm = installationUse("check the form", func(ctx context.Context, c *i
 	return c.CheckForm(ctx, installation.InPlace, "")
 })
 
+var identifyCluster = installationUse("identify the cluster", func(ctx context.Context, c *installation.Cluster) error {
+	_, err := c.ID(ctx)
+	return err
+})
+
 var chooseKey = installationUse("choose and change the annotation's key", func(ctx context.Context, c *installation.Cluster) error {
 	for _, key := range []podnet.AnnotationKey{"", podnet.Annotation, podnet.OwnAnnotation} {
 		if _, err := c.ChooseAnnotationKey(ctx, key); err != nil {

@@ -285,10 +285,7 @@ func usesOf() map[string]map[string]use {
 				}
 				return err
 			}},
-			"get namespaces": {"identify the cluster", func(ctx context.Context, _ *rightsWorld, c *Client) error {
-				_, err := c.ClusterID(ctx)
-				return err
-			}},
+			"get namespaces": identifyCluster,
 		},
 		"ovn-dhcp-ipam-node-dra": {
 			"list resourceslices": {"find a device from DRA", func(ctx context.Context, _ *rightsWorld, c *Client) error {

@@ -187,7 +187,9 @@ func (c *traceCommand) checkNetwork(ctx context.Context, network *netcheck.Netwo
 	d.pluginType = network.PluginType
 	limited, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	network.Controller, network.ControllerError = answered[evidence.Controller](d.controller(limited, "", network.Question))
+	network.Controller, network.ControllerError = answerOrCause[evidence.Controller](network.Question, func(q evidence.Question) ([]byte, error) {
+		return d.controller(limited, "", q)
+	})
 	d.completeUplink(limited, "", network.Evidence)
 	if network.Rejected() {
 		return netcheck.Diagnose(network, nil), nil
@@ -267,9 +269,9 @@ func (d daemons) usesSockets() bool { return d.nodeSocket != "" || d.api == nil 
 // askNode asks the daemon that nodesFor has found for a node.
 func (d daemons) askNode(ctx context.Context, node netcheck.Node, q evidence.Question) (*evidence.Node, error) {
 	if d.usesSockets() {
-		return answered[evidence.Node](tracesocket.Ask(ctx, node.Daemon, q))
+		return answerOrCause[evidence.Node](q, func(q evidence.Question) ([]byte, error) { return tracesocket.Ask(ctx, node.Daemon, q) })
 	}
-	answer, err := answered[evidence.Node](d.execIn(ctx, node.Daemon, "node", q))
+	answer, err := answerOrCause[evidence.Node](q, func(q evidence.Question) ([]byte, error) { return d.execIn(ctx, node.Daemon, "node", q) })
 	return answer, d.orMissingNode(ctx, node.Name, err)
 }
 

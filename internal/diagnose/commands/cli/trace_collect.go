@@ -84,11 +84,15 @@ func collect(ctx context.Context, from cluster, d daemons, pod *corev1.Pod, key 
 	defer cancel()
 	var all sync.WaitGroup
 	all.Go(func() {
-		e.Node, e.NodeError = answered[evidence.Node](d.node(ctx, pod.Spec.NodeName, e.Question))
+		e.Node, e.NodeError = answerOrCause[evidence.Node](e.Question, func(q evidence.Question) ([]byte, error) {
+			return d.node(ctx, pod.Spec.NodeName, q)
+		})
 		e.NodeError = d.orMissingNode(ctx, pod.Spec.NodeName, e.NodeError)
 	})
 	all.Go(func() {
-		e.Controller, e.ControllerError = answered[evidence.Controller](d.controller(ctx, pod.Spec.NodeName, e.Question))
+		e.Controller, e.ControllerError = answerOrCause[evidence.Controller](e.Question, func(q evidence.Question) ([]byte, error) {
+			return d.controller(ctx, pod.Spec.NodeName, q)
+		})
 	})
 	all.Go(func() {
 		// A user who may not read Events does without.
