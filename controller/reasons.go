@@ -33,10 +33,12 @@ const (
 	// ReasonMACInUse: another port of the network has the pod's MAC address.
 	ReasonMACInUse = podevent.MACAddressInUse // "MACAddressInUse"
 	// ReasonClientIDInUse: another port of the network has the DHCP client identifier that the
-	// pod's attachment would send.
+	// pod's attachment would send, or with which its guest has leased that port's address.
 	ReasonClientIDInUse = podevent.DHCPClientIDInUse // "DHCPClientIDInUse"
 	// ReasonAddressInUse: another port of the network has the pod's IP address.
 	ReasonAddressInUse = podevent.AddressInUse // "AddressInUse"
+	// ReasonAddressHeldInOtherZone: the controller of another zone has yet to take the pod's IP address from a guest.
+	ReasonAddressHeldInOtherZone = podevent.AddressHeldInOtherZone // "AddressHeldInOtherZone"
 	// ReasonAddressContested: another pod wants the IP address that the pod has.
 	ReasonAddressContested = podevent.AddressContested // "AddressContested"
 	// ReasonAddressRefused: a virtual machine's guest uses an address that

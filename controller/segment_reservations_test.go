@@ -179,6 +179,7 @@ func TestZonesAdmitVMAndCopyAtOnce(t *testing.T) {
 	inTwoZones(t, "[]", func(one, two *bench) {
 		one.change(secondNAD(onFirstSegment))
 		two.change(inSecondZone(onSecond(edited(adopterPod("ns", 2), mac2, mac1))))
+		two.stop() // It would tell the other zone of its port.
 		one.change(adopterPod("ns", 1))
 		one.wantAddressesOfPorts("during the ADDs", mac1, "none")
 		two.wantAddressesOfPorts("during the ADDs", "none", mac1)

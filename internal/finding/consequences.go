@@ -17,6 +17,7 @@ const (
 	theWay // from the node to the gateway and the DHCP server
 	theServer
 	theAddress
+	theIdentity // that no other workload is taken for this one
 
 	onTheNode = thePort | theInterface | theUplink
 	anyPart   = ^parts(0)

@@ -30,6 +30,8 @@ type Row struct {
 	breaks, followsFrom parts
 	// Meaning and Remedy are Markdown, with links relative to the generated page. A rule may give a more specific remedy.
 	Meaning, Remedy string
+	// GuestRemedy replaces Remedy for a VM, unless it is empty.
+	GuestRemedy string
 }
 
 // Source is something that a trace asks for new facts.
@@ -90,6 +92,12 @@ func RowOf(reason string) Row {
 
 // Has reports whether the reason has a trait.
 func (r Row) Has(trait Traits) bool { return r.Traits&trait != 0 }
+
+// ForGuest returns the row with the Remedy that fits a VM.
+func (r Row) ForGuest() Row {
+	r.Remedy = cmp.Or(r.GuestRemedy, r.Remedy)
+	return r
+}
 
 // Step returns the Remedy for a terminal, for a finding that has only a message to go by.
 func (r Row) Step() string {

@@ -27,15 +27,21 @@ var portEvents = []Row{{
 	Remedy:  "Change or remove `mac` in the pod's annotation `k8s.v1.cni.cncf.io/networks`, or `macAddress` in the VM. If a rolling update duplicated the MAC address, set the Deployment's `strategy.type` to `Recreate`.",
 }, {
 	Reason: podevent.DHCPClientIDInUse, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
-	Place: PlacePort, Rechecked: ByController, breaks: thePort,
-	Meaning: "The pod can't start, because another pod on the network has the same DHCP client identifier.",
-	Remedy:  "Use `fromArg` in the NAD's `ipam.provide` to give each pod its own DHCP client identifier. If a rolling update duplicated the client identifier, set the Deployment's `strategy.type` to `Recreate`.",
+	Place: PlacePort, Rechecked: ByController, breaks: thePort | theIdentity,
+	Meaning:     "Another workload on the network has the same DHCP client identifier. A pod then can't start, and a VM can't use the other's leased address.",
+	Remedy:      "Use `fromArg` in the NAD's `ipam.provide` to give each pod its own DHCP client identifier. If a rolling update duplicated the client identifier, set the Deployment's `strategy.type` to `Recreate`.",
+	GuestRemedy: "Give a [cloned VM's guest](../guides/virtual-machines.md#clone-a-vm) a new machine-id or DUID, or make the DHCP server [match clients by MAC address](dhcp-servers.md#match-clients-by-mac-address). Then restart the guest.",
 }, {
 	Reason: podevent.AddressInUse, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
 	Place: PlaceAddress, Rechecked: ByController, breaks: theAddress,
 	Meaning: "The pod can't use its IP address, because a node or another pod [owns that address](grants.md#who-owns-an-address).",
 	Remedy: "If you have [moved a DHCP reservation](../guides/fixed-address.md#move-a-reservation) to this pod, restart the pod or VM that had the address before. " +
 		"Check that the DHCP server's pool contains no address of a node, and no static address of a guest.",
+}, {
+	Reason: podevent.AddressHeldInOtherZone, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
+	Place: PlaceAddress, Rechecked: ByController, breaks: theAddress | theIdentity,
+	Meaning: "The pod waits for its leased address, because another OVN zone still lets a VM send from it. This lasts only while that zone has no working controller.",
+	Remedy:  "Start the controller for the node in the message, or stop the VM that had the address.",
 }, {
 	Reason: podevent.AddressContested, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod",
 	Meaning: "Two pods claim the same IP address. The pod with this Event keeps the address, and [the other pod](#addressinuse) can't use it.",

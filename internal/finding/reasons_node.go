@@ -55,7 +55,7 @@ var nodeEvents = []Row{{
 	Remedy:  "No action is needed.",
 }, {
 	Reason: podevent.DuplicateAddress, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
-	Place: PlaceAddress, Rechecked: ByNode, Traits: Measured, breaks: theAddress,
+	Place: PlaceAddress, Rechecked: ByNode, Traits: Measured, breaks: theAddress, followsFrom: theIdentity,
 	Meaning: "Another host uses the IP address of a pod or VM, so both may lose traffic.",
 	Remedy:  "Find the conflicting host by the MAC address in the message. Give the conflicting host a different IP address, or take the duplicate address out of the DHCP pool and recreate the pod.",
 }, {

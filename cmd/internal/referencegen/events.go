@@ -134,6 +134,9 @@ func linksTo(reasons []string) string {
 // writeReason gives each reason a heading, because released programs and alerts link to it.
 func writeReason(page *strings.Builder, r finding.Row, label func(finding.Row) string) {
 	fmt.Fprintf(page, "\n### %s\n\n%s%s\n\n%s\n", r.Reason, label(r), r.Meaning, r.Remedy)
+	if r.GuestRemedy != "" {
+		fmt.Fprintf(page, "\n%s\n", r.GuestRemedy)
+	}
 }
 
 // checkEventTypes returns an error for each call that passes a reason after another type than the catalogue has for it.

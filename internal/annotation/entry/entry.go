@@ -35,6 +35,7 @@ func Edit(key podnet.AnnotationKey, annotation, nadKey string, change func(*podn
 // The names of the fields that podnet.Entry lacks. Package podnet preserves them like any field that it doesn't know.
 const (
 	PortRecord    = "port_record"
+	PortLeases    = "port_leases"
 	PortProblems  = "port_problems"
 	PortUplink    = "port_uplink"
 	NodeProblems  = "node_problems"

@@ -79,6 +79,7 @@ var Fields = []Field{
 	{NodeProblems, Node, nil},
 	{PortProblems, Controller, nil},
 	{PortRecord, Controller, nil},
+	{PortLeases, Controller, nil},
 	{PortUplink, Controller, nil},
 	{AuditGrant, Controller, nil},
 	{AuditReport, Node, nil},

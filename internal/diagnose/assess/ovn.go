@@ -110,7 +110,7 @@ func list(problems map[string]string) string {
 // reported returns the result for one or more of the controller's problems, with the reason and remedy of the worst.
 func (a *attachment) reported(verdict Verdict, problems map[string]string) Result {
 	reason := a.worstReason(problems)
-	return newResult(verdict, reason, list(problems)).advise(finding.RowOf(reason).Step())
+	return newResult(verdict, reason, list(problems)).advise(a.usualRemedy(reason))
 }
 
 func (a *attachment) portName() string { return podnet.PortName(a.NADKey, a.Namespace, a.Pod) }

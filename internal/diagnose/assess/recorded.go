@@ -113,8 +113,17 @@ func (a *attachment) newFinding(reason, observation string) finding.Finding {
 	return finding.Finding{
 		Subject: a.subject(row.Subject), Reason: reason, Impact: a.impactOf(reason),
 		Observations: []finding.Observation{{Text: observation}},
-		Remedies:     []finding.Remedy{{Text: row.Step()}},
+		Remedies:     []finding.Remedy{{Text: a.usualRemedy(reason)}},
 	}
+}
+
+// usualRemedy returns the remedy of a reason for this kind of workload.
+func (a *attachment) usualRemedy(reason string) string {
+	row := finding.RowOf(reason)
+	if a.Subject != nil && podnet.VMName(a.Subject) != "" {
+		row = row.ForGuest()
+	}
+	return row.Step()
 }
 
 // impactOf returns the impact of a fault. What only puts a running workload at risk keeps a new one from starting.

@@ -5,6 +5,7 @@ package leases
 
 import (
 	"context"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"net"
@@ -19,8 +20,10 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/podnic"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -80,7 +83,7 @@ func (r *Releaser) SuccessorsOf(ctx context.Context, a state.Attachment, lease d
 	for _, p := range pods {
 		e, ok := findEntryWithLeaseMAC(p, r.pods.Annotation(), a, lease)
 		switch {
-		case !ok && !unused && continuesWithOtherPlugin(p, r.pods.Annotation(), a):
+		case !ok && !unused && continuesWithOtherPlugin(p, r.pods.Annotation(), a), r.isClientIDRejected(p, a, lease):
 			by.Client = true
 			return by, nil
 		case !ok:
@@ -93,6 +96,14 @@ func (r *Releaser) SuccessorsOf(ctx context.Context, a state.Attachment, lease d
 		}
 	}
 	return by, err
+}
+
+// isClientIDRejected reports whether pod is a VM's own, and the controller says that the lease's client identifier is another
+// workload's. A server that matches clients by identifier would end that workload's lease at a RELEASE.
+func (r *Releaser) isClientIDRejected(pod *corev1.Pod, a state.Attachment, lease dhcp.Lease) bool {
+	sent := podevent.Fact{ClientID: hex.EncodeToString(lease.ClientID)}
+	rejects := func(p entryproblem.Problem) bool { return p.Fact.Rejects(sent) }
+	return a.IsVM() && podnet.UID(pod) == a.UID && slices.ContainsFunc(r.pods.ProblemsIn(pod, a.NADKey), rejects)
 }
 
 // continuesWithOtherPlugin reports whether the attachment's guest has migrated to pod, in which another plugin serves its

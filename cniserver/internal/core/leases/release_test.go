@@ -63,6 +63,23 @@ func TestReleasable(t *testing.T) {
 	}
 }
 
+// TestCloneReleasesNoLeaseOfItsOriginal has a VM whose guest has leased another VM's address with that VM's client identifier.
+func TestCloneReleasesNoLeaseOfItsOriginal(t *testing.T) {
+	lease := cnitest.Lease("192.0.2.10")
+	lease.ClientID = []byte{0xff, 1}
+	for rejected, want := range map[string]bool{"ff01": false, "ff02": true} {
+		pod := cnitest.Launcher("clone", 0, `{"ns/lan":{"mac_address":"02:00:00:00:00:07","ipam_mode":"dhcp",`+
+			`"port_problems":{"problems":[{"reason":"DHCPClientIDInUse","facts":{"attachment":"ns/lan","client_id":"`+rejected+`"}}]}}}`)
+		a := state.Attachment{Namespace: pod.Namespace, Pod: pod.Name, UID: pod.UID, OnNetwork: state.OnNetwork{NADKey: "ns/lan", MAC: lease.HardwareAddr.String()}}
+		a.VM = "clone"
+		r := &Releaser{attachments: cnitest.NewStore(t), pods: podapi.NewReader(cnitest.Pods{pod}, podnet.Annotation, "")}
+		by, err := r.SuccessorsOf(t.Context(), a, lease)
+		if got := dhcp.Releasable(lease.Acquired, lease, by); err != nil || got != want {
+			t.Errorf("identifier %s is rejected: releasable: %v, error %v", rejected, got, err)
+		}
+	}
+}
+
 // TestReleasable6 checks that a DHCPv6 lease waits for a pod that is the same client. An ADD doesn't wait for DHCPv6.
 func TestReleasable6(t *testing.T) {
 	lease := cnitest.Lease("192.0.2.10")

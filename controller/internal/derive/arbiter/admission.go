@@ -47,6 +47,17 @@ func (e InUseError) Error() string {
 	return fmt.Sprintf("%s is in use by pod %s (attachment %s)", e.addr, e.Holder.PodName(), e.Holder.NADKey())
 }
 
+// stillAllowedError says that a port in another zone has to give an address up, and that its controller has yet to change its row.
+type stillAllowedError struct {
+	addr   netip.Addr
+	holder rowgroup.Key
+	node   string
+}
+
+func (e stillAllowedError) Error() string {
+	return fmt.Sprintf("the controller for node %s has yet to take %s from pod %s (attachment %s)", e.node, e.addr, e.holder.PodName(), e.holder.NADKey())
+}
+
 // Admit returns an error if a client can't have an address on a network.
 func (arb *Arbiter) Admit(e input.Entry, network string, a portaddr.Address) error {
 	if err := arb.networks.LayoutOfPort(e.Key).CheckAddress(a.Addr()); err != nil {
@@ -60,6 +71,9 @@ func (arb *Arbiter) Admit(e input.Entry, network string, a portaddr.Address) err
 	}
 	if holder, ok := arb.holderOfIP(e, network, a); ok {
 		return InUseError{a.Addr(), holder}
+	}
+	if holder, ok := arb.formerHolderInOtherZone(e, network, a); ok {
+		return stillAllowedError{a.Addr(), holder, arb.objects.Pods.Get(holder.PodName()).Node}
 	}
 	return nil
 }
@@ -122,14 +136,14 @@ func (arb *Arbiter) awaitsAdoption(e input.Entry, network string, a portaddr.Add
 
 // AllowedAddresses returns those of a client's addresses that its port may use, and the problems with the rest. If two ports
 // want the same address, only one gets it, and both pods get a problem. clientTaken means that another port holds the DHCP
-// client identifier. The client then gets no address of its own, because the lease belongs to that other port.
+// client identifier. The client then gets no leased address, because the lease belongs to that other port.
 func (arb *Arbiter) AllowedAddresses(e input.Entry, network string) (allowed portaddr.List, problems []problem.Problem, clientTaken bool) {
 	problems = arb.clientIDProblems(e, network)
 	clientTaken = len(problems) > 0
 	ipv4, ipv6 := arb.networks.PortHasIPv4(e, network), arb.networks.PortHasIPv6(e, network)
 	for _, a := range e.ClientAddresses() {
 		ip := a.Addr()
-		if !a.IsUsed() || a.IsOwn() && clientTaken || ip.Is4() && !ipv4 || ip.Is6() && !ipv6 || arb.hasFailedOver(e, network, ip) {
+		if !a.IsUsed() || clientTaken && (a.FollowsLease() || !e.IsVM) || ip.Is4() && !ipv4 || ip.Is6() && !ipv6 || arb.hasFailedOver(e, network, ip) {
 			continue
 		}
 		if err := arb.Admit(e, network, a); err != nil {
@@ -161,12 +175,19 @@ func (arb *Arbiter) rejectionProblems(e input.Entry, network string, ip netip.Ad
 	out.Fact = podevent.Fact{Attachment: e.Key.NADKey(), Address: ip}
 	var inUse InUseError
 	var unusable UnusableError
+	var stillAllowed stillAllowedError
 	switch {
+	case errors.As(err, &inUse) && arb.sharesLease(e, inUse.Holder, ip):
+		return []problem.Problem{clientIDInUse(e, network, inUse.Holder)}
 	case errors.As(err, &inUse):
 		// Older node daemons parse this message: see podevent's text.go.
 		out.Message = fmt.Sprintf("address %s on network %q is in use by pod %s (attachment %s): OVN doesn't let this pod use it",
 			ip, network, inUse.Holder.PodName(), inUse.Holder.NADKey())
 		out.Fact.Holder = AsHolder(inUse.Holder)
+	case errors.As(err, &stillAllowed):
+		// The facts name no address, because the node would decline it, and the server would then withhold it from its new owner.
+		out.Reason = podevent.AddressHeldInOtherZone
+		out.Fact = podevent.Fact{Attachment: e.Key.NADKey(), Holder: AsHolder(stillAllowed.holder)}
 	case errors.As(err, &unusable):
 		out.Message = fmt.Sprintf("%s: %v", prefix, unusable.why)
 		if _, ofNode := errors.AsType[input.NodeAddressError](unusable.why); !ofNode {

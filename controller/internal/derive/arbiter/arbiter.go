@@ -5,10 +5,8 @@ package arbiter
 
 import (
 	"cmp"
-	"encoding/hex"
 	"fmt"
 	"iter"
-	"net"
 	"slices"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derivation"
@@ -19,11 +17,16 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
 // On each segment, an address belongs to one port at a time. A port that already has the address keeps it. Otherwise it
 // goes to the older pod or, if the pods are equally old, to the first by namespace and name.
+//
+// A zone sees only its own rows, and presumes that a port of another zone has what its entry lists. So two zones may at first
+// each choose their own port, or each the other's. In a conflict, each controller therefore writes into its pod's entry what
+// the port has (nbrows.PortRecord) and what it was denied (entryproblem.Report). From then on all zones have the same facts.
 
 // Arbiter decides which port may use a MAC address, a DHCP client identifier or an IP address on a segment.
 type Arbiter struct {
@@ -63,85 +66,13 @@ func (arb *Arbiter) MACHolder(k rowgroup.Key, mac, network string) (rowgroup.Key
 	return arb.strongerClaimant(k, network, arb.ports.ByMAC.Get(mac), claims)
 }
 
-// clientIDHolder returns the port that prevents port k from using its DHCP client identifier on a network. Two ports
-// can't share an identifier, because the DHCP server would give both the same lease.
-func (arb *Arbiter) clientIDHolder(k rowgroup.Key, e input.Entry, network string) (rowgroup.Key, bool) {
-	id := e.EffectiveClientID()
-	if e.ClientID == "" && !arb.ports.ByClient.Has(id) {
-		return rowgroup.Key{}, false
-	}
-	claims := func(k rowgroup.Key) addressClaim { return arb.claimOfClientID(k, id) }
-	if holder, ok := arb.strongerClaimant(k, network, portsWithClientID(id, e.ClientID, arb.rows.ByClient, arb.rows.ByMAC), claims); ok {
-		return holder, true
-	}
-	return arb.strongerClaimant(k, network, portsWithClientID(id, e.ClientID, arb.ports.ByClient, arb.ports.ByMAC), claims)
-}
-
-// clientIDProblems returns a problem if an attachment's DHCP client identifier belongs to a node, a router or another port.
-func (arb *Arbiter) clientIDProblems(e input.Entry, network string) []problem.Problem {
-	k := e.Key
-	if mac, ok := macInClientID(e.ClientID); ok {
-		if err := arb.networks.LayoutOfPort(k).CheckMAC(mac); err != nil {
-			message := fmt.Sprintf("the DHCP client identifier names MAC address %s, which is in use on network %q: %v", mac, network, err)
-			inUse := problem.New(object.Pod(k.PodName()), podevent.DHCPClientIDInUse, message)
-			return []problem.Problem{inUse.With(podevent.Fact{Attachment: k.NADKey(), ClientID: e.EffectiveClientID()})}
-		}
-	}
-	holder, ok := arb.clientIDHolder(k, e, network)
-	if !ok {
-		return nil
-	}
-	id, _ := hex.DecodeString(e.EffectiveClientID()) // the message shows only the part that can be decoded
-	inUse := problem.New(object.Pod(k.PodName()), podevent.DHCPClientIDInUse, fmt.Sprintf(
-		"DHCP client identifier %q is in use on network %q by pod %s (attachment %s): the server gives both the same lease", id, network, holder.PodName(), holder.NADKey()))
-	return []problem.Problem{inUse.With(podevent.Fact{Attachment: k.NADKey(), ClientID: e.EffectiveClientID(), Holder: AsHolder(holder)})}
-}
-
-// IsClientIDOfOtherNIC reports whether a DHCP client identifier names another MAC address than an attachment's, or another workload
-// on the segment uses it.
-func (arb *Arbiter) IsClientIDOfOtherNIC(e input.Entry, network, id string) bool {
-	if mac, ok := macInClientID(id); ok {
-		return mac != e.MAC
-	}
-	_, found := arb.firstConflictingPort(e.Key, network, arb.ports.ByClient.Get(id), func(other rowgroup.Key) bool {
-		_, theirs, _ := arb.objects.EntryOf(other)
-		return theirs.MAC != e.MAC
-	})
-	return found
-}
-
-// portsWithClientID returns the ports that may use a DHCP client identifier. These are the ports that set it
-// explicitly. named is the identifier that the caller's own port sets, if any. If that has the default form, 01
-// followed by a MAC address, the ports with this MAC address are returned as well.
-func portsWithClientID(clientID, named string, byClient, byMAC derivation.Index[rowgroup.Key]) iter.Seq[rowgroup.Key] {
-	return func(yield func(rowgroup.Key) bool) {
-		for k := range byClient.Get(clientID) {
-			if !yield(k) {
-				return
-			}
-		}
-		if mac, ok := macInClientID(named); ok {
-			byMAC.Get(mac)(yield)
-		}
-	}
-}
-
-// macInClientID returns the MAC address in a DHCP client identifier of the default form.
-func macInClientID(clientID string) (mac string, ok bool) {
-	id, err := hex.DecodeString(clientID)
-	if err != nil || len(id) != 7 || id[0] != 1 {
-		return "", false
-	}
-	return net.HardwareAddr(id[1:]).String(), true
-}
-
 // addressClaim describes how strong a port's claim to a MAC address, DHCP client identifier or IP address is.
 type addressClaim struct {
 	// wants means that the pod is active and its annotation has the address.
 	wants bool
 	// has means that the port has the address already.
 	has bool
-	// presumed means that no row is known to have the IP address: the port still awaits its guest, or is in another zone
+	// presumed means that no row is known to have the address: the port still awaits its guest, or is in another zone
 	// and has no port record.
 	presumed bool
 	// weak means that the port's right to the address is not yet confirmed, for example by a lease, is no longer
@@ -256,46 +187,34 @@ func (arb *Arbiter) claimOfMAC(k rowgroup.Key, mac string) addressClaim {
 	if e.ListsStation(mac) {
 		return arb.claimOfStation(p, e, mac)
 	}
-	c := addressClaim{wants: ok && e.MAC == mac, has: arb.networks.LastKnownPort(k).HasMAC(mac), weak: arb.objects.IsTerminatingOnDeadNode(k), hadLease: e.HadLease()}
-	c.has = c.has || c.wants && arb.nicHasMatchingPort(p, e, func(row nbrows.Summary) bool { return row.MAC == mac })
-	return c
+	if !ok || e.MAC != mac {
+		return addressClaim{has: arb.networks.LastKnownPort(k).HasMAC(mac), weak: arb.objects.IsTerminatingOnDeadNode(k)}
+	}
+	return arb.claimOfPort(p, e, func(row nbrows.Summary) bool { return row.HasMAC(mac) })
 }
 
-// nicHasMatchingPort reports whether an attachment's NIC has a logical switch port for which inRow returns true, in any
-// pod of its VM. A migration's target pod thus inherits the claim of the source pod, and a third pod that was denied the
-// source's MAC address can't take it from the target. The rows of other zones are not visible, but an address or a
-// guest's DHCP state in the annotation proves that a port exists there.
-func (arb *Arbiter) nicHasMatchingPort(p *input.Pod, e input.Entry, inRow func(nbrows.Summary) bool) bool {
-	has := func(p *input.Pod, e input.Entry) bool {
-		attached := len(e.Addrs) > 0 || p.VM != "" && e.State != "" || arb.objects.UsedWithoutDatabase() && e.HadLease()
-		return inRow(arb.networks.LastKnownPort(e.Key)) || attached && arb.objects.LocationOf(p) != input.InOurZone
-	}
-	return arb.networks.AnyPodOfNIC(p, e, has)
+// claimOfPort returns an attachment's claim to its MAC address or client identifier, without which it gets no port. inRow
+// says whether a row has that. The ports in all pods of a VM count, so a migration's target inherits the claim of its source.
+func (arb *Arbiter) claimOfPort(p *input.Pod, e input.Entry, inRow func(nbrows.Summary) bool) addressClaim {
+	isKnown := arb.networks.AnyPodOfNIC(p, e, func(p *input.Pod, e input.Entry) bool {
+		return inRow(arb.networks.LastKnownPort(e.Key)) || arb.objects.LocationOf(p) != input.InOurZone && inRow(arb.objects.RecordedRow(p, e))
+	})
+	isPresumed := !isKnown && arb.networks.AnyPodOfNIC(p, e, arb.seemsToHavePort)
+	return addressClaim{wants: true, has: isKnown || isPresumed, presumed: isPresumed, weak: arb.objects.IsTerminatingOnDeadNode(e.Key), hadLease: e.HadLease()}
 }
 
-// claimOfClientID returns a port's claim to a DHCP client identifier. For a default identifier, this is the claim to the
-// MAC address that it contains. An identifier that a guest has chosen is a weaker claim than a configured one.
-func (arb *Arbiter) claimOfClientID(k rowgroup.Key, id string) addressClaim {
-	p, nic, ok := arb.objects.EntryOf(k)
-	e := nic.ClientThat(func(c input.Entry) bool { return c.EffectiveClientID() == id })
-	if arb.isSuperseded(nic, e.MAC) {
-		return addressClaim{weak: true}
-	}
-	if ok && e.ClientID == "" && e.EffectiveClientID() == id {
-		return arb.claimOfMAC(k, e.MAC)
-	}
-	c := addressClaim{wants: ok && e.EffectiveClientID() == id, has: arb.networks.LastKnownPort(k).HasClientID(id), weak: ok && p.VM != "" || arb.objects.IsTerminatingOnDeadNode(k), hadLease: e.HadLease()}
-	c.has = c.has || c.wants && arb.nicHasMatchingPort(p, nic, func(row nbrows.Summary) bool { return row.HasClientID(id) })
-	return c
+// seemsToHavePort reports whether an attachment in another zone has had a port, as an address or a guest's DHCP state in
+// its entry proves, and its controller doesn't say that it has none now.
+func (arb *Arbiter) seemsToHavePort(p *input.Pod, e input.Entry) bool {
+	wasAttached := len(e.Addrs) > 0 || p.VM != "" && e.State != "" || arb.objects.UsedWithoutDatabase() && e.HadLease()
+	return wasAttached && arb.objects.LocationOf(p) != input.InOurZone && !arb.isReportedWithoutPort(e)
 }
 
-// usesOthersClientID reports whether a guest got its address with the client identifier of another port.
-func (arb *Arbiter) usesOthersClientID(k rowgroup.Key, p *input.Pod, e input.Entry) bool {
-	if p.VM == "" || e.ClientID == "" {
-		return false
-	}
-	holder, ok := arb.clientIDHolder(k, e, arb.networks.NetworkOfPort(k))
-	return ok && !arb.isClientIDOwnerUncertain(holder)
+// isReportedWithoutPort reports whether an attachment's controller says that it gives the attachment no port.
+func (arb *Arbiter) isReportedWithoutPort(e input.Entry) bool {
+	return e.Report.Plugin == arb.objects.Plugin && slices.ContainsFunc(e.Report.Problems, func(p entryproblem.Problem) bool {
+		return p.Reason == podevent.MACAddressInUse || p.Reason == podevent.DHCPClientIDInUse && !e.IsVM
+	})
 }
 
 // HasSuccessor reports whether the unwanted port k of a pod has to make way at once for another with its MAC address.
@@ -323,12 +242,8 @@ func (arb *Arbiter) HasAddressConflict(k rowgroup.Key, e input.Entry, network st
 			return true
 		}
 	}
-	if id := e.EffectiveClientID(); arb.ports.ByClient.Has(id) {
-		competitors := portsWithClientID(id, e.ClientID, arb.ports.ByClient, arb.ports.ByMAC)
-		_, found := arb.firstConflictingPort(k, network, competitors, func(other rowgroup.Key) bool { return arb.claimOfClientID(other, id).wants })
-		if found {
-			return true
-		}
+	if arb.isClientIDContested(e, network) {
+		return true
 	}
 	for _, claimed := range e.ClientAddresses().Where(input.IsClaimed) {
 		if sparesHolder, _ := arb.findRival(e, network, claimed); sparesHolder {
@@ -344,15 +259,4 @@ func (arb *Arbiter) HasAddressConflict(k rowgroup.Key, e input.Entry, network st
 		}
 	}
 	return false
-}
-
-// isClientIDOwnerUncertain reports whether it is uncertain that a port may use its DHCP client identifier, because
-// another port wants the same one. That happens only in an Observer, which can't see the database rows that decide it.
-func (arb *Arbiter) isClientIDOwnerUncertain(k rowgroup.Key) bool {
-	if !arb.objects.UsedWithoutDatabase() {
-		return false
-	}
-	_, e, _ := arb.objects.EntryOf(k)
-	_, taken := arb.clientIDHolder(k, e, arb.networks.NetworkOfPort(k))
-	return taken
 }

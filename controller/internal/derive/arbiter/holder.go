@@ -29,6 +29,25 @@ func (arb *Arbiter) holderOfIP(e input.Entry, network string, a portaddr.Address
 	return arb.strongerClaimant(k, network, arb.otherClaimants(e, ip), func(k rowgroup.Key) addressClaim { return arb.claimOfIP(k, ip) })
 }
 
+// formerHolderInOtherZone returns a guest's port in another zone that can still send from an address which one of our ports is about
+// to get. That ends when the other zone's controller has changed the row, when the pod has ended, or when its node counts as dead.
+// A grant and the failover of a station don't wait, because they are made for the time in which a node has just failed.
+func (arb *Arbiter) formerHolderInOtherZone(e input.Entry, network string, a portaddr.Address) (rowgroup.Key, bool) {
+	ip := a.Addr()
+	if !a.FollowsLease() || arb.ports.ByIP.HasOnly(ip.String(), e.Key) {
+		return rowgroup.Key{}, false
+	}
+	p, nic, ok := arb.objects.EntryOf(e.Key)
+	if !ok || arb.objects.LocationOf(p) != input.InOurZone || arb.hasIP(p, nic, ip) {
+		return rowgroup.Key{}, false
+	}
+	return arb.firstConflictingPort(e.Key, network, arb.ports.ByIP.Get(ip.String()), func(other rowgroup.Key) bool {
+		p, theirs, ok := arb.objects.EntryOf(other)
+		mac, isListed := arb.objects.ListedLeases(theirs)[ip]
+		return ok && isListed && mac != a.MAC && arb.objects.LocationOf(p) == input.InOtherZone && !arb.objects.OnDeadNode(p)
+	})
+}
+
 // holderOfRequestedIP is holderOfIP for a static address that has yet to be granted.
 func (arb *Arbiter) holderOfRequestedIP(e input.Entry, network string, ip netip.Addr) (rowgroup.Key, bool) {
 	k := e.Key
@@ -128,7 +147,7 @@ func (arb *Arbiter) claimOfIP(k rowgroup.Key, ip netip.Addr) addressClaim {
 		return addressClaim{has: arb.rows.Get(k).HasAddr(ip), weak: true}
 	}
 	e := nic.ClientWithMAC(a.MAC)
-	unconfirmed := a.FollowsLease() && (a.Phase == portaddr.Lost || e.HasUnusedGuestLease() || arb.usesOthersClientID(k, p, e))
+	unconfirmed := a.FollowsLease() && (a.Phase == portaddr.Lost || e.HasUnusedGuestLease() && !arb.awaitsGuestBesideClone(e, ip))
 	presumed := arb.isCopyOfSource(p, nic) || arb.objects.LocationOf(p) != input.InOurZone && !arb.objects.RecordedRow(p, nic).HasAddr(ip)
 	return addressClaim{wants: true, has: arb.hasIP(p, nic, ip), presumed: presumed, weak: unconfirmed || arb.isAbandoned(p, e)}
 }
@@ -136,7 +155,12 @@ func (arb *Arbiter) claimOfIP(k rowgroup.Key, ip netip.Addr) addressClaim {
 // wantedAddress returns an IP address from a port's list, if the attachment or one of its stations may ask to use it.
 func (arb *Arbiter) wantedAddress(e input.Entry, ip netip.Addr) (portaddr.Address, bool) {
 	for _, a := range e.PortAddresses() {
-		if a.Addr() == ip && input.IsClaimed(a) && !arb.isSuperseded(e, a.MAC) && arb.checkRivals(e, arb.networks.NetworkOfPort(e.Key), a) == nil {
+		if a.Addr() != ip || !input.IsClaimed(a) || arb.isSuperseded(e, a.MAC) {
+			continue
+		}
+		network := arb.networks.NetworkOfPort(e.Key)
+		_, isOthersLease := arb.ownerOfGuestsLease(e.ClientWithMAC(a.MAC), network)
+		if !(a.FollowsLease() && isOthersLease) && arb.checkRivals(e, network, a) == nil {
 			return a, true
 		}
 	}
@@ -147,7 +171,8 @@ func (arb *Arbiter) wantedAddress(e input.Entry, ip netip.Addr) (portaddr.Addres
 // of its pods, it counts as having it in all of them, so no other pod can take the address during a migration.
 func (arb *Arbiter) hasIP(p *input.Pod, e input.Entry, a netip.Addr) bool {
 	if arb.objects.UsedWithoutDatabase() {
-		return true // an Observer has no rows to check, and even a granted but unused static address may have come first
+		// An Observer has no rows to check, and even a granted but unused static address may have come first.
+		return !arb.isRejectedByItsZone(p, e, a) || len(e.Report.Problems) == 0
 	}
 	has := func(p *input.Pod, e input.Entry) bool { return arb.portHasIP(p, e, a) }
 	return arb.networks.AnyPodOfNIC(p, e, has) || arb.sharingPortHasVirtualIP(e, a)
@@ -184,12 +209,12 @@ func (arb *Arbiter) isRejectedByItsZone(p *input.Pod, nic input.Entry, a netip.A
 	if row := arb.objects.RecordedRow(p, nic); row.Present && !row.Disabled {
 		return !row.HasAddr(a)
 	}
-	return nic.Report.Plugin == arb.objects.Plugin && slices.ContainsFunc(nic.Report.Problems, func(reported entryproblem.Problem) bool {
+	return arb.isReportedWithoutPort(nic) || nic.Report.Plugin == arb.objects.Plugin && slices.ContainsFunc(nic.Report.Problems, func(reported entryproblem.Problem) bool {
 		isAboutStation := reported.Advisory && reported.Reason == podevent.AddressInUse
 		if isAboutStation && nic.UsesAddr(a) {
 			return false
 		}
-		return reported.Fact.Address == a || reported.Reason == podevent.MACAddressInUse
+		return reported.Fact.Address == a
 	})
 }
 

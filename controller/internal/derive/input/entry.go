@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
@@ -51,6 +52,8 @@ type Entry struct {
 	// Record is the backup copy of the port's database row in the pod's annotation, whichever controller wrote it. It
 	// is nil if there is none.
 	Record *nbrows.PortRecord
+	// Leases is nil unless a zone's controller has listed the leased addresses in the row of a guest's port.
+	Leases *nbrows.PortLeases
 	// Uplink is nil unless the network's uplink has been edited while the port existed.
 	Uplink *uplink.Settings
 	// Report holds the problems that any controller has written into the pod's annotation for this attachment.
@@ -234,6 +237,11 @@ func (e Entry) HasUnusedGuestLease() bool {
 	own := podnet.Entry{Addrs: e.Addrs, DHCP: e.DHCPStatus}
 	hasOnlyAdopted := e.State == podnet.StateBound && !own.Leased().IsValid()
 	return e.IsUnplugged || e.GuestSetsIPv4() && !hasOnlyAdopted && (e.State == "" || !standing.IsInUse(own))
+}
+
+// AwaitsGuest reports whether only the ADD has had the entry's lease so far.
+func (e Entry) AwaitsGuest() bool {
+	return !e.IsUnplugged && standing.OfEntry(time.Time{}, podnet.Entry{Addrs: e.Addrs, DHCP: e.DHCPStatus}) == standing.Unconfirmed
 }
 
 // PortAddresses returns the entry's addresses, followed by those of its stations.

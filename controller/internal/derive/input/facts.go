@@ -62,6 +62,9 @@ func (in Facts) IndexEntry(p *Pod, e Entry, n int) {
 	if in.Objects.HasZones() && p.Node != "" {
 		in.Ports.NodesByNAD.Add(e.Key.NAD(), p.Node, n)
 	}
+	for a := range in.Objects.ListedLeases(e) {
+		in.Ports.ByIP.Add(a.String(), e.Key, n)
+	}
 	in.Ports.indexEntry(e, n)
 }
 

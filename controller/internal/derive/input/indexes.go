@@ -18,6 +18,7 @@ import (
 type PortIndexes struct {
 	ByMAC, ByIP  derivation.Index[rowgroup.Key]
 	ByClient     derivation.Index[rowgroup.Key] // by DHCP client identifier, unless it is the default one
+	ByPodClient  derivation.Index[rowgroup.Key] // like ByClient, but only by the entries of pods without a VM
 	ByRequest    derivation.Index[rowgroup.Key] // by the static addresses that are requested, but not yet granted or rejected
 	ByVirtualMAC derivation.Index[rowgroup.Key] // by the virtual MAC addresses that are granted
 	ByAuditedMAC derivation.Index[rowgroup.Key] // by the further MAC addresses that nodes have seen in audit mode
@@ -47,6 +48,7 @@ func newPortIndexes(d *derivation.Graph, zone string) *PortIndexes {
 		ByMAC:            newAddressIndex(d),
 		ByIP:             newAddressIndex(d),
 		ByClient:         newAddressIndex(d),
+		ByPodClient:      facts.NewIndex[rowgroup.Key](d),
 		ByRequest:        facts.NewIndex[rowgroup.Key](d),
 		ByVirtualMAC:     facts.NewIndex[rowgroup.Key](d),
 		ByAuditedMAC:     facts.NewIndex[rowgroup.Key](d),
@@ -111,6 +113,9 @@ func (x *PortIndexes) indexEntry(e Entry, n int) {
 	x.ByMAC.Add(e.MAC, e.Key, n)
 	if e.ClientID != "" {
 		x.ByClient.Add(e.ClientID, e.Key, n)
+	}
+	if e.ClientID != "" && !e.IsVM {
+		x.ByPodClient.Add(e.ClientID, e.Key, n)
 	}
 	for _, a := range e.ClientAddresses() {
 		switch {

@@ -5,6 +5,7 @@ package input
 
 import (
 	"maps"
+	"net/netip"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -126,6 +127,14 @@ func (s *Objects) RecordedRow(p *Pod, e Entry) nbrows.Summary {
 		return r.Row()
 	}
 	return nbrows.Summary{}
+}
+
+// ListedLeases returns the leased addresses that the controller of any zone has listed for a port's row, each with its MAC address.
+func (s *Objects) ListedLeases(e Entry) map[netip.Addr]string {
+	if e.Leases == nil || e.Leases.Plugin != s.Plugin {
+		return nil
+	}
+	return e.Leases.MACs
 }
 
 // PortRecordOf returns the backup copy of a port's database row that this controller has written into the pod's

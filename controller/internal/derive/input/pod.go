@@ -88,6 +88,7 @@ func ParsePod(p *corev1.Pod, annotation podnet.AnnotationKey) *Pod {
 		return out
 	}
 	records := nbrows.ParseRecords(out.Annotation)
+	leases := nbrows.LeasesField.Read(out.Annotation)
 	reports := entryproblem.Controller.Read(out.Annotation)
 	uplinks := uplink.Field.Read(out.Annotation)
 	audits := audit.Read(out.Annotation)
@@ -105,6 +106,7 @@ func ParsePod(p *corev1.Pod, annotation podnet.AnnotationKey) *Pod {
 				e.markUnplugged()
 			}
 			e.Record = records[nadKey]
+			e.Leases = leases[nadKey]
 			e.Report = reports[nadKey]
 			e.Uplink = uplinks[nadKey]
 			e.Audit = audits[nadKey]

@@ -5,6 +5,7 @@ package nbrows
 
 import (
 	"maps"
+	"net/netip"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entry"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/netsettings"
@@ -59,14 +60,38 @@ func ParseRecords(annotation string) map[string]*PortRecord {
 	return records
 }
 
-// RecordEdit changes the backup copy of a port's database row in its pod's annotation.
+// A node removes an address from a guest's entry without waiting for the controller, and the guest may go on sending from it
+// until the row has changed. So a zone's controller lists the leased addresses of a guest's row in the entry, where the other
+// zones see them even while it is stopped. A pod needs no such list, because its node takes the address off its interface.
+
+// LeasesField is the field of an annotation entry that holds a PortLeases.
+const LeasesField = entry.Extra[PortLeases](entry.PortLeases)
+
+// PortLeases lists the leased IPv4 addresses in the row of a guest's port. It is a stored format, so new fields must be optional.
+type PortLeases struct {
+	// Plugin names the controller that manages the port.
+	Plugin string `json:"plugin"`
+	// MACs maps each address to the MAC address of the NIC or station that has it.
+	MACs map[netip.Addr]string `json:"addresses"`
+}
+
+// RecordEdit changes what a pod's annotation says about a port's database row.
 type RecordEdit struct {
 	NADKey string
-	Record *PortRecord // nil removes it
+	// Record is written only if SetsRecord is true, and Leases only if SetsLeases is. nil removes the field.
+	Record                 *PortRecord
+	Leases                 *PortLeases
+	SetsRecord, SetsLeases bool
 }
 
 // Apply returns the value of a pod's annotation after the edit. It changes nothing if the attachment's entry is gone or
 // unreadable.
-func (edit RecordEdit) Apply(annotation string) (string, error) {
-	return recordField.Write(annotation, edit.NADKey, edit.Record)
+func (edit RecordEdit) Apply(annotation string) (_ string, err error) {
+	if edit.SetsRecord {
+		annotation, err = recordField.Write(annotation, edit.NADKey, edit.Record)
+	}
+	if err != nil || !edit.SetsLeases {
+		return annotation, err
+	}
+	return LeasesField.Write(annotation, edit.NADKey, edit.Leases)
 }

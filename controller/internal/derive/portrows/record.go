@@ -4,6 +4,7 @@
 package portrows
 
 import (
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -20,7 +21,7 @@ import (
 )
 
 // Records decides what the controller writes about a port into the pod's annotation: a backup copy of the port's
-// database row, and the port's problems.
+// database row, a guest's leased addresses, and the port's problems.
 type Records struct {
 	objects    *input.Objects
 	rows       *nbrows.Existing
@@ -48,11 +49,11 @@ func NewRecords(
 	}
 }
 
-// RecordEdit returns the edit that makes the backup copy of a port's row in the pod's annotation match the row that the
-// port should have, or nil if no edit is needed.
+// RecordEdit returns the edit that makes what the pod's annotation says about a port's row match the row that the port should
+// have, or nil if no edit is needed.
 func (pr *Records) RecordEdit(k rowgroup.Key, out derived.Outcome) *nbrows.RecordEdit {
 	p, e, ok := pr.objects.EntryOf(k)
-	if !ok || !pr.mayEditRecord(p, e) {
+	if !ok || e.Record == nil && pr.objects.LocationOf(p) != input.InOurZone {
 		return nil
 	}
 	row := pr.rows.Get(k)
@@ -62,14 +63,42 @@ func (pr *Records) RecordEdit(k rowgroup.Key, out derived.Outcome) *nbrows.Recor
 	if out.Keep && !row.Present {
 		return nil // the row is lost, so its backup copy must be kept
 	}
-	var want *nbrows.PortRecord
-	if row.Present && row.Plugin == pr.objects.Plugin && pr.needsRecord(k, p, e, row) {
-		want = pr.recordFor(k, p, e, row)
+	edit := nbrows.RecordEdit{NADKey: k.NADKey()}
+	isOurs := row.Present && row.Plugin == pr.objects.Plugin
+	if pr.mayEditRecord(p, e) {
+		if isOurs && pr.needsRecord(k, p, e, row) {
+			edit.Record = pr.recordFor(k, p, e, row)
+		}
+		edit.SetsRecord = !derivation.DeepEqual(edit.Record, e.Record)
 	}
-	if derivation.DeepEqual(want, e.Record) {
+	if pr.objects.LocationOf(p) == input.InOurZone && (isOurs || e.Leases != nil && e.Leases.Plugin == pr.objects.Plugin) {
+		edit.Leases = pr.leasesFor(e, row)
+		edit.SetsLeases = !derivation.DeepEqual(edit.Leases, e.Leases)
+	}
+	if !edit.SetsRecord && !edit.SetsLeases {
 		return nil
 	}
-	return &nbrows.RecordEdit{NADKey: k.NADKey(), Record: want}
+	return &edit
+}
+
+// leasesFor returns the leased addresses of a guest's row for the other zones, or nil if there are none.
+func (pr *Records) leasesFor(e input.Entry, row nbrows.Summary) *nbrows.PortLeases {
+	if !e.IsVM || !pr.objects.HasZones() {
+		return nil
+	}
+	macs := map[netip.Addr]string{}
+	for _, client := range row.Clients() {
+		for _, a := range client.OwnIPv4() {
+			macs[a] = client.MAC
+		}
+	}
+	for _, a := range e.GrantedAddrs() {
+		delete(macs, a)
+	}
+	if len(macs) == 0 {
+		return nil
+	}
+	return &nbrows.PortLeases{Plugin: pr.objects.Plugin, MACs: macs}
 }
 
 // mayEditRecord reports whether this controller, and not another one, is responsible for the backup copy of a port's
