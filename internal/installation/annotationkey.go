@@ -60,6 +60,18 @@ func (c *Cluster) ChooseAnnotationKey(ctx context.Context, configured podnet.Ann
 	return key, c.validateKey(key)
 }
 
+// ExpectedAnnotationKey returns the key that ChooseAnnotationKey would choose without a configured one. It records nothing.
+func (c *Cluster) ExpectedAnnotationKey(ctx context.Context) (podnet.AnnotationKey, error) {
+	settings, err := c.settings(ctx)
+	if err != nil {
+		return "", err
+	}
+	if recorded := podnet.AnnotationKey(settings.Data[keyAnnotation]); recorded != "" {
+		return recorded, c.validateKey(recorded)
+	}
+	return c.keyInUse(ctx)
+}
+
 // AwaitAnnotationKey returns the key that ChooseAnnotationKey has recorded.
 func (c *Cluster) AwaitAnnotationKey(ctx context.Context) (podnet.AnnotationKey, error) {
 	var key podnet.AnnotationKey

@@ -38,6 +38,9 @@ type Options struct {
 	Log *slog.Logger
 	// Audit records the requests, for Requests.
 	Audit bool
+	// AdmissionConfig is the content of kube-apiserver's --admission-control-config-file. With it, pods need an existing
+	// service account, as in a real cluster.
+	AdmissionConfig string
 }
 
 // A ControlPlane is a running control plane. Its methods may be called concurrently, except for
@@ -59,6 +62,7 @@ type ControlPlane struct {
 	log       *slog.Logger
 	bin       string
 	audit     bool
+	admission string
 	address   netip.Addr
 	authority *authority
 	etcd      *process
@@ -114,7 +118,7 @@ func begin(ctx context.Context, o Options) (*ControlPlane, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, startTimeout, fmt.Errorf("not done within %v", startTimeout))
 	defer cancel()
 
-	c := &ControlPlane{log: o.Log, bin: o.Bin, audit: o.Audit}
+	c := &ControlPlane{log: o.Log, bin: o.Bin, audit: o.Audit, admission: o.AdmissionConfig}
 	if c.log == nil {
 		c.log = slog.New(slog.DiscardHandler)
 	}

@@ -22,7 +22,7 @@ const (
 	etcdPeerPort = 2380
 )
 
-// writeKeys writes the certificates and keys that kube-apiserver reads.
+// writeKeys writes the certificates, keys and settings that kube-apiserver reads.
 func (c *ControlPlane) writeKeys() error {
 	server, err := c.authority.server(c.address)
 	if err != nil {
@@ -33,7 +33,7 @@ func (c *ControlPlane) writeKeys() error {
 		return err
 	}
 	for name, data := range map[string][]byte{
-		"ca.crt": c.CA, "server.crt": server.cert, "server.key": server.key, "tokens.key": tokens,
+		"ca.crt": c.CA, "server.crt": server.cert, "server.key": server.key, "tokens.key": tokens, "admission.yaml": []byte(c.admission),
 	} {
 		if err := os.WriteFile(c.file(name), data, 0o600); err != nil {
 			return err
@@ -98,8 +98,7 @@ func (c *ControlPlane) StartAPIServer(ctx context.Context) error {
 		"--feature-gates=ServiceAccountTokenNodeBinding=true",
 		// Some clusters have this plugin. It requires a right of whoever sets blockOwnerDeletion.
 		"--enable-admission-plugins=OwnerReferencesPermissionEnforcement",
-		// This plugin would refuse pods, since nothing makes the service account of a namespace.
-		"--disable-admission-plugins=ServiceAccount",
+		c.admissionFlag(),
 	)
 	c.apiserver, err = start(c.file("kube-apiserver.log"), path, flags...)
 	if err != nil {
@@ -107,6 +106,14 @@ func (c *ControlPlane) StartAPIServer(ctx context.Context) error {
 	}
 	c.log.Debug("server started", "name", "kube-apiserver", "pid", c.apiserver.Cmd.Process.Pid)
 	return c.apiserver.await(ctx, c.ready)
+}
+
+func (c *ControlPlane) admissionFlag() string {
+	if c.admission == "" {
+		// This plugin would refuse pods, since nothing makes the service account of a namespace.
+		return "--disable-admission-plugins=ServiceAccount"
+	}
+	return "--admission-control-config-file=" + c.file("admission.yaml")
 }
 
 // ready returns nil if the API is complete.

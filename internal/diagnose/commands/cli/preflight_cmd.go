@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"os"
 	"regexp"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -16,6 +17,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/client-go/tools/clientcmd"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/commands/kubeuser"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/commands/preflight"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ovsdb"
 )
@@ -28,6 +30,8 @@ type preflightCommand struct {
 	preflight.Options
 	source *sourceFlags
 	output string
+	// labels and annotations have the form KEY=VALUE.
+	labels, annotations []string
 }
 
 func newPreflight(program string, source *sourceFlags) *cobra.Command {
@@ -35,8 +39,9 @@ func newPreflight(program string, source *sourceFlags) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "preflight",
 		Short: "Check a cluster and print the install command for it",
-		Long: `Check a cluster and print the install command for it. preflight only reads from the cluster.
-The exit status is 1 if preflight can't propose an install command for the cluster.`,
+		Long: `Check a cluster and print the install command for it. preflight changes nothing in the cluster.
+If you may create pods, it creates the daemons' pods as a dry run, to find what Pod Security, quotas and policies demand.
+The exit status is 1 if preflight can't propose an install command that works on the cluster.`,
 		Example: examples(program, `
 # Print only the install command, for an image in your registry
 $ preflight --image registry.example.com/ovn-dhcp-ipam:v0.10.0-dev -o command`),
@@ -46,6 +51,8 @@ $ preflight --image registry.example.com/ovn-dhcp-ipam:v0.10.0-dev -o command`),
 	flags.StringVarP(&c.Namespace, "namespace", "n", defaultNamespace, "The `namespace` to install into")
 	flags.StringVar(&c.Image, "image", "", "The `image` that you pushed with \"make push\", including its tag")
 	flags.StringVar(&c.PullSecret, "pull-secret", "", "The `name` of the Secret that nodes use to pull the image")
+	flags.StringArrayVar(&c.labels, "label", nil, "A label for all objects and pods, as `KEY=VALUE`, if a policy demands one; can be repeated")
+	flags.StringArrayVar(&c.annotations, "annotation", nil, "An annotation for all objects and pods, as `KEY=VALUE`; can be repeated")
 	flags.StringVar(&c.NB, "nb", os.Getenv("OVN_NB_DB"), "The `endpoints` of a central northbound database; $OVN_NB_DB sets the default")
 	flags.StringVar(&c.SB, "sb", os.Getenv("OVN_SB_DB"), "The `endpoints` of a central southbound database; $OVN_SB_DB sets the default")
 	flags.StringVarP(&c.output, "output", "o", "", "Output `format`: json, or command to print only the install command (default: text)")
@@ -67,6 +74,9 @@ func (c *preflightCommand) run(ctx context.Context, args []string) error {
 	if err := checkPreflightOptions(c.Options); err != nil {
 		return err
 	}
+	if err := c.parseMetadata(); err != nil {
+		return err
+	}
 	user, err := c.source.user()
 	if err != nil {
 		return err
@@ -81,8 +91,7 @@ func (c *preflightCommand) run(ctx context.Context, args []string) error {
 	}
 	c.Kubeconfig = c.source.kubeconfig
 	c.Context = c.source.overrides.CurrentContext
-	translated, omitted := helmFlags(c.source.overridden())
-	c.HelmFlags = translated
+	omitted := c.passOn(c.source.overridden())
 	report := preflight.Analyze(cluster, c.Options)
 	for _, name := range omitted {
 		report.ToDo = append(report.ToDo, "The install command doesn't include --"+name+". Configure that setting in the kubeconfig that Helm uses.")
@@ -100,8 +109,8 @@ var helmNames = map[string]string{
 	clientcmd.FlagTLSServerName:    "kube-tls-server-name",
 }
 
-// helmFlags translates kubectl's flags to Helm's, and returns the names of those that it can't translate.
-func helmFlags(flags []*pflag.Flag) (translated, omitted []string) {
+// passOn gives kubectl's flags to the printed command, and returns the names of those that Helm lacks.
+func (c *preflightCommand) passOn(flags []*pflag.Flag) (omitted []string) {
 	for _, f := range flags {
 		name, ok := helmNames[f.Name]
 		if !ok {
@@ -113,10 +122,38 @@ func helmFlags(flags []*pflag.Flag) (translated, omitted []string) {
 			values = repeated.GetSlice()
 		}
 		for _, value := range values {
-			translated = append(translated, "--"+name+"="+value)
+			c.HelmFlags = append(c.HelmFlags, "--"+name+"="+value)
+			c.KubectlFlags = append(c.KubectlFlags, "--"+f.Name+"="+value)
 		}
 	}
-	return translated, omitted
+	return omitted
+}
+
+func (c *preflightCommand) parseMetadata() (err error) {
+	if c.Labels, err = parsePairs("label", c.labels, validation.IsValidLabelValue); err != nil {
+		return err
+	}
+	if value, isSet := c.Labels[kubeuser.AppLabel]; isSet {
+		return fmt.Errorf("flag --label: %q: the daemons are found by that label, so it can't be changed", kubeuser.AppLabel+"="+value)
+	}
+	c.Annotations, err = parsePairs("annotation", c.annotations, func(string) []string { return nil })
+	return err
+}
+
+// parsePairs parses the values of a flag. checkValue returns what is wrong with the part after "=".
+func parsePairs(flag string, pairs []string, checkValue func(string) []string) (map[string]string, error) {
+	parsed := map[string]string{}
+	for _, pair := range pairs {
+		key, value, isPair := strings.Cut(pair, "=")
+		if !isPair {
+			return nil, fmt.Errorf("flag --%s: %q is not KEY=VALUE", flag, pair)
+		}
+		if mistakes := append(validation.IsQualifiedName(key), checkValue(value)...); len(mistakes) > 0 {
+			return nil, fmt.Errorf("flag --%s: %q: %s", flag, pair, mistakes[0])
+		}
+		parsed[key] = value
+	}
+	return parsed, nil
 }
 
 // imageName matches REGISTRY/NAME:TAG with an optional digest. As for container runtimes, the first part is a
@@ -161,6 +198,9 @@ func printPreflight(report preflight.Report, output string) error {
 		fmt.Println(report.Command)
 	default:
 		fmt.Print(report.Text())
+	}
+	if report.BlockedCommand != "" {
+		return errors.New("the daemons wouldn't run in this cluster as it is")
 	}
 	if report.Command == "" {
 		return errors.New("no install command is known to fit this cluster")

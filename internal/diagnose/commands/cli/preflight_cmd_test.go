@@ -17,6 +17,8 @@ func TestPreflightRefusesBadFlags(t *testing.T) {
 		"--sb":          {"unix:sb.sock"},
 		"--namespace":   {"a.b"},
 		"--pull-secret": {"A"},
+		"--label":       {"team", "team=a b", "a b=c", "app.kubernetes.io/name=mine"},
+		"--annotation":  {"=a"},
 		"-o":            {"yaml"},
 	} {
 		for _, value := range values {

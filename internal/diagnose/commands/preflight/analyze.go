@@ -17,6 +17,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // What the chart has if no value says otherwise.
@@ -38,7 +39,10 @@ type Options struct {
 	// Kubeconfig and Context have chosen the cluster, so the command needs them too.
 	Kubeconfig, Context string
 	// HelmFlags has further flags that Helm needs to reach the cluster, as --NAME=VALUE.
-	HelmFlags []string
+	// KubectlFlags has the same for kubectl.
+	HelmFlags, KubectlFlags []string
+	// Labels and Annotations are for all objects and pods, where a policy demands them.
+	Labels, Annotations map[string]string
 }
 
 // analysis collects the findings, and the command that follows from them.
@@ -47,6 +51,8 @@ type analysis struct {
 	cluster Cluster
 	options Options
 	helm    helmCommand
+	// hasObstacle says that the command would fail until the user has acted.
+	hasObstacle bool
 }
 
 // Analyze says what a cluster has, and how to install on it.
@@ -71,9 +77,15 @@ func Analyze(c Cluster, o Options) Report {
 	a.directory("kubelet", "paths.kubelet", c.kubeletDir(), defaultKubeletDir)
 	a.directory("Open vSwitch socket", "paths.ovsRun", c.ovsRunDir(), defaultRunDir)
 	a.databases()
+	a.annotationKey()
+	a.admission()
 	a.installed()
 	a.unknown("physical networks", "the API doesn't have them; on a node: ovs-vsctl get Open_vSwitch . external_ids:ovn-bridge-mappings")
-	if supported && a.Form != "" {
+	switch {
+	case !supported || a.Form == "":
+	case a.hasObstacle && c.nodeDaemons() == nil: // The dry run lacks the values of an existing installation.
+		a.BlockedCommand = a.helm.String()
+	default:
 		a.Command = a.helm.String()
 	}
 	return a.Report
@@ -97,10 +109,8 @@ func (a *analysis) kubernetes() (supported bool) {
 	return true
 }
 
-// ovnKubernetes chooses the form. It chooses none on a guess.
-func (a *analysis) ovnKubernetes() {
-	const subject = "OVN-Kubernetes"
-	c := a.cluster
+// ovnKubernetes adds what OVN-Kubernetes' DaemonSet shows to what the nodes do.
+func (c Cluster) ovnKubernetes() installation.OVNKubernetes {
 	found := c.OVNKubernetes
 	ovnkube := c.ovnkubeNode()
 	if ovnkube != nil {
@@ -110,12 +120,29 @@ func (a *analysis) ovnKubernetes() {
 	if hasDatabases(ovnkube) {
 		found.Zones = installation.ZonePerNode
 	}
-	if c.OVNKubernetesErr != nil && found.Form() != installation.Interconnect {
+	return found
+}
+
+// form returns the form that fits, or "". It chooses none on a guess.
+func (c Cluster) form() installation.Form {
+	form := c.ovnKubernetes().Form()
+	if c.OVNKubernetesErr != nil && form != installation.Interconnect {
+		return ""
+	}
+	return form
+}
+
+// ovnKubernetes reports OVN-Kubernetes, and chooses the form.
+func (a *analysis) ovnKubernetes() {
+	const subject = "OVN-Kubernetes"
+	c := a.cluster
+	found := c.ovnKubernetes()
+	a.Form = c.form()
+	if c.OVNKubernetesErr != nil && a.Form == "" {
 		a.unknown(subject, "%v", c.OVNKubernetesErr)
 		a.todo("Run this again as a user who may list nodes, pods and DaemonSets, and read ConfigMaps.")
 		return
 	}
-	a.Form = found.Form()
 	if !found.Present() {
 		a.found(subject, "none")
 		return
@@ -245,6 +272,19 @@ func (c Cluster) centralEndpoint(portName string) string {
 	return strings.Join(endpoints, ",")
 }
 
+// annotationKey names the pod annotation in the command, so that the admission policy can keep the daemons from writing
+// OVN-Kubernetes' own.
+func (a *analysis) annotationKey() {
+	const subject = "pod annotation"
+	switch c := a.cluster; {
+	case c.AnnotationKeyErr != nil:
+		a.unknown(subject, "%v; unless an earlier installation has used %s, add --set annotationKey=%s", c.AnnotationKeyErr, podnet.Annotation, podnet.OwnAnnotation)
+	case c.AnnotationKey != "":
+		a.found(subject, "%s", c.AnnotationKey)
+		a.helm.set("annotationKey", string(c.AnnotationKey))
+	}
+}
+
 // installed reports an installation that is there already.
 func (a *analysis) installed() {
 	ds := a.cluster.nodeDaemons()
@@ -292,16 +332,4 @@ func (a *analysis) policyCRDCommand() string {
 		return a.kubectl(`patch network.operator.openshift.io cluster --type=merge --patch '{"spec":{"useMultiNetworkPolicy":true}}'`)
 	}
 	return a.kubectl("create -f deploy/crds/k8s.cni.cncf.io_multi-networkpolicies.yaml")
-}
-
-// kubectl returns a command with the user's kubeconfig and context.
-func (a *analysis) kubectl(arguments string) string {
-	words := []string{"kubectl", arguments}
-	if a.options.Kubeconfig != "" {
-		words = append(words, "--kubeconfig", shellWord(a.options.Kubeconfig))
-	}
-	if a.options.Context != "" {
-		words = append(words, "--context", shellWord(a.options.Context))
-	}
-	return strings.Join(words, " ")
 }

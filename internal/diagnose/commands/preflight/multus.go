@@ -58,13 +58,13 @@ func multusMemoryAdvice(ds *appsv1.DaemonSet) string {
 }
 
 func (a *analysis) multusIsolation() {
-	const subject = "namespace isolation"
+	const subject = "Multus' isolation"
 	isolation := a.cluster.isolation()
 	if isolation.Unknown != "" {
 		a.unknown(subject, "%s", isolation.Unknown)
 		return
 	}
-	a.found(subject, "%s (docs/operations/security.md)", isolation)
+	a.found(subject, "namespace isolation is %s (docs/operations/security.md)", isolation)
 }
 
 // isolation says whether Multus keeps pods from using the NADs of other namespaces.

@@ -1,8 +1,8 @@
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package preflight finds out how to install on a cluster. Read asks the Kubernetes API, and changes nothing.
-// Analyze, which is pure, concludes.
+// Package preflight finds out how to install on a cluster. Read asks the Kubernetes API, also by dry runs of our
+// pods, and changes nothing. Analyze, which is pure, concludes. Repeat makes some of the checks for the command health.
 package preflight
 
 import (
@@ -17,9 +17,11 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/metadata"
 	"k8s.io/client-go/rest"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // Cluster is what was read of a cluster. Each error says why the field before it is not known.
@@ -32,6 +34,13 @@ type Cluster struct {
 
 	OVNKubernetes    installation.OVNKubernetes
 	OVNKubernetesErr error
+
+	// AnnotationKey is the pod annotation that an installation beside OVN-Kubernetes uses or would choose.
+	AnnotationKey    podnet.AnnotationKey
+	AnnotationKeyErr error
+
+	// Nodes counts the nodes that get a node daemon. It is 0 if they can't be listed.
+	Nodes int
 
 	// DPUNodes counts the DPUs and their hosts.
 	DPUNodes    int
@@ -68,10 +77,15 @@ type Cluster struct {
 
 	// PullSecretErr is nil if Options name no pull secret, or it exists.
 	PullSecretErr error
+
+	// Admission is nil if no form fits.
+	Admission *Admission
 }
 
 // Read reads what the user's rights allow. It fails only if the API doesn't answer.
 func Read(ctx context.Context, config *rest.Config, o Options) (Cluster, error) {
+	config = rest.CopyConfig(config)
+	config.WarningHandler = rest.NoWarnings{} // They would be about the changed pods of the dry runs.
 	client, err := kubernetes.NewForConfig(config)
 	if err != nil {
 		return Cluster{}, err
@@ -87,7 +101,7 @@ func Read(ctx context.Context, config *rest.Config, o Options) (Cluster, error) 
 	c := Cluster{Version: version}
 	c.ID, c.IDErr = clusterID(ctx, client)
 	c.OVNKubernetes, c.OVNKubernetesErr = installed.OVNKubernetes(ctx, 0)
-	c.DPUNodes, c.DPUNodesErr = countDPUNodes(ctx, client)
+	c.Nodes, c.DPUNodes, c.DPUNodesErr = countNodes(ctx, config)
 	c.readDaemonSets(ctx, client, o.Namespace)
 	_, err = client.Discovery().ServerResourcesForGroupVersion("kubeovn.io/v1")
 	c.ServesKubeOVN = err == nil
@@ -101,6 +115,12 @@ func Read(ctx context.Context, config *rest.Config, o Options) (Cluster, error) 
 	}
 	if o.PullSecret != "" {
 		_, c.PullSecretErr = client.CoreV1().Secrets(o.Namespace).Get(ctx, o.PullSecret, metav1.GetOptions{})
+	}
+	if form := c.form(); form == installation.Beside || form == installation.Interconnect {
+		c.AnnotationKey, c.AnnotationKeyErr = installed.ExpectedAnnotationKey(ctx)
+	}
+	if c.Admission, err = c.readAdmission(ctx, client, o); err != nil {
+		return Cluster{}, err
 	}
 	return c, ctx.Err()
 }
@@ -126,18 +146,25 @@ func clusterID(ctx context.Context, client kubernetes.Interface) (string, error)
 	return string(system.UID), nil
 }
 
-func countDPUNodes(ctx context.Context, client kubernetes.Interface) (int, error) {
-	names := map[string]bool{}
-	for _, label := range installation.DPULabels {
-		list, err := client.CoreV1().Nodes().List(ctx, metav1.ListOptions{LabelSelector: label})
-		if err != nil {
-			return 0, err
-		}
-		for _, node := range list.Items {
-			names[node.Name] = true
+// countNodes returns how many nodes get a node daemon, and how many are DPUs or their hosts.
+func countNodes(ctx context.Context, config *rest.Config) (served, dpus int, err error) {
+	client, err := metadata.NewForConfig(config)
+	if err != nil {
+		return 0, 0, err
+	}
+	list, err := client.Resource(corev1.SchemeGroupVersion.WithResource("nodes")).List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return 0, 0, err
+	}
+	for _, node := range list.Items {
+		switch {
+		case installation.IsDPUNode(node.Labels):
+			dpus++
+		case node.Labels[corev1.LabelOSStable] == "linux":
+			served++
 		}
 	}
-	return len(names), nil
+	return served, dpus, nil
 }
 
 // daemonSets leaves out what a tenant could have made, to choose the host directories of our daemons. A tenant's

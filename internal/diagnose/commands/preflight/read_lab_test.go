@@ -16,6 +16,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 )
@@ -63,8 +65,9 @@ func TestPrintedCommandInstalls(t *testing.T) {
 	must(t, err)
 	report = Analyze(cluster, options)
 	contains(t, report.Text(), "Create the pull secret dhcp/pull")
-	if strings.Contains(report.Text(), "DPU") {
-		t.Errorf("the cluster has no DPU:\n%s", report.Text())
+	contains(t, report.Text(), "the API server accepts our pods in namespace default")
+	if strings.Contains(report.Text(), "DPU") || strings.Contains(report.Command, "--set-json") {
+		t.Errorf("the cluster has no DPU, and demands nothing of pods:\n%s", report.Text())
 	}
 	tools := kube.ToolPath(t, "helm", "kubectl")
 	shell := exec.CommandContext(ctx, "sh", "-c", report.Command+" --set clusterID=former")
@@ -77,7 +80,7 @@ func TestPrintedCommandInstalls(t *testing.T) {
 	must(t, err)
 	spec, err := json.Marshal(installed.Spec)
 	must(t, err)
-	contains(t, string(spec), `"path":"/srv/cni"`, options.Image, `"imagePullSecrets":[{"name":"pull"}]`)
+	contains(t, string(spec), `"path":"/srv/cni"`, options.Image, `"imagePullSecrets":[{"name":"pull"}]`, "--annotation-key=ovn-dhcp-ipam/pod-networks")
 
 	for name, label := range map[string]string{"host": "k8s.ovn.org/dpu-host", "dpu": "network.operator.openshift.io/dpu"} {
 		labelled := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{label: ""}}}
@@ -87,6 +90,13 @@ func TestPrintedCommandInstalls(t *testing.T) {
 	cluster, err = Read(ctx, plane.Admin, options)
 	must(t, err)
 	contains(t, Analyze(cluster, options).Text(), "installed, interconnect", "former; MAC addresses", "2 nodes, where the node daemon won't run")
+
+	recordedKey := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: installation.ConfigMap}, Data: map[string]string{"annotation-key": podnet.Annotation}}
+	_, err = plane.Client.CoreV1().ConfigMaps("dhcp").Create(ctx, recordedKey, metav1.CreateOptions{})
+	must(t, err)
+	cluster, err = Read(ctx, plane.Admin, options)
+	must(t, err)
+	contains(t, Analyze(cluster, options).Command, "annotationKey="+podnet.Annotation)
 }
 
 // TestKubeOVNIsRead checks that the setting comes from Kube-OVN's own Deployment, and not from a tenant's.

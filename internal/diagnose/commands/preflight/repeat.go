@@ -8,8 +8,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"path"
+	"slices"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/version"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
@@ -24,7 +26,36 @@ func Repeat(ctx context.Context, config *rest.Config, namespace string, nodeDaem
 		return nil, err
 	}
 	c := readPlatform(ctx, client, namespace)
-	return c.prerequisites(nodeDaemons), nil
+	p := c.prerequisites(nodeDaemons)
+	warnings, err := checkNextPods(ctx, client, namespace, nodeDaemons)
+	p.Warnings = append(p.Warnings, warnings...)
+	if err != nil {
+		p.Unchecked = append(p.Unchecked, fmt.Sprintf("Pod Security and quotas: %v", err))
+	}
+	return p, nil
+}
+
+// checkNextPods warns of changes to the namespace that leave the running pods alone, but reject those that replace them.
+func checkNextPods(ctx context.Context, client kubernetes.Interface, name string, nodeDaemons []*corev1.Pod) (warnings []string, err error) {
+	i := slices.IndexFunc(nodeDaemons, func(pod *corev1.Pod) bool { return pluginDirOf(pod) != "" })
+	if i < 0 {
+		return nil, nil // They are not the pods of our manifests.
+	}
+	namespace, err := client.CoreV1().Namespaces().Get(ctx, name, metav1.GetOptions{})
+	if err != nil {
+		return nil, err
+	}
+	if level := namespace.Labels[podSecurityLabel]; level != "" && level != privileged {
+		warnings = append(warnings, fmt.Sprintf(`The namespace's Pod Security level %s rejects new pods of the node daemon; run "kubectl %s".`, level, labelAsPrivileged(name)))
+	}
+	constraints, err := readConstraints(ctx, client, name)
+	if err != nil {
+		return warnings, err
+	}
+	if missing := constraints.missingLimit(nodeDaemons[i]); missing != "" {
+		warnings = append(warnings, fmt.Sprintf("A ResourceQuota rejects new pods of the node daemon, which have no %s limit; preflight prints the chart values for it.", missing))
+	}
+	return warnings, nil
 }
 
 // MisplacedPlugins is the part of Repeat that checks the plugin's directory. It leaves out what the user may not read.
