@@ -51,10 +51,11 @@ func (t *Table) Test(ctx context.Context, s Server, since time.Time, asStranger 
 		return probe.Unknown
 	}
 	defer unlock()
+	isForTurn := asStranger != nil && t.takeTestForTurn(s)
 	switch status := t.StatusOf(s); {
 	case status.isAtWorkSince(since):
 		return probe.Yes
-	case status.needsTurns() && t.now().Before(status.NextTest):
+	case status.needsTurns() && t.now().Before(status.NextTest) && !isForTurn:
 		return probe.No
 	}
 	result := probe.Unknown
@@ -89,6 +90,11 @@ func (t *Table) Test(ctx context.Context, s Server, since time.Time, asStranger 
 		}
 	})
 	return result
+}
+
+func (t *Table) takeTestForTurn(s Server) (has bool) {
+	t.update(s, func(r *record, _ time.Time) { has, r.hasTestForTurn = r.hasTestForTurn, false })
+	return has
 }
 
 // Search tests AnyOn. find asks all servers as an unknown client, and returns one that answers.

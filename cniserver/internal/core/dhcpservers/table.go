@@ -49,7 +49,7 @@ type Status struct {
 	// FirstAnswer and LastAnswer enclose the answers since the server was last silent.
 	FirstAnswer, LastAnswer time.Time
 	// MayBeRecovering says that the server has returned, but has only answered an unknown client. ISC dhcpd does that while it
-	// waits for its failover partner, and serves nobody. Its clients go on taking turns.
+	// waits for its failover partner, and serves nobody. Each client asks once, and then they go on taking turns.
 	MayBeRecovering bool
 	// Tested is when the latest test has ended, even if the node could not send it. NextTest is the earliest time for a routine one.
 	Tested, NextTest time.Time
@@ -220,8 +220,12 @@ type outage struct {
 	failedTests, turns int
 	nextTurn           time.Time
 	// hadTurn holds the clients that have asked in this round.
-	hadTurn            map[string]bool
-	hasAnsweredUnicast bool
+	hadTurn map[string]bool
+	// hasAskedSinceReturn holds the clients that have asked a server which may be recovering.
+	hasAskedSinceReturn map[string]bool
+	hasAnsweredUnicast  bool
+	// hasTestForTurn says that the latest turn may still ask as a stranger, because the server may be back and ignore its client.
+	hasTestForTurn bool
 }
 
 // TakeTurn returns whether a client may send a request now. client is any name that is unique on the segment.
@@ -243,6 +247,14 @@ func (r *record) takeTurn(now time.Time, client string) Turn {
 	if now.Before(r.nextTurnOf(client)) {
 		return Wait
 	}
+	if r.awaitsFirstRequest(client) {
+		if r.hasAskedSinceReturn == nil {
+			r.hasAskedSinceReturn = map[string]bool{}
+		}
+		r.hasAskedSinceReturn[client] = true
+		return AskForAll
+	}
+	r.hasTestForTurn = r.IsSilent()
 	if r.hadTurn == nil || r.hadTurn[client] {
 		r.hadTurn = map[string]bool{}
 	}
@@ -252,7 +264,14 @@ func (r *record) takeTurn(now time.Time, client string) Turn {
 	return AskForAll
 }
 
+func (r *record) awaitsFirstRequest(client string) bool {
+	return r.MayBeRecovering && !r.hasAskedSinceReturn[client]
+}
+
 func (r *record) nextTurnOf(client string) time.Time {
+	if r.awaitsFirstRequest(client) {
+		return r.FirstAnswer
+	}
 	if r.hadTurn[client] {
 		return r.nextTurn.Add(headStart)
 	}
