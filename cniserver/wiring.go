@@ -146,6 +146,10 @@ func (s *Server) createCore(on datapath) error {
 		Log: cfg.Log,
 	})
 	s.declines = new(conflicts.History)
+	waits, err := conflicts.OpenWaits(filepath.Join(cfg.StateDir, "waits"), cfg.Log)
+	if err != nil {
+		return err
+	}
 	s.static = &static.Steps{Attachments: s.attachments, Pods: s.pods.Reader, Interfaces: on.interfaces, Prober: s.prober, Timeout: cfg.InstallTimeout}
 	macChecker := leases.NewMACChecker(s.pods.Reader, s.links, s.prober, s.leases, cfg.NodeName)
 	s.ipv6 = ipv6.NewTracker(s.attachments, s.pods, s.vswitch, s.leases, s.keeper6, s.syncer.Sync, s.reconciler, cfg.Log)
@@ -174,7 +178,7 @@ func (s *Server) createCore(on datapath) error {
 	s.attacher = attach.New(attach.Config{
 		PluginType: cfg.PluginType, AddTimeout: cfg.AddTimeout, InstallTimeout: cfg.InstallTimeout, Postponed: wire.PostponedAt(cfg.Socket),
 		Preparer: preparer, Attachments: s.attachments, Pods: s.pods, Interfaces: s.interfaces, Filters: s.filters, Switch: s.vswitch,
-		Ports: s.portLimit, Syncer: s.syncer, Leases: s.leases, Declines: s.declines, MACChecker: macChecker, Static: s.static,
+		Ports: s.portLimit, Syncer: s.syncer, Leases: s.leases, Declines: s.declines, Waits: waits, MACChecker: macChecker, Static: s.static,
 		Guests: s.guests, IPv6: s.ipv6, Announcer: s.announcer, Reconciler: s.reconciler, InterfaceFinder: on.interfaces, RecordCopies: on.vswitch,
 		Hooks: &s.hooks.Add, StepTimes: s.metrics.steps, Log: cfg.Log,
 	})

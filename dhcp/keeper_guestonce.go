@@ -35,7 +35,7 @@ const (
 
 // RenewForGuest tries once to extend a lease that a guest owns, on the link that KeeperConfig.Speak provides for key.
 // The Keeper stores nothing. The result always has the lease's address. replies is the link on which the answers arrive, or nil
-// if that is the same one.
+// if that is the same one. For a lease without an address, it only sends a DISCOVER, and returns the zero Lease if a server answers.
 func (k *Keeper) RenewForGuest(ctx context.Context, key string, cfg Config, lease Lease, replies *Link, how Regain) (Lease, error) {
 	return k.renewOnce(ctx, cfg, lease, how, func(exchange func(conn) error) error {
 		return k.withGuestConn(ctx, key, func(c conn) error {
@@ -59,6 +59,9 @@ func (k *Keeper) renewOnce(ctx context.Context, cfg Config, lease Lease, how Reg
 	}
 	var renewed Lease
 	err := withConn(func(c conn) (err error) {
+		if !lease.Addr.IsValid() {
+			return k.exchangeOptions().newExchange(c, cfg).awaitOffers(ctx)
+		}
 		if how == RegainInUse {
 			renewed, err = k.renewInUse(ctx, c, cfg, lease, false)
 			return err
@@ -84,6 +87,21 @@ func (k *Keeper) renewOnce(ctx context.Context, cfg Config, lease Lease, how Reg
 		return Lease{}, fmt.Errorf("%w: %w", ErrRefused, err)
 	}
 	return renewed, err
+}
+
+// awaitOffers sends a DISCOVER, so that the observers of ctx see what each server has for the client.
+func (x *exchange) awaitOffers(ctx context.Context) error {
+	// A server doesn't ping an address that the client has leased, so it is not much slower than another one.
+	const slowerServersWait = time.Second
+	if _, err := x.broadcast(ctx, query4{}, requestTries); err != nil {
+		return x.explainSilence(err)
+	}
+	q := query4{client: x.cfg, xid: x.xid, sent: x.keeper.now()}.observedBy(ctx)
+	_ = rawlink.Await(ctx, x.conn, slowerServersWait, func(frame []byte) bool { // It always ends without a result.
+		_, _ = q.parseReply(frame)
+		return false
+	})
+	return nil
 }
 
 // splitConn sends on one conn, and receives on another.

@@ -30,6 +30,8 @@ type GuestRenewal struct {
 	LapsedServer netip.Addr `json:"lapsed_server,omitzero"`
 	// Surplus is the number of seconds by which the lease that the guest was given outlasts the entry's expiry.
 	Surplus uint32 `json:"surplus,omitempty"`
+	// Assumed is the number of seconds at the end of that lease for which the node only assumes that the guest has renewed it unseen.
+	Assumed uint32 `json:"assumed,omitempty"`
 	// Used says that the guest has used the lease, although its port is open.
 	Used bool `json:"used,omitempty"`
 	// Ending says why the node can't keep a lease for the guest: "guest", "refusal", "silence" or "conflict".

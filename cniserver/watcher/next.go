@@ -77,7 +77,7 @@ func (n *stateTransition) applySighting(seen Sighting) {
 		n.allowAnyAddressForNewExchange()
 		n.forgetSecondLease(e.Addr)
 		if n.hasAddress(e.Addr) {
-			n.Renewal.GivenUntil = n.givenUntil()
+			n.Renewal.GivenUntil, n.Renewal.KnownUntil = n.givenUntil()
 			n.invalidateLease()
 			n.switchToSecondLease()
 		}
@@ -100,7 +100,7 @@ func (n *stateTransition) applySighting(seen Sighting) {
 			n.allowAnyAddressForNewExchange()
 			n.invalidateLease()
 			n.Renewal.Released = n.Renewal.Doubted
-			n.Renewal.GivenUntil, n.Renewal.Resumed = time.Time{}, time.Time{}
+			n.Renewal.GivenUntil, n.Renewal.KnownUntil, n.Renewal.Resumed = time.Time{}, time.Time{}, time.Time{}
 			n.switchToSecondLease()
 		}
 	case Ack:
@@ -190,7 +190,7 @@ func (n *stateTransition) dropLease() {
 		n.Probe = dhcp.Lease{}
 	}
 	n.Lease, n.Confirmed, n.Void = dhcp.Lease{}, false, false
-	n.Renewal.GivenUntil = time.Time{}
+	n.Renewal.GivenUntil, n.Renewal.KnownUntil = time.Time{}, time.Time{}
 }
 
 // invalidateLease records that the server no longer keeps the address for the guest. Unless the caller finds it in use, the

@@ -4,6 +4,7 @@
 package watcher
 
 import (
+	"cmp"
 	"math"
 	"net/netip"
 	"time"
@@ -35,6 +36,9 @@ type Renewal struct {
 	// GivenUntil is the end of the lease that the guest was given, if a NAK or a short renewal has made State.Lease end earlier.
 	// The guest may not have heard of either.
 	GivenUntil time.Time `json:"given_until,omitzero"`
+	// KnownUntil is set if the end of the guest's lease rests on the assumption that it has renewed just before Resumed. It is the
+	// end of the last lease that it is known to have been given.
+	KnownUntil time.Time `json:"known_until,omitzero"`
 	// LeaseTime is that of the latest lease which the guest has asked for itself. It is 0 once the server won't renew that lease.
 	LeaseTime time.Duration `json:"lease_time,omitempty"`
 	// Resumed is when the caller began to watch the guest, which may have renewed its lease just before. The caller sets it.
@@ -115,15 +119,20 @@ func (n *stateTransition) confirmUse() {
 const infiniteTime = math.MaxUint32 * time.Second
 
 // givenUntil returns the latest time until which the guest may rely on a lease, or the zero Time if it relies on none.
-func (n *stateTransition) givenUntil() time.Time {
+// knownUntil is the Renewal.KnownUntil that goes with it.
+func (n *stateTransition) givenUntil() (end, knownUntil time.Time) {
 	r := n.Renewal
 	switch {
 	case !n.Confirmed:
-		return r.GivenUntil
+		return r.GivenUntil, r.KnownUntil
 	case n.Lease.Expires.IsZero() && n.Lease.GuestIdentity != "":
-		return n.now.Add(infiniteTime)
+		return n.now.Add(infiniteTime), time.Time{}
 	}
-	return duetime.Latest(r.GivenUntil, n.Lease.Expires, r.Resumed.Add(r.LeaseTime))
+	recorded := duetime.Latest(r.GivenUntil, n.Lease.Expires)
+	if assumed := r.Resumed.Add(r.LeaseTime); assumed.After(recorded) {
+		return assumed, cmp.Or(r.KnownUntil, recorded)
+	}
+	return recorded, r.KnownUntil
 }
 
 // restoreGivenLease lets a guest that still uses its address go on with a lease that ends at some time.
@@ -169,8 +178,9 @@ func (n *stateTransition) onRenewalEnded(e RenewalEnded) {
 	}
 	isNews := e.Why != n.Renewal.Why
 	addr := n.Lease.Addr.Addr()
-	if given := n.givenUntil(); e.Why.IsByServer() && n.now.Before(given) {
+	if given, known := n.givenUntil(); e.Why.IsByServer() && n.now.Before(given) {
 		n.restoreGivenLease(given)
+		n.Renewal.KnownUntil = known
 		n.Renewal.LeaseTime = 0 // Otherwise each migration would prolong the lease.
 	}
 	switch {
@@ -228,8 +238,11 @@ func (n *stateTransition) onRenewed(lease dhcp.Lease) {
 		return
 	}
 	next.ByNode, next.Released = true, n.Renewal.Released && n.Void
-	if given := n.givenUntil(); !lease.Expires.IsZero() && given.After(lease.Expires) {
+	if given, known := n.givenUntil(); !lease.Expires.IsZero() && given.After(lease.Expires) {
 		next.GivenUntil = given
+		if !known.IsZero() {
+			next.KnownUntil = duetime.Latest(known, lease.Expires)
+		}
 	}
 	n.Renewal = next
 	n.confirmUse()
@@ -287,9 +300,17 @@ func (s State) publishedRenewal() podnet.GuestRenewal {
 	r.ByNode = s.Renewal.ByNode
 	r.Released = s.Renewal.Released
 	r.LeaseTime = uint32(s.Renewal.LeaseTime / time.Second)
-	r.Surplus = uint32(min(max(s.Renewal.GivenUntil.Sub(s.publishedExpiry()), 0), infiniteTime) / time.Second)
+	r.Surplus = secondsBetween(s.publishedExpiry(), s.Renewal.GivenUntil)
+	if !s.Renewal.KnownUntil.IsZero() {
+		r.Assumed = secondsBetween(s.Renewal.KnownUntil, duetime.Latest(s.publishedExpiry(), s.Renewal.GivenUntil))
+	}
 	if !s.Lease.Rebind.IsZero() && s.Lease.Rebind.Before(s.Lease.Expires) {
 		r.Margin = uint32(s.Lease.Expires.Sub(s.Lease.Rebind) / time.Second)
 	}
 	return r
+}
+
+// secondsBetween returns the whole seconds by which end is later than start, or 0 if it isn't.
+func secondsBetween(start, end time.Time) uint32 {
+	return uint32(min(max(end.Sub(start), 0), infiniteTime) / time.Second)
 }

@@ -76,6 +76,16 @@ func IsInUse(e podnet.Entry) bool {
 	return (s == InForce || s.IsVoid()) && e.DHCP.Renewal.Ending != endingByGuest
 }
 
+// KnownEnd returns the end of the lease that the client of an entry is known to have been given, or the zero Time if it has none.
+// A guest keeps its address for the time that its node assumes beyond that, unless another client gets it.
+func KnownEnd(e podnet.Entry) time.Time {
+	if e.DHCP.Expires.IsZero() {
+		return time.Time{}
+	}
+	r := e.DHCP.Renewal
+	return e.DHCP.Expires.Add((time.Duration(r.Surplus) - time.Duration(r.Assumed)) * time.Second)
+}
+
 // OfStation is like OfEntry for one of an entry's stations.
 func OfStation(now time.Time, s podnet.Station) Standing { return OfEntry(now, StationAsEntry(s)) }
 

@@ -57,6 +57,7 @@ type Config struct {
 	Syncer      *portsync.Syncer
 	Leases      *leases.Manager
 	Declines    *conflicts.History
+	Waits       *conflicts.Waits
 	MACChecker  *leases.MACChecker
 	Static      *static.Steps
 	Guests      *guest.Tracker
@@ -125,7 +126,8 @@ func New(cfg Config) *Attacher {
 	}
 	s.ovn = &ovnWaiter{
 		vswitch: s.vswitch, pods: s.pods.Reader, leases: s.leases, attachments: s.attachments, timeout: cfg.InstallTimeout, log: s.log,
-		polls: state.Pacer{AtOnce: pollsAtOnce, LongestTurn: longestPollTurn}, isNodeBusy: s.adds.IsBusy, announcer: s.announcer, declines: cfg.Declines,
+		polls: state.Pacer{AtOnce: pollsAtOnce, LongestTurn: longestPollTurn}, isNodeBusy: s.adds.IsBusy, announcer: s.announcer,
+		declines: cfg.Declines, waits: cfg.Waits,
 	}
 	s.comparer = &attachmentChecker{leases: s.leases, interfaces: s.interfaces, vswitch: s.vswitch, pods: s.pods, syncer: s.syncer, log: s.log}
 	s.retries = &backgroundRetrier{

@@ -53,11 +53,11 @@ func (s *Attacher) Checks() []reconcile.Check {
 			Failure: "can't take over the lease of a guest that has migrated here; will retry",
 		},
 		{
-			Name: checkRejectedLease, Run: s.checkGuestLease,
-			DueOnUpdate: s.hasRejectedGuestLease, UpdateDelay: handoverTime,
+			Name: checkRejectedLease, Run: s.checkRejectedLease,
+			DueOnUpdate: s.hasRejectedLease, UpdateDelay: handoverTime,
 			Unlocked:   true, // It takes the lock in a way that a DEL can interrupt.
 			FirstRetry: handoverTime,
-			Failure:    "can't decline a VM's lease of an address that a node or another pod has; will retry", LogOnce: true,
+			Failure:    "can't decline the lease of an address that a node or another pod has; will retry", LogOnce: true,
 		},
 		{
 			Name: checkGuestPort, Run: reconcile.Once(s.restartGuestPort), // due after a panic

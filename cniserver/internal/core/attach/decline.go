@@ -95,7 +95,8 @@ func (o *ovnWaiter) declineOnConflict(ctx context.Context, a *state.Add, addr ne
 }
 
 // A VM's ADD doesn't wait for the controller, and no probe would find a holder that is paused. So the node declines the lease
-// when the entry has a rejection, and gets the next one, usually before the guest has booted.
+// when the entry has a rejection, and gets the next one, usually before the guest has booted. It does the same for a running
+// guest or pod to which a server gives another address.
 
 const (
 	// replacementWait is how long the node waits for the next lease. A server may ping the address for three seconds.
@@ -104,13 +105,13 @@ const (
 	nextRejectionTime = 200 * time.Millisecond
 )
 
-func (s *Attacher) hasRejectedGuestLease(pod *corev1.Pod, a state.Attachment) bool {
+func (s *Attacher) hasRejectedLease(pod *corev1.Pod, a state.Attachment) bool {
 	isInUse := func(p entryproblem.Problem) bool { return p.Reason == podevent.AddressInUse || p.Fact.Address.Is4() }
 	return leases.MayDeclineAfterAdd(a) && slices.ContainsFunc(s.pods.ProblemsIn(pod, a.NADKey), isInUse)
 }
 
-// checkGuestLease declines a VM's lease if the controller has rejected its address, and the holder keeps that.
-func (s *Attacher) checkGuestLease(ctx context.Context, a state.Attachment) (next time.Duration, err error) {
+// checkRejectedLease declines a lease after the ADD if the controller has rejected its address, and the holder keeps that.
+func (s *Attacher) checkRejectedLease(ctx context.Context, a state.Attachment) (next time.Duration, err error) {
 	ctx, cancel := context.WithCancel(a.WithFrameBudget(ctx))
 	defer cancel()
 	unlock, err := s.attachments.Lock(ctx, a.Key(), func(error) { cancel() })
@@ -119,10 +120,10 @@ func (s *Attacher) checkGuestLease(ctx context.Context, a state.Attachment) (nex
 	}
 	defer unlock()
 	a, _ = s.attachments.Get(a.Key())
-	if !a.IsLive() || a.Watched == nil || a.AwaitsMigration() || s.attachments.IsReplaced(a) {
+	if !a.IsLive() || a.IsVM() && a.Watched == nil || a.AwaitsMigration() || s.attachments.IsReplaced(a) {
 		return reconcile.Done, nil
 	}
-	lease, ok := s.guests.DeclinableLease(a)
+	lease, ok := s.guests.DeclinableLease(ctx, a)
 	if !ok || !s.ovn.declines.Allows(a, lease) {
 		return reconcile.Done, nil
 	}
@@ -130,19 +131,38 @@ func (s *Attacher) checkGuestLease(ctx context.Context, a state.Attachment) (nex
 	if rejection == nil {
 		return reconcile.Done, err
 	}
-	if s.ovn.checkHolder(ctx, rejection.Fact, lease.Server) != holderKeeps {
+	if s.ovn.awaitsHolder(ctx, a, rejection.Fact, lease.Server) {
 		return reconcile.Done, reconcile.ErrNotYet
 	}
 	conflict := &conflicts.Error{Addr: rejection.Address, Server: lease.Server, Problem: rejection.Text, Reserved: rejection.Reserved}
-	return s.replaceGuestLease(ctx, a, lease, conflict)
+	return s.replaceLease(ctx, a, lease, conflict)
 }
 
-func (s *Attacher) replaceGuestLease(ctx context.Context, a state.Attachment, taken dhcp.Lease, conflict *conflicts.Error) (next time.Duration, err error) {
+// awaitsHolder reports whether it is too early to decline a lease after the ADD, whose deadline would otherwise end the wait.
+func (o *ovnWaiter) awaitsHolder(ctx context.Context, a state.Attachment, rejected podevent.Fact, server netip.Addr) bool {
+	key := fmt.Sprintf("%s_%s", a.UID, rejected.Address)
+	switch o.checkHolder(ctx, rejected, server) {
+	case holderLeaving:
+		return o.waits.Elapsed(key) <= conflicts.DecisionTime
+	case holderGone: // A controller has yet to notice that.
+		return o.waits.Elapsed(key) <= conflicts.LongestDaemonWait
+	case holderUndecided:
+		return true
+	}
+	return false
+}
+
+func (s *Attacher) replaceLease(ctx context.Context, a state.Attachment, taken dhcp.Lease, conflict *conflicts.Error) (next time.Duration, err error) {
 	isBound, err := s.guests.Decline(ctx, a, taken)
 	if err != nil {
 		return reconcile.Done, err
 	}
 	s.ovn.noteDecline(a, taken, conflict)
+	if !a.IsVM() { // The keeper asks for another lease.
+		s.pods.Event(ctx, a, corev1.EventTypeNormal, podevent.DHCPAddressChanged,
+			fmt.Sprintf("network %s: the node has declined %s, and asks for another address: %v", a.Network, conflict.Addr, conflict))
+		return reconcile.Done, nil
+	}
 	if isBound {
 		s.pods.Event(ctx, a, corev1.EventTypeNormal, podevent.DHCPAddressChanged,
 			fmt.Sprintf("network %s: the node has declined %s, so the guest has to ask for another address at its next renewal: %v", a.Network, conflict.Addr, conflict))

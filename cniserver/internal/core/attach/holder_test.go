@@ -6,7 +6,6 @@ package attach
 import (
 	"net/netip"
 	"testing"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -60,15 +59,5 @@ func TestCheckHolder(t *testing.T) {
 				}
 			}
 		})
-	}
-}
-
-func TestNewcomerWaitsOnlyAnHourForDaemon(t *testing.T) {
-	ended := time.Now()
-	holder := podnet.Entry{Addrs: []netip.Prefix{netip.MustParsePrefix("192.0.2.10/24")}, DHCP: podnet.DHCPStatus{State: podnet.StateBound, Expires: ended}}
-	for after, want := range map[time.Duration]bool{-time.Minute: false, time.Minute: true, 59 * time.Minute: true, 61 * time.Minute: false} {
-		if got := awaitsDecision(ended.Add(after), holder, netip.Addr{}, nil); got != want {
-			t.Errorf("%v after the end of the holder's lease, the newcomer waits: %t, want %t", after, got, want)
-		}
 	}
 }

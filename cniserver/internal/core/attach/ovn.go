@@ -48,6 +48,7 @@ type ovnWaiter struct {
 	log         *slog.Logger
 	rejections  addRejections
 	declines    *conflicts.History
+	waits       *conflicts.Waits
 	closing     sync.WaitGroup // sockets that are being closed
 	// polls paces the ADDs that poll by ARP until OVN lets their address pass.
 	polls state.Pacer
@@ -131,7 +132,7 @@ func (o *ovnWaiter) awaitAddressUsable(ctx context.Context, a *state.Add, netns 
 }
 
 // leaveAddressToGuest is awaitAddressUsable for a VM. Its guest starts later, so the ADD waits for the controller only if
-// another host has answered a probe. Most VMs need none: see checkGuestLease.
+// another host has answered a probe. Most VMs need none: see checkRejectedLease.
 func (o *ovnWaiter) leaveAddressToGuest(ctx context.Context, a *state.Add) error {
 	o.announcer.PlanForVM(a)
 	if !a.GuestAddressInUse {

@@ -20,9 +20,9 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/cnierr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/conflicts"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/standing"
@@ -198,13 +198,6 @@ const (
 	holderUndecided
 )
 
-// longestHolderWait is how much of a refused holder's lease a new workload waits for. No DHCP message says whether an address is
-// reserved, and only a DECLINE makes every server lease another address from its pool.
-const longestHolderWait = 5 * time.Minute
-
-// longestDecisionWait is how long after the end of a holder's lease a new workload waits for a node daemon that is down.
-const longestDecisionWait = time.Hour
-
 // checkHolder reads the pod that a rejection names as the holder. If it names no pod, the conflict lasts. server has leased the
 // rejected address, if there is one.
 func (o *ovnWaiter) checkHolder(ctx context.Context, rejected podevent.Fact, server netip.Addr) holderState {
@@ -227,8 +220,14 @@ func (o *ovnWaiter) checkHolder(ctx context.Context, rejected podevent.Fact, ser
 	if completed || pod.DeletionTimestamp != nil || o.isBeingRemoved(pod, holder.Attachment) {
 		return holderLeaving
 	}
-	problems := entryproblem.Node.Read(o.pods.Annotation().Value(pod))[holder.Attachment].Problems
-	if podnet.VMName(pod) != "" && awaitsDecision(time.Now(), clientWithAddr(e, rejected.Address), server, problems) {
+	guest := conflicts.GuestHolder{
+		Entry:    clientWithAddr(e, rejected.Address),
+		Problems: entryproblem.Node.Read(o.pods.Annotation().Value(pod))[holder.Attachment].Problems,
+	}
+	waited := func() time.Duration { // All new clients share the wait for the end of one lease.
+		return o.waits.Elapsed(fmt.Sprintf("%s_%s_%d", podnet.UID(pod), rejected.Address, guest.DHCP.Expires.Unix()))
+	}
+	if podnet.VMName(pod) != "" && guest.IsAboutToYield(time.Now(), server, waited) {
 		return holderUndecided
 	}
 	return holderKeeps
@@ -245,22 +244,6 @@ func clientWithAddr(e podnet.Entry, addr netip.Addr) podnet.Entry {
 		return podnet.Entry{}
 	}
 	return e
-}
-
-// awaitsDecision reports whether a guest's node is about to end an address that a server has leased to another client. It isn't
-// if it has reported that the guest is overdue at another server.
-func awaitsDecision(now time.Time, holder podnet.Entry, server netip.Addr, problems []entryproblem.Problem) bool {
-	stands := standing.OfEntry(now, holder)
-	isKept := slices.ContainsFunc(problems, func(p entryproblem.Problem) bool { return p.Reason == podevent.DHCPLeaseOverdue })
-	r := holder.DHCP.Renewal
-	if stands == standing.Rejected || watcher.Ending(r.Ending).IsByServer() || holder.DHCP.Answer != nil && r.Refusal.Server.IsValid() {
-		end := holder.DHCP.Expires.Add(time.Duration(r.Surplus) * time.Second)
-		return !holder.DHCP.Expires.IsZero() && end.Sub(now) <= longestHolderWait
-	}
-	if stands == standing.Overdue && isKept {
-		return holder.DHCP.Server == server
-	}
-	return (stands == standing.Void || stands == standing.Overdue) && now.Sub(holder.DHCP.Expires) <= longestDecisionWait
 }
 
 // entryHas reports whether an attachment or one of its stations has what a rejection is about.

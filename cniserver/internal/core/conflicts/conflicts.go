@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package conflicts keeps track of the leases that the node has declined because a node or another pod has their address. It limits
-// the DECLINEs, and explains the silence of a DHCP server that may follow them.
+// the DECLINEs and the waits before them, and explains the silence of a DHCP server that may follow them.
 package conflicts
 
 import (

@@ -77,9 +77,9 @@ func (m *Manager) Decline(ctx context.Context, a *state.Add) error {
 	return m.interfaces.WithLink(ctx, a, decline)
 }
 
-// MayDeclineAfterAdd reports whether a VM whose port the node watches can change to another address after its ADD.
+// MayDeclineAfterAdd reports whether a pod, or a VM whose port the node watches, can change to another address after its ADD.
 func MayDeclineAfterAdd(a state.Attachment) bool {
-	return a.IsVM() && a.LeasesIPv4() && !a.HasVF() && !a.RequiredAddr.IsValid()
+	return (a.AddressKind() == state.PodDHCP || a.IsVM() && a.LeasesIPv4() && !a.HasVF()) && !a.RequiredAddr.IsValid()
 }
 
 // Replace gets a VM another lease after its ADD, in place of a declined one. It asks from the node's own port, because the

@@ -193,6 +193,9 @@ func withInheritedRenewal(port watcher.State, stands standing.Standing, r podnet
 		if r.Surplus > 0 {
 			port.Renewal.GivenUntil = port.Lease.Expires.Add(time.Duration(r.Surplus) * time.Second)
 		}
+		if r.Assumed > 0 {
+			port.Renewal.KnownUntil = port.Lease.Expires.Add((time.Duration(r.Surplus) - time.Duration(r.Assumed)) * time.Second)
+		}
 		if r.Margin > 0 {
 			port.Lease.Rebind = port.Lease.Expires.Add(-time.Duration(r.Margin) * time.Second)
 		}

@@ -19,6 +19,8 @@ type GuestPort struct {
 	Unpublished bool `json:"untold,omitempty"`
 	// Unused is the lease that the ADD got and the guest doesn't use, until it is released.
 	Unused *dhcp.Lease `json:"unused,omitempty"`
+	// Former is the lease that the port had before its present one. The port returns to it if the guest has not left its address.
+	Former FormerLease `json:"former,omitzero"`
 	// Awaited says that the guest runs in another pod and will migrate to this one. Until then, State is what was known
 	// at the ADD.
 	Awaited bool `json:"awaited,omitempty"`
@@ -34,6 +36,12 @@ type GuestPort struct {
 	HadLease bool `json:"had_lease,omitempty"`
 	// AllowDHCPServer says that the guest may be a DHCP server.
 	AllowDHCPServer bool `json:"allow_dhcp_server,omitempty"`
+}
+
+// FormerLease has the fields of a watcher.State that describe one lease.
+type FormerLease struct {
+	Lease   dhcp.Lease      `json:"lease"`
+	Renewal watcher.Renewal `json:"renewal,omitzero"`
 }
 
 // MayChooseAddress reports whether a guest is on a network with learn: all, and OVN may learn its address from its ARP.

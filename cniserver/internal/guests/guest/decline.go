@@ -26,25 +26,29 @@ type nodeDecline struct {
 	isUnseen bool
 }
 
-// DeclinableLease returns a VM's lease if a server has granted it on this node, and it is still in force. The server may have given
-// any other address to its present holder, whose lease a DECLINE could end.
-func (g *Tracker) DeclinableLease(a state.Attachment) (lease dhcp.Lease, ok bool) {
-	if a.OVNAnswersGuest() {
+// DeclinableLease returns an attachment's lease if a server has granted it on this node, and it is still in force. The server may have
+// given any other address to its present holder, whose lease a DECLINE could end. So it first renews a lease that has migrated here.
+func (g *Tracker) DeclinableLease(ctx context.Context, a state.Attachment) (lease dhcp.Lease, ok bool) {
+	read := func(p *guestPort, now time.Time) {
+		lease = p.state.Lease
+		ok = !p.standing(now).IsVoid() && !p.state.Renewal.Why.IsByServer() && lease.GuestIdentity != ""
+	}
+	if a.NeedsLeaseKeeper() {
 		lease, ok = g.keeper.Lease(a.Key())
 		ok = ok && lease.Acquired.After(a.OnStoredLease)
 	} else {
-		g.ports.update(a.Key(), func(p *guestPort, now time.Time) {
-			lease = p.state.Lease
-			ok = !p.standing(now).IsVoid() && !lease.Acquired.IsZero() && lease.GuestIdentity != ""
-		})
+		g.ports.update(a.Key(), read)
 	}
-	return lease, ok && lease.Server.IsValid() && !duetime.IsDue(g.keeper.Now(), lease.Expires)
+	if ok && lease.Acquired.IsZero() && g.ports.renewEarly(ctx, a.Key(), ownClient, g.RenewLease) == nil {
+		g.ports.update(a.Key(), read)
+	}
+	return lease, ok && !lease.Acquired.IsZero() && lease.Server.IsValid() && !duetime.IsDue(g.keeper.Now(), lease.Expires)
 }
 
 // Decline sends the DECLINE for a DeclinableLease. isBound says that the guest has taken the lease, and so has to ask for the
 // next one itself.
 func (g *Tracker) Decline(ctx context.Context, a state.Attachment, lease dhcp.Lease) (isBound bool, err error) {
-	if a.OVNAnswersGuest() {
+	if a.NeedsLeaseKeeper() {
 		return false, g.keeper.Decline(ctx, a.Key(), lease.Addr.Addr())
 	}
 	if guestlease.StandingOf(g.keeper.Now(), a.Watched.State).IsTaken() { // The frame would draw the traffic of a guest that has migrated away.

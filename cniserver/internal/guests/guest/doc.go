@@ -37,7 +37,7 @@
 // the answers mean. renewal.go runs those checks as jobs, and has the two ways to a server.
 // renewal_servers.go connects the ports with package dhcpservers, and renewal_reports.go describes their clients for reports.
 // provisional.go finds the leases that no guest has used, which a DEL releases. decline.go declines a lease whose address the
-// controller rejects.
+// controller rejects. search.go finds a lease that a guest has got while no daemon watched it.
 //
 // # Adoption
 //

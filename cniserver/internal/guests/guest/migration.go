@@ -69,6 +69,7 @@ func (p *guestPort) resumeAfterMigration(now time.Time, own watcher.State, other
 	p.arrived = now
 	p.state, _ = guestlease.Next(now, p.state, guestlease.Arrived{State: own})
 	p.follow(now, others)
+	p.noteGap(now)
 }
 
 // takeOverGuest writes into the annotation that a guest has migrated to an attachment, so that the controller gives its

@@ -15,6 +15,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/standing"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/duetime"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -69,6 +70,10 @@ func newGuestPort(now time.Time, a state.Attachment, w state.GuestPort) *guestPo
 	p.awaited = w.Awaited
 	p.todo = portTask{publish: w.Unpublished, sync: a.AdoptionUnsynced, unused: w.Unused}
 	p.follow(now, a.Stations)
+	p.former = guestlease.Returned{Ack: watcher.Ack{Lease: w.Former.Lease}, Renewal: w.Former.Renewal}
+	if w.Former.Lease.Addr.IsValid() && !duetime.IsDue(now, w.Former.Lease.Expires) {
+		p.planReturn(now.Add(guestlease.OwnClientTime))
+	}
 	if w.Unannounced && !w.Awaited {
 		p.announcing = &announcing{due: now}
 	}

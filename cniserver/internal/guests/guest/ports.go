@@ -158,6 +158,9 @@ func (g *guestPorts) handleObservation(o watcher.Observation) {
 		}
 		if c := p.leaseClients[station]; c != nil {
 			c.NoteARP(o)
+			if s := p.clients()[station]; s != nil {
+				c.Search.NoteFrame(o.At, *s, o.Seen)
+			}
 		}
 		if configuresAddress(o.Seen) {
 			g.restartDetourChecks(p)
@@ -255,7 +258,8 @@ func (g *guestPorts) runSteps(p *guestPort) time.Duration {
 	// Each step returns when it is next due, or the zero Time. The last one writes what the others have changed.
 	steps := []func(*guestPort, time.Time) time.Time{
 		g.advanceSwitchover, g.advanceMoveChecks, g.advanceDetour,
-		g.advanceAnnouncement, g.advanceLease, g.advanceRenewal, g.advanceClaimCheck, g.advanceAdoption, g.advanceKeptLease, g.advanceStations, g.advanceTask,
+		g.advanceAnnouncement, g.advanceLease, g.advanceRenewal, g.advanceSearch, g.advanceClaimCheck,
+		g.advanceAdoption, g.advanceKeptLease, g.advanceStations, g.advanceTask,
 	}
 	now, sleep := g.now(), longestSleep
 	for _, step := range steps {

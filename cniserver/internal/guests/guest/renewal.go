@@ -222,7 +222,8 @@ func (g *Tracker) renewAsGuest(ctx context.Context, a state.Attachment, r leases
 	defer link.Close()
 	mayBeMigrating := sync.OnceValue(func() bool { return g.pods.MayBeMigrating(ctx, a) })
 	link.BeforeSend(func(frame []byte) ([]byte, error) {
-		if g.prober.AskPairing(r.In(ctx), a, r.MAC, r.Lease.Addr) == probe.Unknown && mayBeMigrating() {
+		hasReplied := r.Lease.Addr.IsValid() && g.prober.AskPairing(r.In(ctx), a, r.MAC, r.Lease.Addr) != probe.Unknown
+		if !hasReplied && mayBeMigrating() {
 			return nil, errMayBeMigrating
 		}
 		return ether.OnBehalf.AddTo(frame), nil

@@ -36,6 +36,9 @@ func guestLease(addr string) dhcp.Lease {
 }
 
 func (f *followed) RenewLease(_ context.Context, _ state.Attachment, r leases.GuestRequest) (dhcp.Lease, error) {
+	if !r.Lease.Addr.IsValid() {
+		return dhcp.Lease{}, nil // No server has an offer.
+	}
 	f.noting.Lock()
 	defer f.noting.Unlock()
 	f.renewals = append(f.renewals, time.Since(f.began))

@@ -53,13 +53,17 @@ type portTask struct {
 // snapshot is a copy of a guestPort's fields for a job.
 type snapshot struct {
 	state                          watcher.State
+	former                         state.FormerLease
 	record                         state.Attachment
 	entries                        int
 	awaited, enabling, unannounced bool
 }
 
 func (p *guestPort) snapshot() snapshot {
-	return snapshot{state: p.state, record: p.record, entries: p.entries, awaited: p.awaited, enabling: p.enabling, unannounced: p.announcing != nil}
+	return snapshot{
+		state: p.state, former: state.FormerLease{Lease: p.former.Lease, Renewal: p.former.Renewal}, record: p.record, entries: p.entries,
+		awaited: p.awaited, enabling: p.enabling, unannounced: p.announcing != nil,
+	}
 }
 
 // changesAddresses reports whether the task tells others which addresses the port has.
@@ -252,6 +256,7 @@ func (g *Tracker) withSnapshot(a state.Attachment, s snapshot) state.Attachment 
 	if a.Watched != nil {
 		w := *a.Watched
 		w.State = s.state
+		w.Former = s.former
 		w.Awaited = s.awaited || s.enabling // the rest of the node must not use a port that drops all frames
 		w.Unannounced = s.unannounced
 		a.Watched = &w

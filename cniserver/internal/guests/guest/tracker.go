@@ -156,7 +156,9 @@ func (g *Tracker) Resume(a state.Attachment) error {
 	now := g.keeper.Now()
 	switch {
 	case a.Watched != nil:
-		return g.ports.add(g.newWatchedPort(a), wireOf(a))
+		p := g.newWatchedPort(a)
+		p.noteGap(now)
+		return g.ports.add(p, wireOf(a))
 	case a.SourceVM != "" && !a.HasVF():
 		// The node doesn't follow this guest, but watches for its arrival. KubeVirt can mark the pod more than a minute late.
 		return g.ports.add(newGuestPort(now, a, state.GuestPort{Awaited: true}), wireOf(a))

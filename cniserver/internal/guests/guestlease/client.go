@@ -33,6 +33,8 @@ const (
 // Client is what the node knows about a guest or station besides its watcher.State. It does no I/O, and is not stored.
 type Client struct {
 	MAC net.HardwareAddr
+	// Search finds a lease that the client has got while no daemon watched it.
+	Search Search
 	activity
 	renewalPlan
 	// attempts counts the checks that have ended, and retry is when the next may begin.
@@ -69,6 +71,7 @@ func (c *Client) Follow(now time.Time, s *watcher.State) {
 // Remove cancels the check of a station that has been removed. It returns a Client that has only the station's activity.
 func (c *Client) Remove() *Client {
 	c.follow(renewalPlan{})
+	c.Search.close()
 	return &Client{MAC: c.MAC, activity: c.activity}
 }
 

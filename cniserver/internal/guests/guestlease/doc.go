@@ -39,5 +39,6 @@
 //
 // [Client.Due] says when a check begins: at the rebinding time (T2), soon after a DISCOVER, a NAK or a RELEASE, and when the guest
 // uses a lapsed address. [Checker.Run] asks the questions that decideLease chooses, and [Client.Finish] turns the answers into an event.
+// After a restart or a migration, a [Search] finds an ACK that the node has missed.
 // The rules do no I/O: plan.go says when to check, and rule.go what the answers mean.
 package guestlease

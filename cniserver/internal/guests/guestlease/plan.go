@@ -60,6 +60,8 @@ func planRenewal(now time.Time, s watcher.State) renewalPlan {
 		plan.due = s.Lease.Expires
 	case s.Renewal.Released:
 		plan.due = duetime.Earliest(plan.due, cmp.Or(s.Lease.Acquired, s.Opened).Add(shutdownTime))
+	case mayHaveRenewedUnseen(s):
+		plan.due = s.Renewal.Resumed
 	}
 	if plan.due = duetime.Earliest(plan.due, s.Lease.Expires); plan.due.IsZero() {
 		return renewalPlan{}
@@ -73,6 +75,13 @@ func isLearned(lease dhcp.Lease) bool { return lease.GuestIdentity == "" && leas
 // mayHaveMovedOn reports whether a client that has used its lease has begun a new exchange, and may or may not have left its address.
 func mayHaveMovedOn(s watcher.State) bool {
 	return s.Confirmed && s.Phase == podnet.StateOpen && s.Renewal.Why != watcher.EndedByGuest
+}
+
+// mayHaveRenewedUnseen reports whether a guest that renews its own lease was due to do so before the node began to watch it. Only a
+// renewal by the node shows how long such a lease lasts.
+func mayHaveRenewedUnseen(s watcher.State) bool {
+	r := s.Renewal
+	return r.LeaseTime > 0 && !r.ByNode && !s.Lease.Expires.IsZero() && r.Resumed.After(s.Lease.Expires.Add(-r.LeaseTime/2))
 }
 
 // isRefused reports whether a check has found that the server won't grant the address. The checks then come every refusedInterval.

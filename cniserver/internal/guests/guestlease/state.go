@@ -151,7 +151,7 @@ func Next(now time.Time, s watcher.State, seen watcher.Sighting) (watcher.State,
 	case Returned:
 		next, effects := s.Next(now, e.Ack)
 		if next.Lease.Addr == e.Lease.Addr {
-			next.Renewal = e.renewal
+			next.Renewal = e.Renewal
 		}
 		return next, effects
 	case Replaced:
@@ -167,7 +167,7 @@ func Next(now time.Time, s watcher.State, seen watcher.Sighting) (watcher.State,
 // a program that only tests the server.
 type Returned struct {
 	watcher.Ack
-	renewal watcher.Renewal
+	Renewal watcher.Renewal
 }
 
 // FormerLease returns the event that undoes a port's move from one lease in force to another. It returns the zero value
@@ -179,13 +179,13 @@ func FormerLease(now time.Time, old, next watcher.State, seen watcher.Sighting) 
 	former.Lease = old.Lease
 	switch seen.(type) {
 	case Returned:
-		former.renewal = old.Renewal
+		former.Renewal = old.Renewal
 	case watcher.Ack, watcher.UnprovenAck:
 		if !old.Lease.Expires.IsZero() {
 			former.Lease.Expires = duetime.Latest(old.Lease.Expires, old.Renewal.GivenUntil)
 		}
 		refusal := podnet.Refusal{Server: next.Lease.Server, Offered: next.Lease.Addr.Addr()}
-		former.renewal = watcher.Renewal{Ended: true, Why: watcher.EndedByRefusal, Refusal: refusal}
+		former.Renewal = watcher.Renewal{Ended: true, Why: watcher.EndedByRefusal, Refusal: refusal, KnownUntil: old.Renewal.KnownUntil}
 	default:
 		return Returned{}
 	}

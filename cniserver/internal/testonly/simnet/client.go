@@ -76,6 +76,9 @@ func (c *Client) Lease() (lease Lease) {
 	return lease
 }
 
+// AskForBroadcasts sets Habits.WantsBroadcast.
+func (c *Client) AskForBroadcasts() { c.segment.locked(func() { c.habits.WantsBroadcast = true }) }
+
 // Restart makes the client remove its address, and look for a lease.
 func (c *Client) Restart() { c.segment.locked(c.startOver) }
 

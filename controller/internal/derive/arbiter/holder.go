@@ -13,7 +13,9 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/standing"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // holderOfIP returns the port that keeps a client from having an IP address. Between two ports that both claim it, the stronger
@@ -147,9 +149,15 @@ func (arb *Arbiter) claimOfIP(k rowgroup.Key, ip netip.Addr) addressClaim {
 		return addressClaim{has: arb.rows.Get(k).HasAddr(ip), weak: true}
 	}
 	e := nic.ClientWithMAC(a.MAC)
-	unconfirmed := a.FollowsLease() && (a.Phase == portaddr.Lost || e.HasUnusedGuestLease() && !arb.awaitsGuestBesideClone(e, ip))
+	isUnused := e.HasUnusedGuestLease() && !arb.awaitsGuestBesideClone(e, ip)
+	unconfirmed := a.FollowsLease() && (a.Phase == portaddr.Lost || isUnused || arb.hasOnlyAssumedLease(e))
 	presumed := arb.isCopyOfSource(p, nic) || arb.objects.LocationOf(p) != input.InOurZone && !arb.objects.RecordedRow(p, nic).HasAddr(ip)
 	return addressClaim{wants: true, has: arb.hasIP(p, nic, ip), presumed: presumed, weak: unconfirmed || arb.isAbandoned(p, e)}
+}
+
+// hasOnlyAssumedLease reports whether a guest keeps a refused address only because it may have renewed the lease unseen.
+func (arb *Arbiter) hasOnlyAssumedLease(e input.Entry) bool {
+	return e.Renewal.Assumed > 0 && arb.derivations.Passed(standing.KnownEnd(podnet.Entry{DHCP: e.DHCPStatus}))
 }
 
 // wantedAddress returns an IP address from a port's list, if the attachment or one of its stations may ask to use it.
