@@ -61,6 +61,15 @@ func Series(text string) string {
 	return fmt.Sprintf("%d.%02d", v.major, v.minor)
 }
 
+// Release returns a version of OVN without a distribution's suffix, such as "25.03.1". It returns "" for any other text.
+func Release(text string) string {
+	v, ok := parse(text)
+	if !ok {
+		return ""
+	}
+	return fmt.Sprintf("%d.%02d.%d", v.major, v.minor, v.patch)
+}
+
 // IsIn reports whether a version is known to have the change. A distribution may have added it to others.
 func (c Change) IsIn(text string) bool {
 	v, ok := parse(text)

@@ -172,8 +172,9 @@ func limitOfVersion(version string) portLimit {
 		origin = "a cautious limit for the unknown OVN " + version
 	}
 	perPort := stages + outputTables
-	if measured, ok := measuredLimits[version]; ok {
-		return portLimit{ports: measured.ports, batch: measured.batch, enforced: true, perPort: perPort, origin: "measured for OVN " + version}
+	release := ovnversion.Release(version)
+	if measured, ok := measuredLimits[release]; ok {
+		return portLimit{ports: measured.ports, batch: measured.batch, enforced: true, perPort: perPort, origin: "measured for OVN " + release}
 	}
 	return portLimit{ports: (maxResubmits - ingressResubmits) / perPort, enforced: true, perPort: perPort, origin: origin}
 }

@@ -37,6 +37,9 @@ func TestUpdateVersion(t *testing.T) {
 		{"ovn-controller 23.03.1\nOpen vSwitch Library 3.1.0\n", 310},
 		{"something else", 310},
 		{"ovn-controller 24.09.1\nOpen vSwitch Library 3.4.0\n", 281},
+		{"ovn-controller 26.03.1-5.fc44\nOpen vSwitch Library 3.7.0\n", 211},
+		{"ovn-controller 25.03.0-73.el9fdp\nOpen vSwitch Library 3.5.0\n", 251},
+		{"ovn-controller 26.03.10-1.el10\nOpen vSwitch Library 3.7.0\n", 207},
 	} {
 		go func() {
 			conn, err := running.Accept()
