@@ -171,3 +171,28 @@ func TestInvalidCap(t *testing.T) {
 		}
 	}
 }
+
+func TestRunningKeepsChosenPriority(t *testing.T) {
+	for kind, want := range map[rune]priority{'a': urgent, 'm': monitoring, 'b': background} {
+		if got := From(Running(withKind(t.Context(), kind))).priority; got != want {
+			t.Errorf("frames of kind %c have the priority %d, want %d", kind, got, want)
+		}
+	}
+}
+
+// TestADDsOfPodShareExtension has an ADD that the cap holds back for ever, after earlier ones have taken some time.
+func TestADDsOfPodShareExtension(t *testing.T) {
+	const timeout = 10 * time.Second
+	for earlier, want := range map[time.Duration]time.Duration{0: timeout + longestExtension, longestExtension - time.Minute: timeout + time.Minute, time.Hour: timeout} {
+		synctest.Test(t, func(t *testing.T) {
+			began := time.Now()
+			ctx, cancel := Starting(chargedContext(t, 5), began.Add(-earlier), timeout)
+			defer cancel()
+			for Wait(ctx) == nil {
+			}
+			if took := time.Since(began); took != want {
+				t.Errorf("after %v of earlier ADDs: a timeout after %v, want %v", earlier, took, want)
+			}
+		})
+	}
+}

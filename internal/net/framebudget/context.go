@@ -20,6 +20,8 @@ type Account struct {
 	insistent  bool
 	busy       bool
 	paced      bool
+	// began is when the start that the frames are part of began, or the zero Time.
+	began time.Time
 	// repeats is true until the first frame of a repeated operation has asked for its turn.
 	repeats *atomic.Bool
 }
@@ -119,7 +121,7 @@ func (a Account) Request(previous time.Time, grant func()) (withdraw func()) {
 	if a.repeats != nil && a.repeats.Swap(false) {
 		previous = time.Now()
 	}
-	r := &request{flow: a.flow, since: time.Now(), previous: previous, grant: grant}
+	r := &request{flow: a.flow, since: time.Now(), began: a.began, previous: previous, grant: grant}
 	if a.insistent {
 		r.exemptFrom = time.Now().Add(longestInsistence)
 	}

@@ -10,8 +10,10 @@ import "context"
 type priority int
 
 const (
+	// A running workload is cut off until the frames of its failover have left.
+	failover priority = iota - 2
 	// A running workload depends on urgent frames.
-	urgent priority = iota - 1
+	urgent
 	// A starting workload or a user's command waits for awaited frames. That is the default.
 	awaited
 	// Outages are detected with monitoring frames.
@@ -20,8 +22,19 @@ const (
 	background
 )
 
-// Urgent lets frames go first, because a running workload depends on them.
+// Failover lets frames go first, because an address or a guest is moving to this node, and is unreachable meanwhile.
+func Failover(ctx context.Context) context.Context { return withPriority(ctx, failover) }
+
+// Urgent lets frames go before those of starting workloads, because a running workload depends on them.
 func Urgent(ctx context.Context) context.Context { return withPriority(ctx, urgent) }
+
+// Running is for all frames on behalf of a running workload. They are Urgent, unless the caller has chosen another priority.
+func Running(ctx context.Context) context.Context {
+	if From(ctx).priority != awaited {
+		return ctx
+	}
+	return Urgent(ctx)
+}
 
 // Monitoring is for frames that detect outages. They give way to those that a workload or a user waits for.
 func Monitoring(ctx context.Context) context.Context { return withPriority(ctx, monitoring) }

@@ -11,7 +11,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/backoff"
 )
 
-// longestExtension keeps an ADD with the default timeout within the four minutes that the kubelet waits for a sandbox.
+// longestExtension keeps a pod's ADDs with the default timeout within the four minutes that the kubelet waits for a sandbox.
 const longestExtension = 3 * time.Minute
 
 // Held returns for how long the node's cap has held frames back so far.
@@ -29,11 +29,24 @@ func Held(ctx context.Context) time.Duration {
 // operations matter too, because this one may be queued behind them. The result's Deadline is the latest possible end, since
 // package context relies on a deadline that never moves. See [TimeLeft] for the present one.
 func WithTimeout(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
+	return withExtension(ctx, timeout, longestExtension)
+}
+
+// Starting is WithTimeout for one ADD of a pod whose first ADD began at the given time. The ADDs of a pod share one extension.
+// Their frames go before those of the namespace's later pods. If all pods advanced at the same pace, many pods with several
+// networks would all run out of time together, again and again.
+func Starting(ctx context.Context, began time.Time, timeout time.Duration) (context.Context, context.CancelFunc) {
+	a := From(ctx)
+	a.began = began
+	return withExtension(context.WithValue(ctx, accountKey{}, a), timeout, max(0, longestExtension-time.Since(began)))
+}
+
+func withExtension(ctx context.Context, timeout, extension time.Duration) (context.Context, context.CancelFunc) {
 	if b := From(ctx).budget; b == nil || b.limit == 0 {
 		return context.WithTimeout(ctx, timeout)
 	}
 	ended, end := context.WithCancelCause(ctx)
-	c := &timeoutContext{Context: ctx, ended: ended, firstDeadline: time.Now().Add(timeout), heldBefore: Held(ctx)}
+	c := &timeoutContext{Context: ctx, ended: ended, firstDeadline: time.Now().Add(timeout), extension: extension, heldBefore: Held(ctx)}
 	go func() {
 		for ended.Err() == nil {
 			left := c.timeLeft()
@@ -69,11 +82,12 @@ type timeoutContext struct {
 	context.Context
 	ended         context.Context
 	firstDeadline time.Time
+	extension     time.Duration // the longest one
 	heldBefore    time.Duration
 }
 
 func (c *timeoutContext) timeLeft() time.Duration {
-	return time.Until(c.firstDeadline) + min(Held(c)-c.heldBefore, longestExtension)
+	return time.Until(c.firstDeadline) + min(Held(c)-c.heldBefore, c.extension)
 }
 
 func (c *timeoutContext) Value(key any) any {
@@ -93,7 +107,7 @@ func (c *timeoutContext) Err() error {
 }
 
 func (c *timeoutContext) Deadline() (time.Time, bool) {
-	own := c.firstDeadline.Add(longestExtension)
+	own := c.firstDeadline.Add(c.extension)
 	if outer, ok := c.Context.Deadline(); ok && outer.Before(own) {
 		return outer, true
 	}

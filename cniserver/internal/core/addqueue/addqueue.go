@@ -7,6 +7,7 @@ package addqueue
 import (
 	"context"
 	"fmt"
+	"maps"
 	"sync"
 	"time"
 
@@ -20,6 +21,8 @@ import (
 const (
 	addsAtOnce = 64 // ADDs at the same time, of each namespace on each network
 	busyAdds   = 8  // ADDs in progress beyond which the node counts as busy
+	// sandboxTimeout is how long the kubelet waits for all ADDs of a sandbox together.
+	sandboxTimeout = 4 * time.Minute
 )
 
 // Queues holds one queue for the ADDs of each namespace on each network. If no DHCP server answers, or pods request
@@ -30,6 +33,8 @@ type Queues struct {
 
 	mu     sync.Mutex
 	queues map[string]*queue // the queues in use, by name
+	// began says for each sandbox that may still be starting when its first ADD arrived.
+	began map[string]time.Time
 	// busyUntil is when Open vSwitch will have caught up with the ADDs that have ended.
 	busyUntil time.Time
 }
@@ -43,7 +48,21 @@ type queue struct {
 }
 
 // New returns the queues of a node, which are all empty.
-func New() *Queues { return &Queues{limit: addsAtOnce, queues: map[string]*queue{}} }
+func New() *Queues {
+	return &Queues{limit: addsAtOnce, queues: map[string]*queue{}, began: map[string]time.Time{}}
+}
+
+// WithTimeout returns the context of an ADD that has just arrived. Under a cap on frames, the ADDs of one sandbox count as
+// one start: see framebudget.Starting.
+func (q *Queues) WithTimeout(ctx context.Context, sandbox string, timeout time.Duration) (context.Context, context.CancelFunc) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	maps.DeleteFunc(q.began, func(_ string, at time.Time) bool { return time.Since(at) >= sandboxTimeout })
+	if _, ok := q.began[sandbox]; !ok {
+		q.began[sandbox] = time.Now()
+	}
+	return framebudget.Starting(ctx, q.began[sandbox], timeout)
+}
 
 // WaitForTurn returns when it is the ADD's turn in the queue with this name. It fails at once if the ADD would not be done
 // before ctx ends. Its errors have CNI code 11 (try again later). The caller calls leave when the ADD ends.

@@ -22,7 +22,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/dependency"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/trunk"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -44,7 +43,7 @@ func (s *Attacher) Add(ctx context.Context, c cnicall.Call, deliver func(json.Ra
 // add is Add for a call of the runtime, or for a tagged VLAN.
 func (s *Attacher) add(ctx context.Context, c cnicall.Call, config nadconfig.Config, deliver func(json.RawMessage) error) error {
 	defer func() { cnicall.NotesOf(ctx).Network = cmp.Or(cnicall.NotesOf(ctx).Network, config.Conf.NADName) }() // The preparation may fill it in.
-	ctx, cancel := framebudget.WithTimeout(ctx, s.addTimeout)
+	ctx, cancel := s.adds.WithTimeout(ctx, c.ContainerID, s.addTimeout)
 	defer cancel()
 	unlock, err := s.attachments.Lock(ctx, c.Key(), func(error) { cancel() })
 	if err != nil {

@@ -26,7 +26,7 @@ type NetworkQuestion struct {
 	Addr netip.Addr
 	// HasHolder says that a host is known to have had the address. Otherwise the question is a check for conflicts.
 	HasHolder bool
-	// MayBeFailover says that the frames of a check for conflicts must not wait for turns as retransmissions.
+	// MayBeFailover says that the frames of a check for conflicts go first, and must not wait for turns as retransmissions.
 	MayBeFailover bool
 	// AcceptsProxy says that a switch may answer in the holder's place.
 	AcceptsProxy bool
@@ -51,6 +51,9 @@ func (p *Prober) AskNetwork(ctx context.Context, q NetworkQuestion) Presence {
 	lookUp := p.LookupOn(q.NIC.Segment())
 	if q.HasHolder || q.MayBeFailover {
 		lookUp = p.lookupOn(q.NIC.Segment(), framebudget.Wait)
+	}
+	if (q.HasHolder || q.MayBeFailover) && !framebudget.From(ctx).IsPaced() {
+		ctx = framebudget.Failover(ctx)
 	}
 	var host net.HardwareAddr
 	err := p.withNetwork(ctx, q.NIC, func(c rawlink.Conn, sender net.HardwareAddr) (err error) {
@@ -87,7 +90,7 @@ func (p *Prober) StillAnswers(ctx context.Context, nic state.Attachment, host Ne
 	if err := p.standby.Wait(ctx); err != nil {
 		return false, err
 	}
-	ctx = framebudget.Repeated(framebudget.Urgent(nic.WithFrameBudget(ctx)))
+	ctx = framebudget.Repeated(framebudget.Failover(nic.WithFrameBudget(ctx)))
 	err = p.withNetwork(ctx, nic, func(c rawlink.Conn, sender net.HardwareAddr) (err error) {
 		asking := inquiry{conn: c, sender: sender, pollSender: bestPollSenderOf(nic)}
 		isThere, err = asking.poll(ctx, host, neigh.Standby)

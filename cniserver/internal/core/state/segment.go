@@ -27,7 +27,11 @@ func SegmentOf(link podnet.NIC) Segment {
 func (a Attachment) Segment() Segment { return SegmentOf(a.Link()) }
 
 // WithFrameBudget returns a context whose frames count toward the frame rate limit of the attachment's physical network.
+// Once the ADD has succeeded, they go before those of workloads that are still starting.
 func (a Attachment) WithFrameBudget(ctx context.Context) context.Context {
+	if a.IsLive() {
+		ctx = framebudget.Running(ctx)
+	}
 	return framebudget.For(ctx, a.Segment().Label(), a.Namespace)
 }
 

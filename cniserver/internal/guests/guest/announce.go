@@ -158,7 +158,7 @@ func (g *Tracker) announce(ctx context.Context, a state.Attachment, round announ
 	ctx, cancel := context.WithTimeout(a.WithFrameBudget(ctx), announceTimeout)
 	defer cancel()
 	if round.rounds == 0 {
-		ctx = framebudget.Urgent(ctx)
+		ctx = framebudget.Failover(ctx)
 	}
 	a = g.withSnapshot(a, round.snapshot)
 	own := round.state
