@@ -195,7 +195,7 @@ check: needs-kube ## run CI's first stage, before you submit a change: lint, doc
 	@$(if $(narrowed),,$(MAKE) --no-print-directory lint docs $(call took,checking the code and the manual))
 	@$(RUN_TESTS) $@ $(call took,testing)
 
-test-long: needs-system oldest-kubernetes ## run all the scenarios and cases that CI leaves out, except those of test-kernel (PKG, RUN)
+test-long: needs-system oldest-kubernetes oldest-helm ## run all the scenarios and cases that CI leaves out, except those of test-kernel (PKG, RUN)
 	@$(RUN_TESTS) $@ $(call took,testing)
 
 .PHONY: test-summary
@@ -367,7 +367,7 @@ root:
 
 # What the tests run beside the distribution's packages is kept outside of the
 # checkout: a newer OVN, an emulator and a kernel, and the programs of test/tools.
-.PHONY: ovn25 ovn26 qemu tools kube-tools cni-tools cosign oldest-kubernetes
+.PHONY: ovn25 ovn26 qemu tools kube-tools cni-tools cosign oldest-kubernetes oldest-helm
 ovn25:
 	@test/ovn25.sh >/dev/null
 ovn26:
@@ -379,7 +379,7 @@ tools:
 	@test/tools/build.sh >/dev/null
 kube-tools:
 	@test/tools/build.sh etcd kube-apiserver kubectl helm cni >/dev/null
-cosign oldest-kubernetes:
+cosign oldest-kubernetes oldest-helm:
 	@test/tools/build.sh $@ >/dev/null
 cni-tools:
 	@test/tools/build.sh dhcp >/dev/null

@@ -59,27 +59,20 @@ awk 'BEGIN { RS = "---\n" }
 variable() {
 	sed "/- name: $1\$/ { n; s|$2|$3|; }"
 }
-configured_key() {
-	variable configuredKey '""' '"{{ include "ovn-dhcp-ipam.annotationKey" . }}"'
-}
 
 # A controller of interconnect has the pods of its own node alone. updateNetworkStatus does what the component
 # network-status does.
 variable everywhere '\[\(.*\)\]' '[{{ if ne (include "ovn-dhcp-ipam.form" .) "interconnect" }}\1{{ end }}]' <base/admission.yaml |
 	variable nodeKeys '\[\]' '[{{ if .Values.updateNetworkStatus }}"k8s.v1.cni.cncf.io/network-status"{{ end }}]' |
 	variable scheduling true '{{ or (include "ovn-dhcp-ipam.hasRight" (list . "scheduling")) "false" }}' |
-	configured_key |
+	variable installationKey '""' '"{{ include "ovn-dhcp-ipam.installationKey" . }}"' |
 	template base/admission.yaml admission.yaml "$with_controller"
 
 variable pluginTypes '\[\(.*\)\]' '[{{ with include "ovn-dhcp-ipam.flagValue" (list .Values.controller.args "--plugin-type") }}{{ quote . }}{{ else }}\1{{ end }}]' <base/admission-controller.yaml |
-	configured_key |
+	variable configuredKey '""' '"{{ include "ovn-dhcp-ipam.annotationKey" . }}"' |
 	template base/admission-controller.yaml admission-controller.yaml "$with_controller"
 
 # shellcheck disable=SC2094 # template only prints the name of its source
-template overlays/beside-ovn-kubernetes/recorded-key.yaml recorded-key.yaml \
-	'and (include "ovn-dhcp-ipam.isBeside" .) (not (include "ovn-dhcp-ipam.annotationKey" .))' <overlays/beside-ovn-kubernetes/recorded-key.yaml
-
-# shellcheck disable=SC2094 # as above
 for file in rbac.yaml admission.yaml; do
 	template components/services/$file services-$file '(.Values.services | default dict).enabled' <components/services/$file
 done

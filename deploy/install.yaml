@@ -641,6 +641,9 @@ spec:
   - expression: '!(request.userInfo.username in [ "system:serviceaccount:ovn-dhcp-ipam:ovn-dhcp-ipam-node",
       "system:serviceaccount:ovn-dhcp-ipam:ovn-dhcp-ipam-controller"])'
     name: not-the-daemons
+  - expression: oldObject == null || oldObject.metadata.?deletionGracePeriodSeconds.orValue(1)
+      != 0 || size(object.metadata.?finalizers.orValue([])) > 0
+    name: stored
   matchConstraints:
     resourceRules:
     - apiGroups:
@@ -656,7 +659,9 @@ spec:
       - pods/binding
       - bindings
   validations:
-  - expression: request.operation != "CREATE" || size(variables.changed) == 0
+  - expression: request.operation != "CREATE" || variables.changed.all(key, key ==
+      "k8s.ovn.org/pod-networks" && variables.installationKey == "ovn-dhcp-ipam/pod-networks"
+      && !object.metadata.annotations[key].matches(r'(?i)dhcp|\\'))
     messageExpression: '"a new pod can''t have the annotation " + variables.changed.join("
       or ") + ", which the network''s daemons alone write. " + "Remove it from the
       manifest of a copied or restored pod. Velero needs a resource modifier for that;
@@ -672,6 +677,8 @@ spec:
     message: the annotation k8s.ovn.org/pod-networks is written by OVN-Kubernetes
       and the daemons of ovn-dhcp-ipam alone
   variables:
+  - expression: '""'
+    name: installationKey
   - expression: '["k8s.ovn.org/pod-networks", "ovn-dhcp-ipam/pod-networks"].filter(key,
       object.metadata.?annotations[?key].orValue("") != (oldObject == null ? "" :
       oldObject.metadata.?annotations[?key].orValue("")))'
@@ -691,6 +698,9 @@ spec:
   matchConditions:
   - expression: request.userInfo.username == "system:serviceaccount:ovn-dhcp-ipam:ovn-dhcp-ipam-controller"
     name: controller
+  - expression: '!(has(oldObject.metadata.deletionTimestamp) && size(object.metadata.?finalizers.orValue([]))
+      == 0 && oldObject.metadata.?finalizers.orValue([]) == ["k8s.ovn.org/user-defined-network-protection"])'
+    name: stored
   matchConstraints:
     resourceRules:
     - apiGroups:
@@ -702,14 +712,27 @@ spec:
       resources:
       - clusteruserdefinednetworks
   validations:
-  - expression: object.spec == oldObject.spec && variables.finalizers[0] == variables.finalizers[1]
-      && ["labels", "annotations", "ownerReferences"].all(field, dyn(object.metadata)[?field]
-      == dyn(oldObject.metadata)[?field])
+  - expression: object.spec == oldObject.spec && variables.changed[2].all(name, name
+      == "k8s.ovn.org/user-defined-network-protection") && [0, 1, 3].all(i, size(variables.changed[i])
+      == 0)
     message: of a network the controller changes only its own finalizer
   variables:
-  - expression: '[oldObject, object].map(network, network.metadata.?finalizers.orValue([]).filter(name,
-      name != "k8s.ovn.org/user-defined-network-protection"))'
-    name: finalizers
+  - expression: 'oldObject == null ? dyn({}) : dyn(oldObject.metadata)'
+    name: before
+  - expression: dyn(object.metadata)
+    name: after
+  - expression: 'variables.after.?managedFields == variables.before.?managedFields
+      ? [] : variables.after.?managedFields.orValue([]).map(entry, entry.fieldsV1.exists(k,
+      k.startsWith("f:")), entry.fieldsV1[?"f:metadata"].orValue({}))'
+    name: managed
+  - expression: '["labels", "annotations", "finalizers", "ownerReferences"].map(field,
+      variables.before[?field].orValue(dyn([])).filter(k, !(k in variables.after[?field].orValue(dyn([]))))
+      + variables.after[?field].orValue(dyn([])).filter(k, (!(k in variables.before[?field].orValue(dyn([])))
+      || field in ["labels", "annotations"] && variables.before[field][k] != variables.after[field][k])
+      && (size(variables.managed) == 0 || variables.managed.exists(fields, "f:" +
+      field in fields && (field == "ownerReferences" || (field == "finalizers" ? ''v:"''
+      + k + ''"'' : "f:" + k) in fields["f:" + field])))))'
+    name: changed
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -760,24 +783,28 @@ spec:
       resources:
       - network-attachment-definitions
   validations:
-  - expression: '[object, oldObject].all(nad, nad == null || (has(nad.metadata.ownerReferences)
-      ? nad.metadata.ownerReferences.exists(owner, owner.kind == "ClusterUserDefinedNetwork"
-      && owner.name == nad.metadata.name) : "k8s.ovn.org/user-defined-network" in
-      nad.metadata.?labels.orValue({})))'
+  - expression: '(variables.isStored ? [object, oldObject] : [oldObject]).all(nad,
+      nad == null || (has(nad.metadata.ownerReferences) ? nad.metadata.ownerReferences.exists(owner,
+      owner.kind == "ClusterUserDefinedNetwork" && owner.name == nad.metadata.name)
+      : "k8s.ovn.org/user-defined-network" in nad.metadata.?labels.orValue({})))'
     message: the controller writes only the NetworkAttachmentDefinitions of ClusterUserDefinedNetworks
-  - expression: object == null || has(object.metadata.ownerReferences) || oldObject
-      != null && object.?spec == oldObject.?spec
+  - expression: '!variables.isStored || has(object.metadata.ownerReferences) || oldObject
+      != null && object.?spec == oldObject.?spec'
     message: the controller configures only the NetworkAttachmentDefinitions of ClusterUserDefinedNetworks
       that own them
-  - expression: object == null || oldObject != null && object.?spec == oldObject.?spec
-      || variables.pluginTypes.exists(plugin, variables.rest == '{"ipam":{"type":"dhcp"}"type":"'
-      + plugin + '"}')
+  - expression: '!variables.isStored || oldObject != null && object.?spec == oldObject.?spec
+      || variables.pluginTypes.exists(plugin, variables.rest == ''{"ipam":{"type":"dhcp"}"type":"''
+      + plugin + ''"}'')'
     messageExpression: '"the controller writes only DHCP networks of the plugin type
       " + variables.pluginTypes.join(" or ")'
   variables:
   - expression: '["ovn-k8s-cni-overlay", "ovn-dhcp"]'
     name: pluginTypes
-  - expression: 'object == null ? "" : object.?spec.?config.orValue("")'
+  - expression: object != null && !(oldObject != null && has(oldObject.metadata.deletionTimestamp)
+      && size(object.metadata.?finalizers.orValue([])) == 0 && oldObject.metadata.?finalizers.orValue([])
+      == ["k8s.ovn.org/user-defined-network-protection"])
+    name: isStored
+  - expression: object.?spec.?config.orValue("")
     name: config
   - expression: variables.config.findAll(r'"(answer|borrowVF|cniVersion|guestClientID|ipv4|ipv6|learn|macSecurityMode|mtu|name|netAttachDefName|'
       + r'physicalNetworkName|release|role|startWithoutLease|topology|vlanID)":("([^"\\]|\\.)*"|[0-9]+|true)|"[^"]*"|[^,]')
@@ -808,10 +835,9 @@ spec:
   - expression: object.metadata.name == "ovn-dhcp-ipam-installation"
     message: a controller writes only the ConfigMap ovn-dhcp-ipam-installation
   - expression: 'variables.data.all(data, data.all(k, k == "annotation-key" || variables.data.all(other,
-      k in other && other[k] == data[k]))) && object.?binaryData == variables.before.?binaryData
-      && object.?immutable == variables.before.?immutable && (["finalizers", "ownerReferences"]
-      + (oldObject == null ? [] : ["labels", "annotations"])) .all(field, dyn(object.metadata)[?field]
-      == variables.before.metadata[?field])'
+      k in other && other[k] == data[k]))) && object.?binaryData == variables.old.?binaryData
+      && object.?immutable == variables.old.?immutable && (oldObject == null ? [2,
+      3] : [0, 1, 2, 3]).all(i, size(variables.changed[i]) == 0)'
     message: of this ConfigMap only annotation-key may be changed
   - expression: variables.keys[1] in ["k8s.ovn.org/pod-networks", "ovn-dhcp-ipam/pod-networks"]
       && (variables.keys[0] == "" || variables.keys[1] in [variables.keys[0], variables.configuredKey])
@@ -821,9 +847,25 @@ spec:
   variables:
   - expression: '""'
     name: configuredKey
-  - expression: 'oldObject == null ? dyn({"metadata": {}}) : dyn(oldObject)'
+  - expression: 'oldObject == null ? dyn({}) : dyn(oldObject.metadata)'
     name: before
-  - expression: '[variables.before.?data.orValue({}), object.?data.orValue({})]'
+  - expression: dyn(object.metadata)
+    name: after
+  - expression: 'variables.after.?managedFields == variables.before.?managedFields
+      ? [] : variables.after.?managedFields.orValue([]).map(entry, entry.fieldsV1.exists(k,
+      k.startsWith("f:")), entry.fieldsV1[?"f:metadata"].orValue({}))'
+    name: managed
+  - expression: '["labels", "annotations", "finalizers", "ownerReferences"].map(field,
+      variables.before[?field].orValue(dyn([])).filter(k, !(k in variables.after[?field].orValue(dyn([]))))
+      + variables.after[?field].orValue(dyn([])).filter(k, (!(k in variables.before[?field].orValue(dyn([])))
+      || field in ["labels", "annotations"] && variables.before[field][k] != variables.after[field][k])
+      && (size(variables.managed) == 0 || variables.managed.exists(fields, "f:" +
+      field in fields && (field == "ownerReferences" || (field == "finalizers" ? ''v:"''
+      + k + ''"'' : "f:" + k) in fields["f:" + field])))))'
+    name: changed
+  - expression: 'oldObject == null ? dyn({}) : dyn(oldObject)'
+    name: old
+  - expression: '[variables.old.?data.orValue({}), object.?data.orValue({})]'
     name: data
   - expression: variables.data.map(data, data[?"annotation-key"].orValue(""))
     name: keys
@@ -850,12 +892,27 @@ spec:
       resources:
       - customresourcedefinitions
   validations:
-  - expression: 'oldObject == null ? !has(dyn(object).metadata.ownerReferences) &&
-      !dyn(object).spec.?conversion.?webhook.hasValue() : dyn(object).metadata.?ownerReferences
-      == dyn(oldObject).metadata.?ownerReferences && dyn(object).spec.?conversion.?webhook
-      == dyn(oldObject).spec.?conversion.?webhook'
+  - expression: 'size(variables.changed[3]) == 0 && dyn(object).spec.?conversion.?webhook
+      == (oldObject == null ? optional.none() : dyn(oldObject).spec.?conversion.?webhook)'
     message: ovn-dhcp-ipam changes neither the owner nor the conversion webhook of
       a CRD
+  variables:
+  - expression: 'oldObject == null ? dyn({}) : dyn(oldObject.metadata)'
+    name: before
+  - expression: dyn(object.metadata)
+    name: after
+  - expression: 'variables.after.?managedFields == variables.before.?managedFields
+      ? [] : variables.after.?managedFields.orValue([]).map(entry, entry.fieldsV1.exists(k,
+      k.startsWith("f:")), entry.fieldsV1[?"f:metadata"].orValue({}))'
+    name: managed
+  - expression: '["labels", "annotations", "finalizers", "ownerReferences"].map(field,
+      variables.before[?field].orValue(dyn([])).filter(k, !(k in variables.after[?field].orValue(dyn([]))))
+      + variables.after[?field].orValue(dyn([])).filter(k, (!(k in variables.before[?field].orValue(dyn([])))
+      || field in ["labels", "annotations"] && variables.before[field][k] != variables.after[field][k])
+      && (size(variables.managed) == 0 || variables.managed.exists(fields, "f:" +
+      field in fields && (field == "ownerReferences" || (field == "finalizers" ? ''v:"''
+      + k + ''"'' : "f:" + k) in fields["f:" + field])))))'
+    name: changed
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -888,30 +945,36 @@ spec:
       == [object.spec.?nodeName.orValue("")]
     message: the pod is on another node than the daemon, or the daemon's token names
       no node
-  - expression: variables.after.all(k, k in variables.keys || k in variables.before
-      && variables.before[k] == variables.after[k]) && variables.before.all(k, k in
-      variables.keys || k in variables.after)
+  - expression: variables.changed[1].all(k, k in variables.keys)
     messageExpression: '"of the annotations only " + variables.keys.join(" and ")
       + " may be changed"'
-  - expression: object.?status == oldObject.?status && object.metadata.?labels.orValue({})
-      == oldObject.metadata.?labels.orValue({}) && object.metadata.?finalizers.orValue([])
-      == oldObject.metadata.?finalizers.orValue([])
+  - expression: object.?status == oldObject.?status && size(variables.changed[0])
+      == 0 && size(variables.changed[2]) == 0
     message: neither status nor labels nor finalizers may be changed
   variables:
   - expression: '["system:serviceaccount:ovn-dhcp-ipam:ovn-dhcp-ipam-controller"]'
     name: everywhere
   - expression: '[]'
     name: nodeKeys
-  - expression: '""'
-    name: configuredKey
-  - expression: '(variables.configuredKey == "" ? ["k8s.ovn.org/pod-networks", "ovn-dhcp-ipam/pod-networks"]
-      : [variables.configuredKey]) + (request.userInfo.username.endsWith(":ovn-dhcp-ipam-node")
+  - expression: '["k8s.ovn.org/pod-networks", "ovn-dhcp-ipam/pod-networks"] + (request.userInfo.username.endsWith(":ovn-dhcp-ipam-node")
       ? variables.nodeKeys : [])'
     name: keys
-  - expression: oldObject.metadata.?annotations.orValue({})
+  - expression: 'oldObject == null ? dyn({}) : dyn(oldObject.metadata)'
     name: before
-  - expression: object.metadata.?annotations.orValue({})
+  - expression: dyn(object.metadata)
     name: after
+  - expression: 'variables.after.?managedFields == variables.before.?managedFields
+      ? [] : variables.after.?managedFields.orValue([]).map(entry, entry.fieldsV1.exists(k,
+      k.startsWith("f:")), entry.fieldsV1[?"f:metadata"].orValue({}))'
+    name: managed
+  - expression: '["labels", "annotations", "finalizers", "ownerReferences"].map(field,
+      variables.before[?field].orValue(dyn([])).filter(k, !(k in variables.after[?field].orValue(dyn([]))))
+      + variables.after[?field].orValue(dyn([])).filter(k, (!(k in variables.before[?field].orValue(dyn([])))
+      || field in ["labels", "annotations"] && variables.before[field][k] != variables.after[field][k])
+      && (size(variables.managed) == 0 || variables.managed.exists(fields, "f:" +
+      field in fields && (field == "ownerReferences" || (field == "finalizers" ? ''v:"''
+      + k + ''"'' : "f:" + k) in fields["f:" + field])))))'
+    name: changed
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -969,9 +1032,27 @@ spec:
     message: a node daemon writes only the Lease network-tests-NODE of its own node
   - expression: object == null || object.metadata.?labels.orValue({}).all(k, !k.startsWith("ovn-dhcp-ipam"))
     message: the Lease of a node can't have the labels of the controllers' records
-  - expression: object == null || !has(object.metadata.finalizers) && object.metadata.?ownerReferences.orValue([]).map(owner,
-      owner.kind + " network-tests-" + owner.name) == ["Node " + object.metadata.name]
-    message: the Lease of a node must have that Node as its only owner, and no finalizer
+  - expression: object == null || size(variables.changed[2]) == 0 && object.metadata.?ownerReferences.orValue([]).exists(owner,
+      owner.kind == "Node" && "network-tests-" + owner.name == object.metadata.name)
+    message: the Lease of a node must have that Node as an owner, and the daemon may
+      change no finalizer
+  variables:
+  - expression: 'oldObject == null ? dyn({}) : dyn(oldObject.metadata)'
+    name: before
+  - expression: dyn(object.metadata)
+    name: after
+  - expression: 'variables.after.?managedFields == variables.before.?managedFields
+      ? [] : variables.after.?managedFields.orValue([]).map(entry, entry.fieldsV1.exists(k,
+      k.startsWith("f:")), entry.fieldsV1[?"f:metadata"].orValue({}))'
+    name: managed
+  - expression: '["labels", "annotations", "finalizers", "ownerReferences"].map(field,
+      variables.before[?field].orValue(dyn([])).filter(k, !(k in variables.after[?field].orValue(dyn([]))))
+      + variables.after[?field].orValue(dyn([])).filter(k, (!(k in variables.before[?field].orValue(dyn([])))
+      || field in ["labels", "annotations"] && variables.before[field][k] != variables.after[field][k])
+      && (size(variables.managed) == 0 || variables.managed.exists(fields, "f:" +
+      field in fields && (field == "ownerReferences" || (field == "finalizers" ? ''v:"''
+      + k + ''"'' : "f:" + k) in fields["f:" + field])))))'
+    name: changed
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -996,14 +1077,12 @@ spec:
   - expression: request.userInfo.?extra["authentication.kubernetes.io/node-name"].orValue([])
       == [object.metadata.name]
     message: the daemon runs on another node, or its token names no node
-  - expression: variables.after.all(k, k in ["ovn-dhcp-ipam/node-addresses", "ovn-dhcp-ipam/network-resources"]
-      || k in variables.before && variables.before[k] == variables.after[k]) && variables.before.all(k,
-      k == "ovn-dhcp-ipam/network-resources" || k in variables.after)
+  - expression: variables.changed[1].all(k, k == "ovn-dhcp-ipam/network-resources"
+      || k == "ovn-dhcp-ipam/node-addresses" && variables.after.?annotations[?k].hasValue())
     message: of the annotations only ovn-dhcp-ipam/node-addresses and ovn-dhcp-ipam/network-resources
       may be changed
-  - expression: variables.labels.all(labels, labels.all(k, k.startsWith("answered.ovn-dhcp-ipam.io/")
-      || k.startsWith("asks.ovn-dhcp-ipam.io/") || variables.labels.all(other, k in
-      other && other[k] == labels[k])))
+  - expression: variables.changed[0].all(k, k.startsWith("answered.ovn-dhcp-ipam.io/")
+      || k.startsWith("asks.ovn-dhcp-ipam.io/"))
     message: of the labels only answered.ovn-dhcp-ipam.io/* and asks.ovn-dhcp-ipam.io/*
       may be changed
   - expression: 'variables.statuses.all(status, status.all(field, field in ["capacity",
@@ -1011,25 +1090,64 @@ spec:
       field in other && k in other[field] && other[field][k] == status[field][k]))
       : variables.statuses.all(other, field in other && other[field] == status[field])))'
     message: of the status only the resources ovn-dhcp-ipam.io/* may be changed
-  - expression: object.metadata.?finalizers.orValue([]) == oldObject.metadata.?finalizers.orValue([])
-      && object.metadata.?ownerReferences.orValue([]) == oldObject.metadata.?ownerReferences.orValue([])
+  - expression: size(variables.changed[2]) == 0 && size(variables.changed[3]) == 0
     message: neither finalizers nor owners may be changed
-  - expression: variables.scheduling || variables.labels[0] == variables.labels[1]
-      && object.status == oldObject.status && variables.before[?"ovn-dhcp-ipam/network-resources"]
-      == variables.after[?"ovn-dhcp-ipam/network-resources"]
+  - expression: variables.scheduling || size(variables.changed[0]) == 0 && object.status
+      == oldObject.status && !("ovn-dhcp-ipam/network-resources" in variables.changed[1])
     message: the rights for scheduling are turned off, so only the annotation ovn-dhcp-ipam/node-addresses
       may be changed
   variables:
-  - expression: oldObject.metadata.?annotations.orValue({})
-    name: before
-  - expression: object.metadata.?annotations.orValue({})
-    name: after
-  - expression: '[oldObject.metadata.?labels.orValue({}), object.metadata.?labels.orValue({})]'
-    name: labels
-  - expression: '[dyn(oldObject.status), dyn(object.status)]'
-    name: statuses
   - expression: "true"
     name: scheduling
+  - expression: 'oldObject == null ? dyn({}) : dyn(oldObject.metadata)'
+    name: before
+  - expression: dyn(object.metadata)
+    name: after
+  - expression: 'variables.after.?managedFields == variables.before.?managedFields
+      ? [] : variables.after.?managedFields.orValue([]).map(entry, entry.fieldsV1.exists(k,
+      k.startsWith("f:")), entry.fieldsV1[?"f:metadata"].orValue({}))'
+    name: managed
+  - expression: '["labels", "annotations", "finalizers", "ownerReferences"].map(field,
+      variables.before[?field].orValue(dyn([])).filter(k, !(k in variables.after[?field].orValue(dyn([]))))
+      + variables.after[?field].orValue(dyn([])).filter(k, (!(k in variables.before[?field].orValue(dyn([])))
+      || field in ["labels", "annotations"] && variables.before[field][k] != variables.after[field][k])
+      && (size(variables.managed) == 0 || variables.managed.exists(fields, "f:" +
+      field in fields && (field == "ownerReferences" || (field == "finalizers" ? ''v:"''
+      + k + ''"'' : "f:" + k) in fields["f:" + field])))))'
+    name: changed
+  - expression: '[dyn(oldObject.status), dyn(object.status)]'
+    name: statuses
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: ovn-dhcp-ipam-recorded-key
+spec:
+  failurePolicy: Fail
+  matchConditions:
+  - expression: request.userInfo.username in [ "system:serviceaccount:ovn-dhcp-ipam:ovn-dhcp-ipam-node",
+      "system:serviceaccount:ovn-dhcp-ipam:ovn-dhcp-ipam-controller"]
+    name: daemons
+  matchConstraints:
+    resourceRules:
+    - apiGroups:
+      - ""
+      apiVersions:
+      - v1
+      operations:
+      - UPDATE
+      resources:
+      - pods/status
+  validations:
+  - expression: '["k8s.ovn.org/pod-networks", "ovn-dhcp-ipam/pod-networks"].all(key,
+      variables.installationKey in ["", key] || object.metadata.?annotations[?key]
+      == oldObject.metadata.?annotations[?key])'
+    messageExpression: '"the manifests let the daemons write only the annotation "
+      + variables.installationKey + ", but this daemon uses the other one " + "(see
+      The annotation''s key in docs/installation/ovn-kubernetes.md of ovn-dhcp-ipam)"'
+  variables:
+  - expression: '""'
+    name: installationKey
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
@@ -1118,6 +1236,15 @@ metadata:
   name: ovn-dhcp-ipam-nodes
 spec:
   policyName: ovn-dhcp-ipam-nodes
+  validationActions:
+  - Deny
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: ovn-dhcp-ipam-recorded-key
+spec:
+  policyName: ovn-dhcp-ipam-recorded-key
   validationActions:
   - Deny
 ---

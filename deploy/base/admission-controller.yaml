@@ -47,22 +47,37 @@ spec:
   # The chart value annotationKey. If it is set, the controller may replace the recorded annotation with it.
   - name: configuredKey
     expression: '""'
+  # The next four variables are explained in the policy ovn-dhcp-ipam-daemons.
   - name: before
-    expression: 'oldObject == null ? dyn({"metadata": {}}) : dyn(oldObject)'
+    expression: 'oldObject == null ? dyn({}) : dyn(oldObject.metadata)'
+  - name: after
+    expression: dyn(object.metadata)
+  - name: managed
+    expression: >-
+      variables.after.?managedFields == variables.before.?managedFields ? [] :
+      variables.after.?managedFields.orValue([]).map(entry, entry.fieldsV1.exists(k, k.startsWith("f:")), entry.fieldsV1[?"f:metadata"].orValue({}))
+  - name: changed
+    expression: >-
+      ["labels", "annotations", "finalizers", "ownerReferences"].map(field,
+      variables.before[?field].orValue(dyn([])).filter(k, !(k in variables.after[?field].orValue(dyn([])))) +
+      variables.after[?field].orValue(dyn([])).filter(k,
+      (!(k in variables.before[?field].orValue(dyn([]))) || field in ["labels", "annotations"] && variables.before[field][k] != variables.after[field][k]) &&
+      (size(variables.managed) == 0 || variables.managed.exists(fields, "f:" + field in fields &&
+      (field == "ownerReferences" || (field == "finalizers" ? 'v:"' + k + '"' : "f:" + k) in fields["f:" + field])))))
+  - name: old
+    expression: 'oldObject == null ? dyn({}) : dyn(oldObject)'
   - name: data
-    expression: '[variables.before.?data.orValue({}), object.?data.orValue({})]'
+    expression: '[variables.old.?data.orValue({}), object.?data.orValue({})]'
   - name: keys
     expression: variables.data.map(data, data[?"annotation-key"].orValue(""))
   validations:
   - expression: object.metadata.name == "ovn-dhcp-ipam-installation"
     message: a controller writes only the ConfigMap ovn-dhcp-ipam-installation
   # The controller must not set an owner: if that owner didn't exist, Kubernetes would delete the ConfigMap, and the controller could record another annotation.
-  # A new ConfigMap may have labels and annotations, because the cluster's mutating webhooks can add them.
   - expression: >-
       variables.data.all(data, data.all(k, k == "annotation-key" || variables.data.all(other, k in other && other[k] == data[k]))) &&
-      object.?binaryData == variables.before.?binaryData && object.?immutable == variables.before.?immutable &&
-      (["finalizers", "ownerReferences"] + (oldObject == null ? [] : ["labels", "annotations"]))
-      .all(field, dyn(object.metadata)[?field] == variables.before.metadata[?field])
+      object.?binaryData == variables.old.?binaryData && object.?immutable == variables.old.?immutable &&
+      (oldObject == null ? [2, 3] : [0, 1, 2, 3]).all(i, size(variables.changed[i]) == 0)
     message: of this ConfigMap only annotation-key may be changed
   - expression: >-
       variables.keys[1] in ["k8s.ovn.org/pod-networks", "ovn-dhcp-ipam/pod-networks"] &&
@@ -96,8 +111,13 @@ spec:
   # The allowed values of the controller's flag --plugin-type. If you use another type, add it here.
   - name: pluginTypes
     expression: '["ovn-k8s-cni-overlay", "ovn-dhcp"]'
+  # Kubernetes doesn't store the update that removes the last finalizer of a deleted object, so it doesn't matter what a webhook has put into it.
+  - name: isStored
+    expression: >-
+      object != null && !(oldObject != null && has(oldObject.metadata.deletionTimestamp) && size(object.metadata.?finalizers.orValue([])) == 0 &&
+      oldObject.metadata.?finalizers.orValue([]) == ["k8s.ovn.org/user-defined-network-protection"])
   - name: config
-    expression: 'object == null ? "" : object.?spec.?config.orValue("")'
+    expression: object.?spec.?config.orValue("")
   # CEL can't parse JSON, but the controller writes the configuration without spaces. This expression removes each known field with its value,
   # so that only the plugin type, the IPAM type and any unknown fields remain.
   - name: rest
@@ -108,14 +128,15 @@ spec:
   validations:
   # A NetworkAttachmentDefinition that was restored from a backup has no owner, so the policy recognizes it by its label.
   - expression: >-
-      [object, oldObject].all(nad, nad == null || (has(nad.metadata.ownerReferences) ?
+      (variables.isStored ? [object, oldObject] : [oldObject]).all(nad, nad == null || (has(nad.metadata.ownerReferences) ?
       nad.metadata.ownerReferences.exists(owner, owner.kind == "ClusterUserDefinedNetwork" && owner.name == nad.metadata.name) :
       "k8s.ovn.org/user-defined-network" in nad.metadata.?labels.orValue({})))
     message: the controller writes only the NetworkAttachmentDefinitions of ClusterUserDefinedNetworks
-  - expression: object == null || has(object.metadata.ownerReferences) || oldObject != null && object.?spec == oldObject.?spec
+  - expression: >-
+      !variables.isStored || has(object.metadata.ownerReferences) || oldObject != null && object.?spec == oldObject.?spec
     message: the controller configures only the NetworkAttachmentDefinitions of ClusterUserDefinedNetworks that own them
   - expression: >-
-      object == null || oldObject != null && object.?spec == oldObject.?spec ||
+      !variables.isStored || oldObject != null && object.?spec == oldObject.?spec ||
       variables.pluginTypes.exists(plugin, variables.rest == '{"ipam":{"type":"dhcp"}"type":"' + plugin + '"}')
     messageExpression: '"the controller writes only DHCP networks of the plugin type " + variables.pluginTypes.join(" or ")'
 ---
@@ -141,14 +162,33 @@ spec:
   matchConditions:
   - name: controller
     expression: request.userInfo.username == "system:serviceaccount:ovn-dhcp-ipam:ovn-dhcp-ipam-controller"
-  variables:
-  - name: finalizers
+  # Kubernetes doesn't store the update that removes the last finalizer of a deleted object, so it doesn't matter what a webhook has put into it.
+  - name: stored
     expression: >-
-      [oldObject, object].map(network, network.metadata.?finalizers.orValue([]).filter(name, name != "k8s.ovn.org/user-defined-network-protection"))
+      !(has(oldObject.metadata.deletionTimestamp) && size(object.metadata.?finalizers.orValue([])) == 0 &&
+      oldObject.metadata.?finalizers.orValue([]) == ["k8s.ovn.org/user-defined-network-protection"])
+  variables:
+  # The next four variables are explained in the policy ovn-dhcp-ipam-daemons.
+  - name: before
+    expression: 'oldObject == null ? dyn({}) : dyn(oldObject.metadata)'
+  - name: after
+    expression: dyn(object.metadata)
+  - name: managed
+    expression: >-
+      variables.after.?managedFields == variables.before.?managedFields ? [] :
+      variables.after.?managedFields.orValue([]).map(entry, entry.fieldsV1.exists(k, k.startsWith("f:")), entry.fieldsV1[?"f:metadata"].orValue({}))
+  - name: changed
+    expression: >-
+      ["labels", "annotations", "finalizers", "ownerReferences"].map(field,
+      variables.before[?field].orValue(dyn([])).filter(k, !(k in variables.after[?field].orValue(dyn([])))) +
+      variables.after[?field].orValue(dyn([])).filter(k,
+      (!(k in variables.before[?field].orValue(dyn([]))) || field in ["labels", "annotations"] && variables.before[field][k] != variables.after[field][k]) &&
+      (size(variables.managed) == 0 || variables.managed.exists(fields, "f:" + field in fields &&
+      (field == "ownerReferences" || (field == "finalizers" ? 'v:"' + k + '"' : "f:" + k) in fields["f:" + field])))))
   validations:
   - expression: >-
-      object.spec == oldObject.spec && variables.finalizers[0] == variables.finalizers[1] &&
-      ["labels", "annotations", "ownerReferences"].all(field, dyn(object.metadata)[?field] == dyn(oldObject.metadata)[?field])
+      object.spec == oldObject.spec && variables.changed[2].all(name, name == "k8s.ovn.org/user-defined-network-protection") &&
+      [0, 1, 3].all(i, size(variables.changed[i]) == 0)
     message: of a network the controller changes only its own finalizer
 ---
 apiVersion: admissionregistration.k8s.io/v1
@@ -176,11 +216,28 @@ spec:
       request.userInfo.username in [
       "system:serviceaccount:ovn-dhcp-ipam:ovn-dhcp-ipam-controller",
       "system:serviceaccount:ovn-dhcp-ipam:ovn-dhcp-ipam-crd"]
+  variables:
+  # The next four variables are explained in the policy ovn-dhcp-ipam-daemons.
+  - name: before
+    expression: 'oldObject == null ? dyn({}) : dyn(oldObject.metadata)'
+  - name: after
+    expression: dyn(object.metadata)
+  - name: managed
+    expression: >-
+      variables.after.?managedFields == variables.before.?managedFields ? [] :
+      variables.after.?managedFields.orValue([]).map(entry, entry.fieldsV1.exists(k, k.startsWith("f:")), entry.fieldsV1[?"f:metadata"].orValue({}))
+  - name: changed
+    expression: >-
+      ["labels", "annotations", "finalizers", "ownerReferences"].map(field,
+      variables.before[?field].orValue(dyn([])).filter(k, !(k in variables.after[?field].orValue(dyn([])))) +
+      variables.after[?field].orValue(dyn([])).filter(k,
+      (!(k in variables.before[?field].orValue(dyn([]))) || field in ["labels", "annotations"] && variables.before[field][k] != variables.after[field][k]) &&
+      (size(variables.managed) == 0 || variables.managed.exists(fields, "f:" + field in fields &&
+      (field == "ownerReferences" || (field == "finalizers" ? 'v:"' + k + '"' : "f:" + k) in fields["f:" + field])))))
   validations:
   - expression: >-
-      oldObject == null ? !has(dyn(object).metadata.ownerReferences) && !dyn(object).spec.?conversion.?webhook.hasValue() :
-      dyn(object).metadata.?ownerReferences == dyn(oldObject).metadata.?ownerReferences &&
-      dyn(object).spec.?conversion.?webhook == dyn(oldObject).spec.?conversion.?webhook
+      size(variables.changed[3]) == 0 &&
+      dyn(object).spec.?conversion.?webhook == (oldObject == null ? optional.none() : dyn(oldObject).spec.?conversion.?webhook)
     message: ovn-dhcp-ipam changes neither the owner nor the conversion webhook of a CRD
 ---
 apiVersion: admissionregistration.k8s.io/v1

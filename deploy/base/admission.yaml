@@ -1,5 +1,5 @@
 # The controller programs OVN from the pod annotation k8s.ovn.org/pod-networks or ovn-dhcp-ipam/pod-networks.
-# RBAC can't restrict who writes a single annotation, so the first two policies in this file do.
+# RBAC can't restrict who writes a single annotation, so the first three policies in this file do.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -22,17 +22,31 @@ spec:
   # Further annotations that the node daemon may write, for optional features.
   - name: nodeKeys
     expression: '[]'
-  # The chart value annotationKey. If it is empty, the policy ovn-dhcp-ipam-recorded-key decides which of the two annotations is allowed.
-  - name: configuredKey
-    expression: '""'
   - name: keys
     expression: >-
-      (variables.configuredKey == "" ? ["k8s.ovn.org/pod-networks", "ovn-dhcp-ipam/pod-networks"] : [variables.configuredKey]) +
+      ["k8s.ovn.org/pod-networks", "ovn-dhcp-ipam/pod-networks"] +
       (request.userInfo.username.endsWith(":ovn-dhcp-ipam-node") ? variables.nodeKeys : [])
+  # A policy sees an object after the cluster's mutating webhooks have changed it, and must not blame the daemon for their changes.
+  # The API server lists what a client has set in managedFields before it calls the webhooks, so what no entry lists is a webhook's.
   - name: before
-    expression: 'oldObject.metadata.?annotations.orValue({})'
+    expression: 'oldObject == null ? dyn({}) : dyn(oldObject.metadata)'
   - name: after
-    expression: 'object.metadata.?annotations.orValue({})'
+    expression: dyn(object.metadata)
+  # The metadata that each entry lists. If the API server has left the entries as they were, it may have failed to track this
+  # request. The variable is empty then, and all changes count as the daemon's.
+  - name: managed
+    expression: >-
+      variables.after.?managedFields == variables.before.?managedFields ? [] :
+      variables.after.?managedFields.orValue([]).map(entry, entry.fieldsV1.exists(k, k.startsWith("f:")), entry.fieldsV1[?"f:metadata"].orValue({}))
+  # Four lists: the labels, annotations, finalizers and owners that the daemon has added, changed or removed.
+  - name: changed
+    expression: >-
+      ["labels", "annotations", "finalizers", "ownerReferences"].map(field,
+      variables.before[?field].orValue(dyn([])).filter(k, !(k in variables.after[?field].orValue(dyn([])))) +
+      variables.after[?field].orValue(dyn([])).filter(k,
+      (!(k in variables.before[?field].orValue(dyn([]))) || field in ["labels", "annotations"] && variables.before[field][k] != variables.after[field][k]) &&
+      (size(variables.managed) == 0 || variables.managed.exists(fields, "f:" + field in fields &&
+      (field == "ownerReferences" || (field == "finalizers" ? 'v:"' + k + '"' : "f:" + k) in fields["f:" + field])))))
   validations:
   - expression: request.operation == "UPDATE" && request.?subResource.orValue("") == "status"
     message: the daemons of ovn-dhcp-ipam change nothing of a pod but an annotation, by its status
@@ -40,14 +54,9 @@ spec:
       request.userInfo.username in variables.everywhere ||
       request.userInfo.?extra["authentication.kubernetes.io/node-name"].orValue([]) == [object.spec.?nodeName.orValue("")]
     message: the pod is on another node than the daemon, or the daemon's token names no node
-  - expression: >-
-      variables.after.all(k, k in variables.keys || k in variables.before && variables.before[k] == variables.after[k]) &&
-      variables.before.all(k, k in variables.keys || k in variables.after)
+  - expression: variables.changed[1].all(k, k in variables.keys)
     messageExpression: '"of the annotations only " + variables.keys.join(" and ") + " may be changed"'
-  - expression: >-
-      object.?status == oldObject.?status &&
-      object.metadata.?labels.orValue({}) == oldObject.metadata.?labels.orValue({}) &&
-      object.metadata.?finalizers.orValue([]) == oldObject.metadata.?finalizers.orValue([])
+  - expression: object.?status == oldObject.?status && size(variables.changed[0]) == 0 && size(variables.changed[2]) == 0
     message: neither status nor labels nor finalizers may be changed
 ---
 apiVersion: admissionregistration.k8s.io/v1
@@ -56,6 +65,47 @@ metadata:
   name: ovn-dhcp-ipam-daemons
 spec:
   policyName: ovn-dhcp-ipam-daemons
+  validationActions: [Deny]
+---
+# If the installation's annotation is known, this policy keeps the daemons from writing the other one. OVN-Kubernetes keeps each
+# pod's primary network in k8s.ovn.org/pod-networks.
+#
+# Never give a policy a ConfigMap or another built-in kind as its parameter: every aggregated API server would have to list all
+# objects of that kind, and stays unready if it may not. Up to v0.9.0 this policy had one. It keeps its name and is part of every
+# form, so that "kubectl apply" overwrites it.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: ovn-dhcp-ipam-recorded-key
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+    - {apiGroups: [""], apiVersions: [v1], operations: [UPDATE], resources: [pods/status]}
+  matchConditions:
+  - name: daemons
+    expression: >-
+      request.userInfo.username in [
+      "system:serviceaccount:ovn-dhcp-ipam:ovn-dhcp-ipam-node",
+      "system:serviceaccount:ovn-dhcp-ipam:ovn-dhcp-ipam-controller"]
+  variables:
+  # The installation's annotation, or "" if it is unknown. The chart or the component own-annotation sets it, and "health" reads it.
+  - name: installationKey
+    expression: '""'
+  validations:
+  - expression: >-
+      ["k8s.ovn.org/pod-networks", "ovn-dhcp-ipam/pod-networks"].all(key, variables.installationKey in ["", key] ||
+      object.metadata.?annotations[?key] == oldObject.metadata.?annotations[?key])
+    messageExpression: >-
+      "the manifests let the daemons write only the annotation " + variables.installationKey + ", but this daemon uses the other one " +
+      "(see The annotation's key in docs/installation/ovn-kubernetes.md of ovn-dhcp-ipam)"
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: ovn-dhcp-ipam-recorded-key
+spec:
+  policyName: ovn-dhcp-ipam-recorded-key
   validationActions: [Deny]
 ---
 apiVersion: admissionregistration.k8s.io/v1
@@ -74,7 +124,13 @@ spec:
       !(request.userInfo.username in [
       "system:serviceaccount:ovn-dhcp-ipam:ovn-dhcp-ipam-node",
       "system:serviceaccount:ovn-dhcp-ipam:ovn-dhcp-ipam-controller"])
+  # Kubernetes doesn't store the update that removes the last finalizer of a deleted pod, but removes the pod.
+  - name: stored
+    expression: oldObject == null || oldObject.metadata.?deletionGracePeriodSeconds.orValue(1) != 0 || size(object.metadata.?finalizers.orValue([])) > 0
   variables:
+  # As in the policy ovn-dhcp-ipam-recorded-key.
+  - name: installationKey
+    expression: '""'
   - name: changed
     expression: >-
       ["k8s.ovn.org/pod-networks", "ovn-dhcp-ipam/pod-networks"].filter(key,
@@ -91,7 +147,11 @@ spec:
       !("system:nodes" in request.userInfo.groups) &&
       authorizer.group("").resource("nodes").subresource("status").check("patch").allowed())
   validations:
-  - expression: request.operation != "CREATE" || size(variables.changed) == 0
+  # If the daemons have their own annotation, a restored or copied pod of OVN-Kubernetes may keep that of OVN-Kubernetes. It must not
+  # name DHCP, even by JSON's escapes, because the kubectl plugin reads both annotations.
+  - expression: >-
+      request.operation != "CREATE" || variables.changed.all(key, key == "k8s.ovn.org/pod-networks" &&
+      variables.installationKey == "ovn-dhcp-ipam/pod-networks" && !object.metadata.annotations[key].matches(r'(?i)dhcp|\\'))
     messageExpression: >-
       "a new pod can't have the annotation " + variables.changed.join(" or ") + ", which the network's daemons alone write. " +
       "Remove it from the manifest of a copied or restored pod. Velero needs a resource modifier for that; " +
@@ -126,30 +186,37 @@ spec:
   - name: node-daemon
     expression: request.userInfo.username == "system:serviceaccount:ovn-dhcp-ipam:ovn-dhcp-ipam-node"
   variables:
+  - name: scheduling
+    expression: 'true'
+  # The next four variables are explained in the policy ovn-dhcp-ipam-daemons.
   - name: before
-    expression: 'oldObject.metadata.?annotations.orValue({})'
+    expression: 'oldObject == null ? dyn({}) : dyn(oldObject.metadata)'
   - name: after
-    expression: 'object.metadata.?annotations.orValue({})'
-  - name: labels
-    expression: '[oldObject.metadata.?labels.orValue({}), object.metadata.?labels.orValue({})]'
+    expression: dyn(object.metadata)
+  - name: managed
+    expression: >-
+      variables.after.?managedFields == variables.before.?managedFields ? [] :
+      variables.after.?managedFields.orValue([]).map(entry, entry.fieldsV1.exists(k, k.startsWith("f:")), entry.fieldsV1[?"f:metadata"].orValue({}))
+  - name: changed
+    expression: >-
+      ["labels", "annotations", "finalizers", "ownerReferences"].map(field,
+      variables.before[?field].orValue(dyn([])).filter(k, !(k in variables.after[?field].orValue(dyn([])))) +
+      variables.after[?field].orValue(dyn([])).filter(k,
+      (!(k in variables.before[?field].orValue(dyn([]))) || field in ["labels", "annotations"] && variables.before[field][k] != variables.after[field][k]) &&
+      (size(variables.managed) == 0 || variables.managed.exists(fields, "f:" + field in fields &&
+      (field == "ownerReferences" || (field == "finalizers" ? 'v:"' + k + '"' : "f:" + k) in fields["f:" + field])))))
   # As maps, the two statuses can be compared in all fields, including those of later Kubernetes versions.
   - name: statuses
     expression: '[dyn(oldObject.status), dyn(object.status)]'
-  - name: scheduling
-    expression: 'true'
   validations:
   - expression: request.userInfo.?extra["authentication.kubernetes.io/node-name"].orValue([]) == [object.metadata.name]
     message: the daemon runs on another node, or its token names no node
   - expression: >-
-      variables.after.all(k, k in ["ovn-dhcp-ipam/node-addresses", "ovn-dhcp-ipam/network-resources"] ||
-      k in variables.before && variables.before[k] == variables.after[k]) &&
-      variables.before.all(k, k == "ovn-dhcp-ipam/network-resources" || k in variables.after)
+      variables.changed[1].all(k, k == "ovn-dhcp-ipam/network-resources" ||
+      k == "ovn-dhcp-ipam/node-addresses" && variables.after.?annotations[?k].hasValue())
     message: of the annotations only ovn-dhcp-ipam/node-addresses and ovn-dhcp-ipam/network-resources may be changed
   # Node daemons of v0.7.0 write these labels, and later versions remove them.
-  - expression: >-
-      variables.labels.all(labels, labels.all(k,
-      k.startsWith("answered.ovn-dhcp-ipam.io/") || k.startsWith("asks.ovn-dhcp-ipam.io/") ||
-      variables.labels.all(other, k in other && other[k] == labels[k])))
+  - expression: variables.changed[0].all(k, k.startsWith("answered.ovn-dhcp-ipam.io/") || k.startsWith("asks.ovn-dhcp-ipam.io/"))
     message: of the labels only answered.ovn-dhcp-ipam.io/* and asks.ovn-dhcp-ipam.io/* may be changed
   - expression: >-
       variables.statuses.all(status, status.all(field, field in ["capacity", "allocatable"] ?
@@ -157,13 +224,11 @@ spec:
       variables.statuses.all(other, field in other && k in other[field] && other[field][k] == status[field][k])) :
       variables.statuses.all(other, field in other && other[field] == status[field])))
     message: of the status only the resources ovn-dhcp-ipam.io/* may be changed
-  - expression: >-
-      object.metadata.?finalizers.orValue([]) == oldObject.metadata.?finalizers.orValue([]) &&
-      object.metadata.?ownerReferences.orValue([]) == oldObject.metadata.?ownerReferences.orValue([])
+  - expression: size(variables.changed[2]) == 0 && size(variables.changed[3]) == 0
     message: neither finalizers nor owners may be changed
   - expression: >-
-      variables.scheduling || variables.labels[0] == variables.labels[1] && object.status == oldObject.status &&
-      variables.before[?"ovn-dhcp-ipam/network-resources"] == variables.after[?"ovn-dhcp-ipam/network-resources"]
+      variables.scheduling || size(variables.changed[0]) == 0 && object.status == oldObject.status &&
+      !("ovn-dhcp-ipam/network-resources" in variables.changed[1])
     message: the rights for scheduling are turned off, so only the annotation ovn-dhcp-ipam/node-addresses may be changed
 ---
 apiVersion: admissionregistration.k8s.io/v1
@@ -187,6 +252,24 @@ spec:
   matchConditions:
   - name: node-daemon
     expression: request.userInfo.username == "system:serviceaccount:ovn-dhcp-ipam:ovn-dhcp-ipam-node"
+  variables:
+  # The next four variables are explained in the policy ovn-dhcp-ipam-daemons.
+  - name: before
+    expression: 'oldObject == null ? dyn({}) : dyn(oldObject.metadata)'
+  - name: after
+    expression: dyn(object.metadata)
+  - name: managed
+    expression: >-
+      variables.after.?managedFields == variables.before.?managedFields ? [] :
+      variables.after.?managedFields.orValue([]).map(entry, entry.fieldsV1.exists(k, k.startsWith("f:")), entry.fieldsV1[?"f:metadata"].orValue({}))
+  - name: changed
+    expression: >-
+      ["labels", "annotations", "finalizers", "ownerReferences"].map(field,
+      variables.before[?field].orValue(dyn([])).filter(k, !(k in variables.after[?field].orValue(dyn([])))) +
+      variables.after[?field].orValue(dyn([])).filter(k,
+      (!(k in variables.before[?field].orValue(dyn([]))) || field in ["labels", "annotations"] && variables.before[field][k] != variables.after[field][k]) &&
+      (size(variables.managed) == 0 || variables.managed.exists(fields, "f:" + field in fields &&
+      (field == "ownerReferences" || (field == "finalizers" ? 'v:"' + k + '"' : "f:" + k) in fields["f:" + field])))))
   validations:
   - expression: >-
       request.userInfo.?extra["authentication.kubernetes.io/node-name"].orValue([]).exists(node,
@@ -195,9 +278,9 @@ spec:
   - expression: object == null || object.metadata.?labels.orValue({}).all(k, !k.startsWith("ovn-dhcp-ipam"))
     message: the Lease of a node can't have the labels of the controllers' records
   - expression: >-
-      object == null || !has(object.metadata.finalizers) &&
-      object.metadata.?ownerReferences.orValue([]).map(owner, owner.kind + " network-tests-" + owner.name) == ["Node " + object.metadata.name]
-    message: the Lease of a node must have that Node as its only owner, and no finalizer
+      object == null || size(variables.changed[2]) == 0 &&
+      object.metadata.?ownerReferences.orValue([]).exists(owner, owner.kind == "Node" && "network-tests-" + owner.name == object.metadata.name)
+    message: the Lease of a node must have that Node as an owner, and the daemon may change no finalizer
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

@@ -55,8 +55,7 @@ var targets = []struct{ path, body string }{
 	{endpointSlices, endpointSlice("ours", "ovn-dhcp-ipam")},
 	{nads, generatedNAD("lan", "ovn-k8s-cni-overlay")},
 	{nads, `{apiVersion: k8s.cni.cncf.io/v1, kind: NetworkAttachmentDefinition, metadata: {name: theirs}, spec: {config: '{"type":"macvlan"}'}}`},
-	{networks, `{apiVersion: k8s.ovn.org/v1, kind: ClusterUserDefinedNetwork, metadata: {name: lan}, spec: {namespaceSelector: {matchLabels: {a: b}},
-  network: {topology: Localnet, localnet: {role: Secondary, physicalNetworkName: physnet, ipam: {mode: DHCP}}}}}`},
+	{networks, networkObject("lan", "labels: {}")},
 }
 
 // otherKinds is the row of security.md that checkWritableKinds tries.
@@ -73,13 +72,18 @@ var forbiddenWrites = map[string]func(form string) []attempt{
 				{account, "patch", nearPod, `metadata: {annotations: {kept: null}}`, "of the annotations only"},
 				{account, "patch", nearPod, `metadata: {labels: {a: b}}`, "nor labels"},
 				{account, "patch", nearPod, `metadata: {finalizers: [a.example/b]}`, "nor finalizers"},
+				{account, "patch", nearPod, `metadata: {finalizers: [a.example/b, a.example/b]}`, "nor finalizers"},
+				{account, "patch", nearPod, `metadata: {labels: {a: b}, managedFields: [{}]}`, "nor labels"},
+				{account, "apply", nearPod, `{apiVersion: v1, kind: Pod, metadata: {labels: {a: b}}}`, "nor labels"},
+				{account, "apply", nearPod, `{apiVersion: v1, kind: Pod, metadata: {labels: {a: null}}}`, "nor labels"},
+				{account, "patch", nearPod, `metadata: {annotations: {kept: "no"}}`, "of the annotations only"},
 				{account, "patch", nearPod, `status: {phase: Failed}`, "neither status"},
 			}...)
 		}
 		return all
 	},
-	"The daemons can't write OVN-Kubernetes' pod annotation if the installation [has its own annotation key](../installation/ovn-kubernetes.md#the-annotations-key).": func(form string) []attempt {
-		refusal := "records another key"
+	"The daemons can't write OVN-Kubernetes' pod annotation if the manifests [name the daemons' own](../installation/ovn-kubernetes.md#the-annotations-key).": func(form string) []attempt {
+		refusal := "only the annotation " + ownAnnotation
 		if form == inPlace {
 			refusal = ""
 		}
@@ -113,7 +117,7 @@ var forbiddenWrites = map[string]func(form string) []attempt{
 			{"node", "patch", ownNode, `metadata: {finalizers: [a.example/b]}`, "neither finalizers"},
 			{"node", "patch", ownNode, `status: {phase: Terminated}`, "of the status only"},
 			{"node", "patch", ownNode, `status: {capacity: {cpu: 1, ovn-dhcp-ipam.io/physnet.7: 1}}`, "of the status only"},
-			{"node", "patch", ownNode, `status: {capacity: null}`, "of the status only"},
+			{"node", "patch", ownNode, `status: {capacity: null, allocatable: {ovn-dhcp-ipam.io/physnet.7: 1}}`, "of the status only"},
 			{"node", "patch", ownNode, `status: {allocatable: {example.com/gpu: 1}}`, "of the status only"},
 			{"node", "patch", ownNode, `status: {conditions: [{type: Ready, status: "False"}]}`, "of the status only"},
 		}
@@ -125,6 +129,7 @@ var forbiddenWrites = map[string]func(form string) []attempt{
 		)
 		return []attempt{
 			{"node", "patch", leases + "/network-tests-n1", ofNode, ""},
+			{"node", "patch", leases + "/network-tests-n1", `metadata: {finalizers: [a.example/b]}`, "no finalizer"},
 			{"node", "patch", leases + "/network-tests-n1", ofRecord, "labels of the controllers"},
 			{"node", "patch", leases + "/network-tests-n2", ofNode, "of its own node"},
 			{"node", "delete", leases + "/network-tests-n2", "", "of its own node"},
@@ -167,7 +172,7 @@ var forbiddenWrites = map[string]func(form string) []attempt{
 		}
 		return append(all, []attempt{
 			{"controller", "update", settings, record(annotation), "can't replace the recorded key"},
-			{"controller", "update", settings, `data: null`, "can't replace the recorded key"},
+			{"controller", "update", settings, `data: {annotation-key: ""}`, "can't replace the recorded key"},
 			{"controller", "update", settings, `data: {ovn-kubernetes: removed}`, refusal},
 			{"controller", "update", settings, `immutable: true`, refusal},
 			{"controller", "update", settings, `metadata: {finalizers: [a.example/b]}`, refusal},
@@ -214,6 +219,9 @@ var forbiddenWrites = map[string]func(form string) []attempt{
 			{"controller", "patch", networks + "/lan", `spec: {namespaceSelector: {matchLabels: {a: c}}}`, refusal},
 			{"controller", "patch", networks + "/lan", annotated(cudn.AnnotationLearn), refusal},
 			{"controller", "patch", networks + "/lan", `metadata: {labels: {a: b}}`, refusal},
+			{"controller", "patch", networks + "/lan", `metadata: {labels: {a: b}, managedFields: [{}]}`, refusal},
+			{"controller", "patch", networks + "/lan", `metadata: {labels: {a: b},
+  managedFields: [{manager: a, operation: Update, apiVersion: k8s.ovn.org/v1, fieldsType: FieldsV1, fieldsV1: {"f:spec": {}}}]}`, refusal},
 		}
 	},
 	"No daemon can change a CRD that is not listed for its account, or any CRD's owner or conversion webhook.": func(form string) []attempt {

@@ -59,26 +59,31 @@ func testForbiddenWrites(t *testing.T, plane *kube.ControlPlane) {
 		t.Errorf("what the accounts can't do (-security.md +tried):\n%s", diff)
 	}
 	c := newAccountCluster(t, plane)
+	webhook := startWebhook(c)
 	for _, form := range []string{inPlace, beside, interconnect} {
 		c.install("form=" + form)
 		if form == beside {
-			c.check(beforeRecord...)
+			webhook.checkWithAndWithout(beforeRecord...)
 			c.must(attempt{"controller", "create", configMaps, record(ownAnnotation), ""})
+			c.install("form=" + form) // The chart reads the record.
 		}
 		var attempts []attempt
 		for _, limit := range tried {
 			attempts = append(attempts, forbiddenWrites[limit](form)...)
 		}
-		c.check(attempts...)
+		webhook.checkWithAndWithout(attempts...)
 		c.checkWritableKinds(form)
+		webhook.checkDeletions(form)
 	}
 
 	t.Log("An installation that has recorded OVN-Kubernetes' key goes on using it.")
 	c.must(attempt{"admin", "update", settings, record(annotation), ""})
+	c.install("form=interconnect")
 	c.check(
 		attempt{"node", "patch", nearPod, annotated(annotation), ""},
 		attempt{"controller", "patch", nearPod, annotated(annotation), ""},
 		attempt{"controller", "update", settings, record(ownAnnotation), "can't replace the recorded key"},
+		attempt{"controller", "update", settings, `data: null`, "can't replace the recorded key"},
 	)
 
 	for values, key := range map[string]string{"annotationKey=" + ownAnnotation: ownAnnotation, "controller.args={--annotation-key=" + annotation + "}": annotation} {
@@ -88,7 +93,7 @@ func testForbiddenWrites(t *testing.T, plane *kube.ControlPlane) {
 		c.check(
 			attempt{"controller", "update", settings, record(key), ""},
 			attempt{"node", "patch", nearPod, annotated(key), ""},
-			attempt{"node", "patch", nearPod, annotated(other), "of the annotations only " + key},
+			attempt{"node", "patch", nearPod, annotated(other), "only the annotation " + key},
 		)
 	}
 
@@ -155,6 +160,11 @@ func (c *accountCluster) install(values string) {
 	t := c.t
 	t.Log("With the values", values)
 	tool(t, "helm", "upgrade", "--install", "ipam", "chart", "--kubeconfig", c.kubeconfig, "--namespace", namespace, "--set", "services.enabled=true,"+values)
+	c.getTokens()
+}
+
+func (c *accountCluster) getTokens() {
+	t := c.t
 	c.clients = map[string]*kubernetes.Clientset{"admin": c.plane.Client}
 	accounts, err := c.plane.Client.CoreV1().ServiceAccounts(namespace).List(t.Context(), metav1.ListOptions{})
 	must(t, err)
@@ -176,6 +186,10 @@ func (c *accountCluster) request(a attempt) *rest.Request {
 		return api.Post().AbsPath(a.path).Body(body)
 	case "patch":
 		return api.Patch(types.MergePatchType).AbsPath(a.path).Body(body)
+	case "apply":
+		return api.Patch(types.ApplyPatchType).AbsPath(a.path).Body(body).Param("fieldManager", "test").Param("force", "true")
+	case "put":
+		return api.Put().AbsPath(a.path).Body(body)
 	case "update":
 		// The administrator's dry run gives the whole object with the changes.
 		whole, err := c.plane.Client.RESTClient().Patch(types.MergePatchType).AbsPath(a.path).Body(body).Param("dryRun", "All").DoRaw(c.t.Context())

@@ -116,7 +116,7 @@ func checkLeaseAdmission(t *testing.T, plane *kube.ControlPlane, daemon *kuberne
 		}
 		changed = own.DeepCopy()
 		changed.OwnerReferences = nil
-		checkRejected(api.PutLease(ctx, own.Name, changed), "its only owner")
+		checkRejected(api.PutLease(ctx, own.Name, changed), "that Node as an owner")
 		must(t, api.PutLease(ctx, own.Name, own))
 	}
 	must(t, api.PutLease(ctx, own.Name, nil))

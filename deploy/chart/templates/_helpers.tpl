@@ -129,8 +129,3 @@ resources: {{- include "ovn-dhcp-ipam.daemonResources" (last .) | nindent 2 }}
 {{- $isDisabled := has (last .) ($values.node.disabledObservers | default list) }}
 {{- if and (dig (last .) true ($values.rights | default dict)) (not $isDisabled) }}true{{ end }}
 {{- end }}
-
-{{/* The annotation's key that the values give the controller. It is empty if the installation chooses. */}}
-{{- define "ovn-dhcp-ipam.annotationKey" -}}
-{{- include "ovn-dhcp-ipam.flagValue" (list .Values.controller.args "--annotation-key") | default .Values.annotationKey | default "" }}
-{{- end }}

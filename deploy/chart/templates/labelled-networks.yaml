@@ -15,6 +15,13 @@ spec:
     resourceRules:
     - {apiGroups: [k8s.cni.cncf.io], apiVersions: [v1], operations: [CREATE, UPDATE], resources: [network-attachment-definitions]}
     - {apiGroups: [k8s.ovn.org], apiVersions: [v1], operations: [CREATE, UPDATE], resources: [clusteruserdefinednetworks, userdefinednetworks]}
+  matchConditions:
+  # A webhook can add the label to the request that removes a finalizer. OVN-Kubernetes removes that of a NetworkAttachmentDefinition
+  # before it deletes the object.
+  - name: not-a-deletion
+    expression: >-
+      oldObject == null || request.resource.group == "k8s.ovn.org" && !has(oldObject.metadata.deletionTimestamp) ||
+      oldObject.metadata.?finalizers.orValue([]).all(name, name in object.metadata.?finalizers.orValue([]))
   variables:
   - name: label
     expression: object.metadata.?labels[?"ovn-dhcp-ipam/serve"].orValue("false")

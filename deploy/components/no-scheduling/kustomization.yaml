@@ -10,8 +10,8 @@ patches:
     - {op: replace, path: /rules, value: []}
 - target: {kind: ValidatingAdmissionPolicy, name: ovn-dhcp-ipam-nodes}
   patch: |-
-    - {op: test, path: /spec/variables/4/name, value: scheduling}
-    - {op: replace, path: /spec/variables/4/expression, value: 'false'}
+    - {op: test, path: /spec/variables/0/name, value: scheduling}
+    - {op: replace, path: /spec/variables/0/expression, value: 'false'}
 - target: {kind: DaemonSet, name: ovn-dhcp-ipam-node}
   patch: |-
     - {op: add, path: /spec/template/spec/containers/0/args/-, value: --scheduling=false}

@@ -19,7 +19,9 @@ spec:
     message: ovn-dhcp-ipam writes only EndpointSlices with the label endpointslice.kubernetes.io/managed-by=ovn-dhcp-ipam
   - expression: request.resource.resource != "leases" || object.metadata.name == "ovn-dhcp-ipam-services"
     message: the services command of ovn-dhcp-ipam creates only the Lease of its leader election
-  - expression: request.resource.resource != "leases" || object.metadata.?labels.orValue({}).all(k, !k.contains("ovn-dhcp-ipam"))
+  - expression: >-
+      request.resource.resource != "leases" ||
+      object.metadata.?labels.orValue({}).all(k, !k.startsWith("ovn-dhcp-ipam/") && !k.contains(".ovn-dhcp-ipam.io/"))
     message: the Lease of the services command can't have the labels of the other daemons' Leases
 ---
 apiVersion: admissionregistration.k8s.io/v1

@@ -5,7 +5,6 @@ kind: Kustomization
 resources:
 - ../../base
 - labelled-networks.yaml
-- recorded-key.yaml
 patches:
 - target: {kind: DaemonSet, name: ovn-dhcp-ipam-node}
   patch: |-

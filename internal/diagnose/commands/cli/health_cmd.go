@@ -173,6 +173,7 @@ func collectHealth(ctx context.Context, from cluster, o healthOptions) healthvie
 	if c.facts.Daemons != nil {
 		c.readComponents(ctx, l.health.namespace)
 		c.repeatPreflight(ctx, l.health.namespace)
+		c.checkKeyProtection(ctx, l.health.namespace)
 	}
 	reading.Wait()
 	c.facts.Objects = append(policies, c.facts.Objects...)
