@@ -29,7 +29,7 @@ type Kind string
 const (
 	LeasedPods     Kind = "pods with leases"
 	StaticPods     Kind = "pods with static addresses"
-	LeasedGuests   Kind = "guests with leases"
+	LeasedGuests   Kind = "a guest and its clone, with leases"
 	AnsweredGuests Kind = "guests that OVN answers"
 	ImportedGuests Kind = "guests that adopt all their addresses"
 	StationGuests  Kind = "guests that lease the shared address on a macvlan device"

@@ -59,10 +59,18 @@ func (l *playedWorkload) configureCard(nic behavior.Address) {
 		l.host.addAddress(string(nic), l.plan.staticAddr(l.role))
 		l.host.announce(string(nic), l.plan.staticAddr(l.role).Addr()) // Otherwise no switch would find it on another node.
 	case l.plan.Pauses == l.role:
-		l.host.lease(string(nic), shortLease)
+		l.host.lease(string(nic), shortLease, l.clientArgs()...)
 	default:
-		l.host.lease(string(nic), longLease)
+		l.host.lease(string(nic), longLease, l.clientArgs()...)
 	}
+}
+
+// clientArgs gives a guest and its clone the same DHCP client identifier, on all their NICs.
+func (l *playedWorkload) clientArgs() []string {
+	if l.plan.Kind != behavior.LeasedGuests {
+		return nil
+	}
+	return duidArgs(l.plan.slot)
 }
 
 // waitForCable waits for each link between a NIC and its node's switch, so that a single announcement isn't lost on the way.

@@ -41,10 +41,11 @@ type udhcpc struct{ *lab.Process }
 func (w *world) udhcpcScriptPath() string { return filepath.Join(w.Lab.Dir, "udhcpc.sh") }
 
 // lease starts a DHCP client on a device, and waits until that has an address.
-func (h *linuxHost) lease(device string, leaseTime time.Duration) {
+func (h *linuxHost) lease(device string, leaseTime time.Duration, clientArgs ...string) {
 	w := h.w
 	cmd := w.Lab.InNetns(context.Background(), h.netns, "busybox", "udhcpc", "-f", "-i", device, "-s", w.udhcpcScriptPath(),
 		"-T", "2", "-A", "1", "-x", fmt.Sprint("lease:", leaseTime.Seconds()))
+	cmd.Args = append(cmd.Args, clientArgs...)
 	process, err := lab.StartProcess(cmd, filepath.Join(w.Lab.Dir, h.netns+"-"+device+".log"))
 	w.must(err)
 	h.clients[device] = &udhcpc{process}

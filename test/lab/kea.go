@@ -43,8 +43,8 @@ func (l *Lab) StartKea(ctx context.Context, lease time.Duration) (*Kea, error) {
 }
 
 // StartKeaIn starts Kea in the network namespace at a path, which has a bridge with the name and address of the physical
-// network's. It leases the hosts from 100 on for an hour, or for as short a time as a client asks for. name distinguishes
-// its files from those of other servers.
+// network's. It leases the hosts from 100 on for an hour, or for as short a time as a client asks for, and matches
+// clients by MAC address. name distinguishes its files from those of other servers.
 func (l *Lab) StartKeaIn(ctx context.Context, netnsPath, name string) (*Kea, error) {
 	k := &Kea{lab: l, device: l.Phys.Bridge, dir: filepath.Join(l.physDir(), name)}
 	k.machine = func(ctx context.Context, program string, args ...string) *exec.Cmd {
@@ -52,7 +52,7 @@ func (l *Lab) StartKeaIn(ctx context.Context, netnsPath, name string) (*Kea, err
 	}
 	return k, k.configure(ctx, 4, map[string]any{
 		"min-valid-lifetime": 1, "valid-lifetime": 3600, "max-valid-lifetime": 3600,
-		"subnet4": l.keaSubnets(100, 254),
+		"match-client-id": false, "subnet4": l.keaSubnets(100, 254),
 	})
 }
 

@@ -13,6 +13,7 @@ import (
 	"slices"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -308,7 +309,9 @@ func Allowed(e podnet.Entry, isVM bool, problems []entryproblem.Problem) List {
 			return e.Admission.Admits(a.MAC) && !e.Admission.HasConflict(a.MAC)
 		}
 		rejects := func(p entryproblem.Problem) bool {
-			return !p.Advisory && (p.Fact.Address == a.Addr() || p.Fact.MAC == own)
+			// These problems name no address, so that the node doesn't decline the lease.
+			isAboutLease := p.Reason == podevent.DHCPClientIDInUse || p.Reason == podevent.AddressHeldInOtherZone
+			return !p.Advisory && (p.Fact.Address == a.Addr() || p.Fact.MAC == own || isAboutLease && a.FollowsLease())
 		}
 		return a.IsUsed() && !slices.ContainsFunc(problems, rejects)
 	})
