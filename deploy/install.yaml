@@ -375,6 +375,14 @@ rules:
   verbs:
   - get
 - apiGroups:
+  - apps
+  resources:
+  - daemonsets
+  - deployments
+  verbs:
+  - get
+  - list
+- apiGroups:
   - k8s.cni.cncf.io
   resources:
   - network-attachment-definitions

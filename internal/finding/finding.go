@@ -40,6 +40,8 @@ const (
 	Network  Kind = "network"
 	Policy   Kind = "policy"
 	Grant    Kind = "grant"
+	// Daemon is only in the output of health, for a fault of a daemon's pods that belongs to no single node.
+	Daemon Kind = "daemon"
 	// Start is only in the metric, so that alerts can tell a workload that can't start from one that has lost its network.
 	Start Kind = "start"
 )

@@ -48,6 +48,14 @@ var checkFindings = []Row{{
 	Meaning: "The controller is down or not ready, so changes may not reach OVN.",
 	Remedy:  "Read the log and the Events of the controller's pod.",
 }, {
+	Reason: podevent.DaemonNotReady, Subject: Daemon, Impact: AtRisk,
+	Meaning: "Kubernetes can't run a pod of another daemon, such as the one for Services.",
+	Remedy:  "Correct [the cause that `health` quotes](../operations/troubleshooting.md#the-daemons-dont-start).",
+}, {
+	Reason: podevent.NodeNotReady, Subject: Node, Impact: Outage, Place: PlaceDaemon, Rechecked: ByNode, breaks: anyPart,
+	Meaning: "The Node is not ready, so its workloads are down, or their state is unknown.",
+	Remedy:  "Check the node's power, its network and its kubelet.",
+}, {
 	Reason: podevent.PodNotRunning, Subject: Workload, Impact: Advice, Traits: NothingAttached,
 	Meaning: "The pod that you traced doesn't exist, has ended, or isn't scheduled yet.",
 	Remedy:  "Check the pod's name and namespace. For a pending pod, run `kubectl describe pod`.",

@@ -123,6 +123,8 @@ const (
 	NetworkNotFound          = "NetworkNotFound"
 	NodeDaemonNotReady       = "NodeDaemonNotReady"
 	ControllerNotReady       = "ControllerNotReady"
+	DaemonNotReady           = "DaemonNotReady"
+	NodeNotReady             = "NodeNotReady"
 	PodNotRunning            = "PodNotRunning"
 	PodStarting              = "PodStarting"
 	TraceMisdirected         = "TraceMisdirected"

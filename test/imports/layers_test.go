@@ -32,7 +32,7 @@ var layers = []layer{
 	{"internal/finding/objectrules"},
 	{"internal/diagnose/tracerow"},
 	{assess + "propose"},
-	{assess + "siterules", assess + "startrules", assess + "droprules"},
+	{assess + "siterules", assess + "startrules", assess + "droprules", assess + "kuberules"},
 	{"internal/diagnose/assess"},
 	{assess + "auditrules", assess + "healthrules", assess + "connrules"},
 	{"dhcp", "vfio", "nbdb", "sbdb", "trace", "status", "networks", "cniserver/watcher", "controller/policy"},

@@ -56,6 +56,7 @@ func TestForms(t *testing.T) {
 				if !strings.HasPrefix(object.GetName(), "ovn-dhcp-ipam") {
 					t.Errorf("the overlay has %s", key)
 				}
+				checkTerminationMessages(t, key, object)
 			}
 			if diff := cmp.Diff(want, got); diff != "" {
 				t.Errorf("the chart differs from the overlay (-overlay +chart), run \"make manifests\" or change its templates:\n%s", diff)
@@ -68,6 +69,19 @@ func TestForms(t *testing.T) {
 				t.Errorf("the chart leaves out node.args:\n%s", elsewhere)
 			}
 		})
+	}
+}
+
+// checkTerminationMessages checks that the kubelet puts the end of a failed container's log into its status, which health quotes.
+func checkTerminationMessages(t *testing.T, key string, object *unstructured.Unstructured) {
+	t.Helper()
+	for _, field := range []string{"initContainers", "containers"} {
+		containers, _, _ := unstructured.NestedSlice(object.Object, "spec", "template", "spec", field)
+		for _, item := range containers {
+			if container := item.(map[string]any); container["terminationMessagePolicy"] != "FallbackToLogsOnError" {
+				t.Errorf("container %s of %s lacks terminationMessagePolicy: FallbackToLogsOnError", container["name"], key)
+			}
+		}
 	}
 }
 

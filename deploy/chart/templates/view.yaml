@@ -15,6 +15,10 @@ rules:
 - apiGroups: [""]
   resources: [namespaces]
   verbs: [get]
+# Bound in the daemons' namespace, the role also shows why Kubernetes doesn't create their pods.
+- apiGroups: [apps]
+  resources: [daemonsets, deployments]
+  verbs: [get, list]
 - apiGroups: [k8s.cni.cncf.io]
   resources: [network-attachment-definitions, multi-networkpolicies]
   verbs: [get, list]

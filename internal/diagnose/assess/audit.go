@@ -36,7 +36,8 @@ func CorrectAuditReadiness(readiness string, related []finding.Finding) string {
 
 // LacksNodeDaemon reports whether the findings of OfRelatedObjects say that no daemon serves the node.
 func LacksNodeDaemon(related []finding.Finding) bool {
-	return hasReason(related, podevent.NodeDaemonNotReady) || hasReason(related, podevent.OpenVSwitchUnavailable) || hasReason(related, podevent.OVNControllerUnavailable)
+	reasons := []string{podevent.NodeDaemonNotReady, podevent.OpenVSwitchUnavailable, podevent.OVNControllerUnavailable}
+	return slices.ContainsFunc(related, func(f finding.Finding) bool { return slices.Contains(reasons, f.Reason) || IsNodeDown(f) })
 }
 
 func (a *attachment) auditReadiness() string {

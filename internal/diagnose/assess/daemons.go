@@ -4,11 +4,13 @@
 package assess
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/observer"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/dependency"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/kuberules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
@@ -23,6 +25,9 @@ type Daemons struct {
 	IsDeployed bool
 	// HasZones says that each node is a zone, which needs a controller of its own.
 	HasZones bool
+	// Kubernetes says why pods don't run. It may be nil. Unread names the objects that it lacks, and why, or is "".
+	Kubernetes *kuberules.Report
+	Unread     string
 }
 
 // DaemonPod is a pod of one of the daemons.
@@ -41,7 +46,8 @@ type DaemonAnswer struct {
 	Err          error
 }
 
-// daemonProblem says why a daemon doesn't serve a node. Its finding lacks the subject and the impact.
+// daemonProblem says why a daemon doesn't serve a node. Its finding lacks the subject, and the impact unless that is the same
+// for every workload.
 type daemonProblem struct {
 	finding.Finding
 	isOfController bool
@@ -72,7 +78,7 @@ func (d *Daemons) ZoneProblem(node string) string {
 func (d *Daemons) Risks(node string) (risks []finding.Finding) {
 	for _, p := range d.problems(node) {
 		p.Subject = finding.Subject{Kind: finding.Node, Name: node, Node: node}
-		p.Impact = finding.AtRisk
+		p.Impact = cmp.Or(p.Impact, finding.AtRisk)
 		risks = append(risks, p.Finding)
 	}
 	return risks
@@ -87,16 +93,21 @@ func (d *Daemons) problems(node string) (problems []daemonProblem) {
 	if d == nil || node == "" {
 		return nil
 	}
-	for _, p := range []*daemonProblem{d.nodeProblem(node), d.controllerProblem(node)} {
-		if p != nil {
-			problems = append(problems, *p)
-		}
+	ofNode := d.nodeProblem(node)
+	if ofNode != nil {
+		problems = append(problems, *ofNode)
+	}
+	isZoneDown := d.HasZones && ofNode != nil && IsNodeDown(ofNode.Finding)
+	if p := d.controllerProblem(node); p != nil && !isZoneDown {
+		problems = append(problems, *p)
 	}
 	return problems
 }
 
 func (d *Daemons) nodeProblem(node string) *daemonProblem {
-	return d.problemOf(d.Nodes[node], podevent.NodeDaemonNotReady, podevent.NodeComponent, node, "leases may not be renewed")
+	obstacle := d.Kubernetes.Of(podevent.NodeComponent, node)
+	p := d.problemOf(d.Nodes[node], obstacle, podevent.NodeDaemonNotReady, podevent.NodeComponent, node, withoutNodeDaemon)
+	return cmp.Or(d.unreadyNodeProblem(node, p), p)
 }
 
 func (d *Daemons) controllerProblem(node string) *daemonProblem {
@@ -104,10 +115,12 @@ func (d *Daemons) controllerProblem(node string) *daemonProblem {
 		return nil
 	}
 	pods, ownZone := d.Controllers[node]
+	obstacle := d.Kubernetes.Of(podevent.ControllerComponent, node)
 	if !ownZone {
 		pods = d.Controllers[""]
+		obstacle = cmp.Or(obstacle, d.Kubernetes.Of(podevent.ControllerComponent, ""))
 	}
-	p := d.problemOf(pods, podevent.ControllerNotReady, podevent.ControllerComponent, node, "ports and policies may be out of date")
+	p := d.problemOf(pods, obstacle, podevent.ControllerNotReady, podevent.ControllerComponent, node, withoutController)
 	if p != nil && d.HasZones {
 		p.Observations[0].Text = fmt.Sprintf("zone %s has no working controller: %s", node, p.Observations[0].Text)
 	}
@@ -115,12 +128,13 @@ func (d *Daemons) controllerProblem(node string) *daemonProblem {
 }
 
 // problemOf returns nil if a daemon's pods serve a node. An answer counts more than a pod's status, which the kubelet may be
-// unable to write.
-func (d *Daemons) problemOf(pods []DaemonPod, reason, app, node, risk string) *daemonProblem {
+// unable to write. But a dependency can fail because a sidecar doesn't run. obstacle may be nil.
+func (d *Daemons) problemOf(pods []DaemonPod, obstacle *kuberules.Obstacle, reason, app, node, risk string) *daemonProblem {
 	isOfController := app == podevent.ControllerComponent
 	for _, pod := range pods {
 		answer := d.Answers[pod.Name]
-		if failed := append(answer.Dependencies.Failing(), dependenciesAfter(answer.Err)...); len(failed) > 0 {
+		lacksContainer := obstacle != nil && obstacle.Pod == pod.Name && obstacle.StopsContainer()
+		if failed := append(answer.Dependencies.Failing(), dependenciesAfter(answer.Err)...); len(failed) > 0 && !lacksContainer {
 			return &daemonProblem{ofDependencies(reason, "pod "+pod.Name, failed), isOfController, true, failed}
 		}
 	}
@@ -129,7 +143,7 @@ func (d *Daemons) problemOf(pods []DaemonPod, reason, app, node, risk string) *d
 	remedy := finding.RowOf(reason).Step()
 	switch i := slices.IndexFunc(pods, func(p DaemonPod) bool { return p.IsFailing }); {
 	case len(pods) == 0 && isOfController:
-		r = failed(reason, "no pod of %s serves node %s, so %s", app, node, risk)
+		r = failed(reason, "no pod of %s serves %s, so %s", app, nodeOrAll(node), risk)
 		remedy = "check the replicas, the nodeSelector and the Events of the controller's Deployment or DaemonSet"
 	case len(pods) == 0:
 		r = failed(reason, "no pod of %s serves node %s, so %s, and no new workload can start there", app, node, risk)
@@ -137,15 +151,36 @@ func (d *Daemons) problemOf(pods []DaemonPod, reason, app, node, risk string) *d
 	case i >= 0: // A standby is ready even if the leader has no database.
 		r = failed(reason, "pod %s is running but not ready, so %s", pods[i].Name, risk)
 		answer = d.Answers[pods[i].Name]
+		if obstacle != nil && obstacle.Pod != pods[i].Name {
+			obstacle = nil
+		}
 	case slices.ContainsFunc(pods, func(p DaemonPod) bool { return p.IsReady }):
 		return nil
+	case obstacle != nil && obstacle.Pod != "":
+		r = failed(reason, "pod %s is not ready, so %s", obstacle.Pod, risk)
 	default:
 		r = failed(reason, "pod %s is not ready, so %s", pods[0].Name, risk)
+	}
+	p := &daemonProblem{isOfController: isOfController, hasAnswered: answer.Dependencies != nil}
+	if obstacle != nil {
+		p.Finding = r.because(obstacle).Finding
+		return p
 	}
 	if answer.Err != nil {
 		r = r.alsoSeen("it could not be asked why: %v", answer.Err)
 	}
-	return &daemonProblem{Finding: r.advise(remedy).Finding, isOfController: isOfController, hasAnswered: answer.Dependencies != nil}
+	if d.Unread != "" {
+		r = r.alsoSeen("the cause may be in what could not be read: %s", d.Unread)
+	}
+	p.Finding = r.advise(remedy).Finding
+	return p
+}
+
+func nodeOrAll(node string) string {
+	if node == "" {
+		return "the cluster"
+	}
+	return "node " + node
 }
 
 // isNodeReport reports whether a fault is something that the node daemon must keep observing.
@@ -179,6 +214,12 @@ func (p daemonProblem) obscures(f finding.Finding) bool {
 	if p.isOfController {
 		return isControllerReport(f)
 	}
+	if IsNodeDown(p.Finding) && f.Reason == podevent.PortNotBound {
+		return true
+	}
+	if kuberules.Explains(p.Finding) && p.isStale() && f.Reason == podevent.FailedCreatePodSandBox { // It only misses the plugin or its daemon.
+		return true
+	}
 	place := finding.RowOf(f.Reason).Place
 	if f.Reason == podevent.InterfaceBroken { // An entry also has this reason for a port that OVN has not installed.
 		place = finding.PlaceBinding
@@ -210,7 +251,7 @@ func faultsDelayingPolicies(node, controller dependency.States) dependency.State
 // PolicyDoubt says why policies may not be in force on a node as they are written, or returns "". d may be nil.
 func (d *Daemons) PolicyDoubt(node string) string {
 	for _, p := range d.problems(node) {
-		if p.isOfController || len(faultsDelayingPolicies(p.failed, nil)) > 0 {
+		if p.isOfController || d.HasZones && IsNodeDown(p.Finding) || len(faultsDelayingPolicies(p.failed, nil)) > 0 {
 			return p.Message()
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/dependency"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/kuberules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
@@ -73,9 +74,13 @@ func ruleOf(name dependency.Name) (dependencyRule, int) {
 	return dependencyRule{name: name, remedy: "see the daemon's log"}, len(dependencyRules)
 }
 
-// SortFindings puts failed dependencies first, since they can cause faults on other nodes too, and then the worst findings.
+// SortFindings puts daemons that don't run and failed dependencies first, since they can cause faults on other nodes too, and then
+// the worst findings.
 func SortFindings(findings []finding.Finding) {
 	rank := func(f finding.Finding) int {
+		if ComesFirst(f) {
+			return -1
+		}
 		switch dependency.Name(f.Dependency) {
 		case "":
 			return len(dependencyRules) + 1
@@ -198,6 +203,9 @@ func (a *attachment) attributeToDaemons(results Results) Results {
 	if a.daemonAnswer() == nil && results.at(finding.PlaceDaemon).hasFailed() {
 		results.withoutNodeReports()
 	}
+	if daemon := results.at(finding.PlaceDaemon); a.daemonAnswer() == nil && kuberules.Explains(daemon.Finding) {
+		results.attributeTo(daemon, func(r Result) bool { return r.Reason == podevent.PluginNotInstalled }) // The daemon's pod installs it.
+	}
 	if failed := faultsDelayingPolicies(a.nodeDaemon().dependencies, a.controller().dependencies); len(failed) > 0 {
 		results.at(placePolicies).setUnknown("they may not be in force while " + string(failed[0].Name) + " fails")
 	}
@@ -211,6 +219,9 @@ func (all Results) at(place string) *Result {
 
 // explainedBy combines a result with the failure of a dependency at the same place.
 func (r Result) explainedBy(failure Result) Result {
+	if kuberules.Explains(r.Finding) {
+		return r
+	}
 	if !r.hasFailed() || r.Reason != failure.Reason || r.Place == finding.PlaceDaemon || r.Place == finding.PlaceController {
 		return failure
 	}

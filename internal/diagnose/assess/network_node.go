@@ -12,6 +12,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/observer"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/kuberules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/siterules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
@@ -56,8 +57,9 @@ func (n networkNode) trace() NodeTrace {
 	default:
 		t.Checks = append(t.Checks, n.checkColumns()...)
 	}
-	if n.ZoneProblem != "" {
+	if n.ZoneProblem != "" && !IsNodeDown(daemon.Finding) {
 		zone := failed(podevent.ControllerNotReady, "%s", n.ZoneProblem).advise(finding.RowOf(podevent.ControllerNotReady).Step())
+		zone = *cmp.Or(explained(n.network.Daemons.controllerProblem(n.Name)), &zone)
 		t.Checks = append(t.Checks, n.pod.placed(finding.PlaceController, zone.showing("")))
 	}
 	t.Verdict = slices.MinFunc(t.Checks, func(a, b NetworkCheck) int { return CompareVerdicts(a.Verdict, b.Verdict) }).Verdict
@@ -105,7 +107,11 @@ func (n networkNode) checkDaemon() Result {
 	failing := n.pod.nodeDaemon().dependencies.Failing()
 	missing := failed(podevent.NodeDaemonNotReady, "the node has no pod of the node daemon").
 		advise("check the nodeSelector and tolerations of its DaemonSet").withImpact(finding.Outage)
+	// A node that is not meant to have the daemon doesn't matter, ready or not.
+	isMeant := n.Daemon != "" || n.Required || n.network.hasWorkloadsOn(n.Name) || n.network.Daemons.Kubernetes.Of(podevent.NodeComponent, n.Name) != nil
 	switch {
+	case isMeant && kuberules.Explains(daemon.Finding):
+		return daemon
 	case n.Daemon == "" && n.network.hasWorkloadsOn(n.Name):
 		return missing.alsoSeen("the network has workloads there: their leases may not be renewed, and no new one can start")
 	case n.Daemon == "" && n.Required:

@@ -289,6 +289,7 @@ func compareNodes(now time.Time, network *NetworkFacts, nodes []CheckedNode) *co
 	c := &comparedNetwork{NetworkFacts: network, whole: attachmentOf(now, network.Evidence), usual: usualServers(nodes), reaching: map[netip.Addr]CheckedNode{}}
 	c.silent = map[netip.Addr]int{}
 	c.whole.conf = network.Conf
+	c.whole.daemons = &network.Daemons
 	for _, node := range nodes {
 		if node.Answer == nil || node.Answer.IsTraceOff() || disturbs(node.Answer.Dependencies.Failing(), finding.PlaceGateway) {
 			continue

@@ -112,11 +112,18 @@ func (a *attachment) isUnselected() bool {
 func checkDaemon(a *attachment) Result {
 	const otherNode = "the daemon that answers is that of node %s, and not that of %s"
 	answer := a.daemonAnswer()
+	obstacle := a.nodeObstacle()
 	switch node := a.node; {
+	case obstacle != nil:
+		return *obstacle
 	case apierrors.IsForbidden(a.NodeError):
 		return unknown("not asked: %v", a.NodeError)
 	case answer == nil && otherType(*a.Evidence) != "":
 		return unknown("not asked: the network's type names no daemon of this installation")
+	case answer == nil && a.lacksDaemonPod(): // The network's type is not in doubt then.
+		r := failed(podevent.NodeDaemonNotReady, "the daemon of node %s does not answer: %v", node, a.NodeError)
+		p := a.daemons.nodeProblem(node)
+		return r.alsoSeen("%s", p.Message()).withRemedies(p.Remedies...)
 	case answer == nil:
 		return failed(podevent.NodeDaemonNotReady, "the daemon of node %s does not answer: %v", node, a.NodeError).advise(a.reachDaemon())
 	case answer.Name != node && a.hasEntry: // The daemon of the pod's node has attached it, so the question has gone astray.

@@ -23,7 +23,12 @@ import (
 
 func checkController(a *attachment) Result {
 	const remedy = "check that \"ovn-dhcp-ipam controller\" is running; its log says why it stopped"
-	switch {
+	switch obstacle := a.controllerObstacle(); {
+	case obstacle != nil:
+		if obstacle.hasFailed() && !a.daemons.HasZones {
+			obstacle.Subject.Kind = finding.Network // It serves all nodes.
+		}
+		return *obstacle
 	case apierrors.IsForbidden(a.ControllerError):
 		return unknown("not asked: %v", a.ControllerError)
 	case a.Controller == nil:

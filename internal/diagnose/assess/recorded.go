@@ -4,6 +4,7 @@
 package assess
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -207,7 +208,9 @@ type RelatedObjects struct {
 func OfRelatedObjects(pod *corev1.Pod, nadKey string, s RelatedObjects, recorded []finding.Finding) (findings []finding.Finding) {
 	read := sync.OnceValue(func() *attachment { // Most attachments never need their entry parsed again.
 		e, _, _ := podnet.AnnotationKeyOf(pod).Entry(pod, nadKey) // Recorded reports an unreadable one.
-		return Record{Pod: pod, NADKey: nadKey, Entry: e}.attachment()
+		a := Record{Pod: pod, NADKey: nadKey, Entry: e}.attachment()
+		a.daemons = s.Daemons
+		return a
 	})
 	add := func(reason, observation string) { findings = append(findings, read().newFinding(reason, observation)) }
 	if s.LacksNAD {
@@ -219,7 +222,7 @@ func OfRelatedObjects(pod *corev1.Pod, nadKey string, s RelatedObjects, recorded
 	}
 	for _, p := range s.Daemons.problems(pod.Spec.NodeName) {
 		p.Subject = read().subject(finding.Node)
-		p.Impact = read().impactOf(p.Reason)
+		p.Impact = cmp.Or(p.Impact, read().impactOf(p.Reason))
 		if slices.ContainsFunc(recorded, p.showsOutage) {
 			p.Impact = finding.Outage
 		}

@@ -133,7 +133,7 @@ func lacksOnlyTest(p *evidence.Placement, requests map[corev1.ResourceName]int64
 func (a *attachment) placementFindings(p *evidence.Placement) []finding.Finding {
 	a.Placement = p
 	r := a.unscheduled()
-	if r.Reason != podevent.NoNodeForNetwork {
+	if r.Reason != podevent.NoNodeForNetwork && r.Reason != podevent.NodeDaemonNotReady {
 		return nil
 	}
 	return a.withCancelRemedy(a.complete(Results{r})).Findings()
@@ -145,6 +145,9 @@ func (a *attachment) unscheduled() Result {
 	p := a.Placement
 	if p == nil {
 		return r
+	}
+	if obstacle := a.schedulingObstacle(); obstacle != nil {
+		return *obstacle
 	}
 	requests := networkRequests(a.Subject)
 	if p.NodesError != nil {

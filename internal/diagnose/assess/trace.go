@@ -21,8 +21,12 @@ import (
 )
 
 // Trace checks an attachment at every place. Where the daemons' answers say nothing newer, it has the same findings as Recorded.
-func Trace(now time.Time, e evidence.Evidence) Results {
+func Trace(now time.Time, e evidence.Evidence) Results { return TraceWithPods(now, e, nil) }
+
+// TraceWithPods is Trace with the state of the daemons' pods, which says why one doesn't answer. daemons may be nil.
+func TraceWithPods(now time.Time, e evidence.Evidence, daemons *Daemons) Results {
 	a := attachmentOf(now, e)
+	a.daemons = daemons
 	results := a.complete(a.checkPlaces())
 	if e.Subject == nil {
 		return results
@@ -215,6 +219,8 @@ type attachment struct {
 	layout layout
 	// node is the name of the node whose daemon should have answered.
 	node string
+	// daemons is nil if nothing is known about their pods.
+	daemons *Daemons
 	// emptyAnswer takes the place of Node if the observer trace is turned off there.
 	emptyAnswer *evidence.Node
 	conf        *podnet.NetConf // nil if it can't be read

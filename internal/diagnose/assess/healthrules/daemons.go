@@ -13,6 +13,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/dependency"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/kuberules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/propose"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
@@ -69,6 +70,30 @@ func (h *Health) addDaemons(c Cluster) {
 		h.Daemons[i].Ready = min(h.Daemons[i].Ready, len(nodes)-len(unserved))
 	}
 }
+
+// shareFaults replaces the findings of all nodes whose daemons don't run for the same cause by one. It adds those of pods that no
+// node misses yet, as in a rollout that is stuck.
+func (h *Health) shareFaults(report *kuberules.Report) {
+	faults, others := assess.SharedFaults(report, h.Findings)
+	h.Findings = []finding.Finding{}
+	var tentative []string
+	for _, f := range faults {
+		if f.IsTentative {
+			tentative = append(tentative, f.Message())
+			continue
+		}
+		h.Findings = append(h.Findings, f.Finding)
+	}
+	slices.SortStableFunc(h.Findings, func(a, b finding.Finding) int {
+		return slices.Index(daemonReasons, a.Reason) - slices.Index(daemonReasons, b.Reason)
+	})
+	h.Findings = append(h.Findings, others...)
+	h.Pending = slices.Insert(h.Pending, 0, tentative...)
+	assess.SortFindings(h.Findings)
+}
+
+// daemonReasons has the reasons of shared faults, with those first that matter most to workloads.
+var daemonReasons = []string{podevent.NodeNotReady, podevent.NodeDaemonNotReady, podevent.ControllerNotReady, podevent.DaemonNotReady}
 
 // nodesThatNeedDaemons returns the nodes that have a node daemon's pod or a workload, or whose resources still attract workloads.
 func (c Cluster) nodesThatNeedDaemons() []string {

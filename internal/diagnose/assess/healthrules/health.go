@@ -16,6 +16,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/dependency"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/kuberules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -25,6 +26,8 @@ type Cluster struct {
 	// Daemons is nil if nothing is known about their pods.
 	Daemons    *assess.Daemons
 	Components []Component
+	// Kubernetes says why pods don't run, also those of the optional daemons. It may be nil.
+	Kubernetes *kuberules.Report
 	// IsBesideOVNKubernetes says that the networks with OVN-Kubernetes' plugin type are not ours.
 	IsBesideOVNKubernetes bool
 	Nodes                 []*corev1.Node
@@ -93,7 +96,7 @@ type Health struct {
 	Resources []ResourceHealth `json:"resources,omitempty"`
 	// Objects counts the NADs, policies, NetworkQoS objects and grants by their kind.
 	Objects map[string]ObjectCounts `json:"objects"`
-	// Findings are the failed dependencies, the other outages, and then the risks.
+	// Findings are the daemons that don't run, the failed dependencies, the other outages, and then the risks.
 	Findings []finding.Finding `json:"findings"`
 	PrerequisiteHealth
 	// Pending has the reasons for the state NotReady, and Unread those for HealthUnknown.
@@ -119,6 +122,7 @@ func OfCluster(c Cluster) Health {
 	h.addNADs(c)
 	h.addObjects(c)
 	h.Findings = distinctFaults(append(h.Findings, originsAmong(c.Attachments)...))
+	h.shareFaults(c.Kubernetes)
 	h.Networks = c.networks(h.Findings)
 	h.markUnchecked(c.Attachments)
 	switch {
@@ -187,7 +191,9 @@ func distinctFaults(findings []finding.Finding) []finding.Finding {
 type WorkloadCounts struct {
 	Total  int `json:"total"`
 	Outage int `json:"outage"`
-	AtRisk int `json:"atRisk"`
+	// DownOrUnknown counts those of Outage whose Node is not ready. They may still run, if only the kubelet is cut off.
+	DownOrUnknown int `json:"downOrUnknown,omitempty"`
+	AtRisk        int `json:"atRisk"`
 	// Starting counts those that are not attached yet, without a known fault.
 	Starting int `json:"starting"`
 	// Unmeasured counts the others of which it is unknown whether they reach the site. They don't change the state.
@@ -197,6 +203,7 @@ type WorkloadCounts struct {
 func countWorkloads(attachments []ListedAttachment) WorkloadCounts {
 	all := sets.New[string]()
 	outage := sets.New[string]()
+	down := sets.New[string]()
 	faulty := sets.New[string]()
 	notWorking := sets.New[string]()
 	unmeasured := sets.New[string]()
@@ -204,6 +211,9 @@ func countWorkloads(attachments []ListedAttachment) WorkloadCounts {
 		all.Insert(a.Workload)
 		if slices.ContainsFunc(a.Findings, func(f finding.Finding) bool { return f.Impact == finding.Outage }) {
 			outage.Insert(a.Workload)
+		}
+		if slices.ContainsFunc(a.Findings, assess.IsNodeDown) {
+			down.Insert(a.Workload)
 		}
 		if slices.ContainsFunc(a.Findings, assess.IsFault) {
 			faulty.Insert(a.Workload)
@@ -217,6 +227,6 @@ func countWorkloads(attachments []ListedAttachment) WorkloadCounts {
 	}
 	return WorkloadCounts{
 		Total: len(all), Outage: len(outage), AtRisk: len(faulty) - len(outage), Starting: len(notWorking.Difference(faulty)),
-		Unmeasured: len(unmeasured.Difference(faulty).Difference(notWorking)),
+		DownOrUnknown: len(down), Unmeasured: len(unmeasured.Difference(faulty).Difference(notWorking)),
 	}
 }

@@ -66,7 +66,7 @@ func (h *Health) addResources(c Cluster) {
 	for _, r := range h.Resources {
 		// A daemon that is not ready has a finding of its own, and its node may well have the network.
 		isUnknown := slices.ContainsFunc(r.NotOfferedBy[assess.NotReported], func(node string) bool {
-			return !c.Daemons.MayServe(node) && len(c.Daemons.Nodes[node]) > 0
+			return !c.Daemons.MayServe(node) && (len(c.Daemons.Nodes[node]) > 0 || c.Daemons.IsExplained(node))
 		})
 		if !isUnknown {
 			h.addMissingOffer(r, users[r.Name])

@@ -104,6 +104,10 @@ func (c *collector) dump(ctx context.Context, pods []*corev1.Pod) ([]byte, error
 	answers := make(chan answer, len(pods))
 	for _, pod := range pods {
 		go func() {
+			if err := c.api.CheckKubelet(ctx, pod.Spec.NodeName); err != nil {
+				answers <- answer{err: err}
+				return
+			}
 			dump, err := c.api.Exec(ctx, pod.Namespace, pod.Name, pod.Spec.Containers[0].Name, dumpCommand(pod)...)
 			answers <- answer{dump, err}
 		}()

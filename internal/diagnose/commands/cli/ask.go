@@ -135,7 +135,11 @@ func (d daemons) exec(ctx context.Context, daemon, node string, q evidence.Quest
 	}
 	var failures []error
 	for _, pod := range pods {
-		answer, err := d.execIn(ctx, pod, daemon, q)
+		if err := d.api.CheckKubelet(ctx, pod.Spec.NodeName); err != nil {
+			failures = append(failures, err)
+			continue
+		}
+		answer, err := d.execIn(ctx, pod.Name, daemon, q)
 		if err == nil || apierrors.IsForbidden(err) { // The other pods would be forbidden too.
 			return answer, err
 		}

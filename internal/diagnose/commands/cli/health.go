@@ -19,6 +19,8 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/dependency"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/healthrules"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/kuberules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/commands/kubeuser"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
 )
@@ -39,6 +41,9 @@ func (l *lister) daemons() *assess.Daemons {
 	if l.health.last == nil {
 		return nil
 	}
+	if unread := l.health.last.Unread; unread != "" {
+		l.miss("what shows why a daemon doesn't run: %s", unread)
+	}
 	return &l.health.last.Daemons
 }
 
@@ -50,8 +55,12 @@ type healthReader struct {
 	readAt    time.Time
 	// sample is how many daemons of each kind are asked although they seem to work.
 	sample int
-	// foundNone says that the last list that was read had no daemon.
+	// found is like last, but is also set if the installation has only optional daemons, or none.
+	found *health
+	// foundNone says that the last reading has found neither a node daemon nor a controller.
 	foundNone bool
+	// nodes lists the Nodes, if the caller needs them too. It may be nil.
+	nodes func(see func(*corev1.Node)) error
 }
 
 func (r *healthReader) refresh(ctx context.Context) error {
@@ -60,64 +69,97 @@ func (r *healthReader) refresh(ctx context.Context) error {
 	}
 	r.readAt = time.Now()
 	r.last = nil
+	r.found = nil
 	namespace, err := daemonNamespace(ctx, r.api, r.namespace)
 	if err != nil {
 		return err
 	}
 	r.namespace = namespace
-	h := newHealth()
-	if err := r.api.EachDaemon(ctx, namespace, h.add); err != nil {
+	h, err := readHealth(ctx, r.api, namespace, r.nodes)
+	if err != nil {
 		return err
 	}
-	if len(h.Controllers) == 0 {
-		h.IsDeployed, err = r.api.HasController(ctx, namespace)
-	}
-	r.foundNone = len(h.Nodes) == 0 && len(h.Controllers) == 0 && !h.IsDeployed
-	if r.foundNone {
+	r.found = h
+	isEmpty := len(h.Nodes) == 0 && len(h.Controllers) == 0 && !h.owns(kubeuser.NodeApp) && !h.owns(kubeuser.ControllerApp)
+	r.foundNone = isEmpty && !h.lacksOwners
+	switch {
+	case r.foundNone:
 		return fmt.Errorf("namespace %s has none", namespace) // they may run outside of pods
+	case isEmpty:
+		return fmt.Errorf("namespace %s has none, and the cause may be in what could not be read: %s", namespace, h.Unread)
 	}
 	h.ask(ctx, r.api, namespace, r.sample)
 	r.last = h
-	return err
+	return nil
+}
+
+// isNotInstalled reports whether the last reading has found no daemon at all, and nothing that would create one.
+func (r *healthReader) isNotInstalled() bool {
+	return r.foundNone && r.found != nil && len(r.found.facts.Owners) == 0 && len(r.found.components) == 0
+}
+
+// report returns what Kubernetes says about the daemons' pods, or nil.
+func (r *healthReader) report() *kuberules.Report {
+	if r == nil || r.found == nil {
+		return nil
+	}
+	return r.found.Kubernetes
 }
 
 // health collects the state of the daemons' pods.
 type health struct {
 	assess.Daemons
 	running []runningDaemon
+	facts   kuberules.Facts
+	// components counts the pods of all programs by their name. isBeside says that one runs beside OVN-Kubernetes.
+	components map[string]*healthrules.Component
+	isBeside   bool
+	// nodePods has the pod of each node's daemon, and prefers one that runs.
+	nodePods map[string]*corev1.Pod
+	// lacksOwners says that the DaemonSets or Deployments could not be read.
+	lacksOwners bool
 }
 
 func newHealth() *health {
-	return &health{Daemons: assess.Daemons{Nodes: map[string][]assess.DaemonPod{}, Controllers: map[string][]assess.DaemonPod{}}}
-}
-
-func isPodReady(pod *corev1.Pod) bool {
-	return slices.ContainsFunc(pod.Status.Conditions, func(c corev1.PodCondition) bool {
-		return c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue
-	})
-}
-
-func (h *health) add(pod *corev1.Pod) {
-	p := assess.DaemonPod{Name: pod.Namespace + "/" + pod.Name}
-	p.IsReady = isPodReady(pod)
-	p.IsFailing = pod.DeletionTimestamp == nil && slices.ContainsFunc(pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool {
-		return c.State.Running != nil && !c.Ready
-	})
-	if isRunning(pod) {
-		h.running = append(h.running, runningDaemonOf(pod, p.IsFailing))
+	return &health{
+		Daemons:    assess.Daemons{Nodes: map[string][]assess.DaemonPod{}, Controllers: map[string][]assess.DaemonPod{}},
+		components: map[string]*healthrules.Component{},
+		nodePods:   map[string]*corev1.Pod{},
 	}
-	node := daemonNode(pod)
-	if pod.Labels[kubeuser.AppLabel] == kubeuser.NodeApp {
-		p.DisabledObservers = disabledObserversOf(pod)
-		h.Nodes[node] = append(h.Nodes[node], p)
-		h.HasZones = h.HasZones || formOf(pod) == installation.Interconnect
+}
+
+// add adds a pod of any of our programs.
+func (h *health) add(pod *corev1.Pod) {
+	app := pod.Labels[kubeuser.AppLabel]
+	node := ""
+	if owner := metav1.GetControllerOf(pod); app == kubeuser.NodeApp || owner != nil && owner.Kind == "DaemonSet" {
+		node = daemonNode(pod)
+	}
+	h.facts.AddPod(pod, node)
+	h.count(pod)
+	if app != kubeuser.NodeApp && app != kubeuser.ControllerApp {
 		return
 	}
-	if owner := metav1.GetControllerOf(pod); owner == nil || owner.Kind != "DaemonSet" {
-		node = ""
+	isReachable := !h.facts.IsUnreachable(pod.Spec.NodeName)
+	p := assess.DaemonPod{Name: pod.Namespace + "/" + pod.Name}
+	p.IsReady = h.facts.IsReady(pod)
+	p.IsFailing = isReachable && pod.DeletionTimestamp == nil && slices.ContainsFunc(pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool {
+		return c.State.Running != nil && !c.Ready
+	})
+	if isReachable && isRunning(pod) {
+		h.running = append(h.running, runningDaemonOf(pod, p.IsFailing))
 	}
-	h.HasZones = h.HasZones || node != ""
-	h.Controllers[node] = append(h.Controllers[node], p)
+	if app == kubeuser.ControllerApp {
+		h.HasZones = h.HasZones || node != ""
+		h.Controllers[node] = append(h.Controllers[node], p)
+		return
+	}
+	p.DisabledObservers = disabledObserversOf(pod)
+	h.Nodes[node] = append(h.Nodes[node], p)
+	h.HasZones = h.HasZones || formOf(pod) == installation.Interconnect
+	if node != "" && (h.nodePods[node] == nil || isRunning(pod)) {
+		h.nodePods[node] = pod
+	}
 }
 
 const (

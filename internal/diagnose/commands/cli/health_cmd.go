@@ -4,13 +4,10 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"os"
-	"path"
 	"slices"
 	"strings"
 	"sync"
@@ -22,13 +19,11 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1alpha1"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/policy"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plaintext"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/podend"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/cudn"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/healthrules"
@@ -163,6 +158,13 @@ func collectHealth(ctx context.Context, from cluster, o healthOptions) healthvie
 	c.api, _ = from.(*kubeuser.User)
 	l := newLister(ctx, from, statusOptions{daemonNamespace: o.daemonNamespace, sample: healthSample, redacts: o.redacts})
 	l.ignoresDeletedNADs = true
+	if c.api != nil {
+		c.nodes = sync.OnceValues(func() (nodes []*corev1.Node, err error) {
+			err = c.api.EachNode(ctx, "", func(node *corev1.Node) { nodes = append(nodes, node) })
+			return nodes, err
+		})
+		l.health.nodes = c.eachNode
+	}
 	o.progress.set("waiting for the API server")
 	var reading sync.WaitGroup
 	reading.Go(func() { c.readObjects(ctx) })
@@ -171,9 +173,13 @@ func collectHealth(ctx context.Context, from cluster, o healthOptions) healthvie
 	c.readAttachments(l)
 	c.facts.Daemons = l.daemons()
 	if c.facts.Daemons != nil {
-		c.readComponents(ctx, l.health.namespace)
 		c.repeatPreflight(ctx, l.health.namespace)
 		c.checkKeyProtection(ctx, l.health.namespace)
+	}
+	c.facts.Kubernetes = l.health.report()
+	if c.facts.Kubernetes != nil {
+		c.facts.Components = l.health.found.sortedComponents()
+		c.facts.IsBesideOVNKubernetes = l.health.found.isBeside
 	}
 	reading.Wait()
 	c.facts.Objects = append(policies, c.facts.Objects...)
@@ -189,7 +195,7 @@ func collectHealth(ctx context.Context, from cluster, o healthOptions) healthvie
 		}
 	}
 	c.facts.Unread = slices.Sorted(slices.Values(append(c.facts.Unread, l.unread...)))
-	return healthview.Result{Health: healthrules.OfCluster(c.facts), LacksDaemons: l.health != nil && l.health.foundNone}
+	return healthview.Result{Health: healthrules.OfCluster(c.facts), LacksDaemons: l.health != nil && l.health.isNotInstalled()}
 }
 
 // healthCollector reads the facts about a cluster. Its readers run side by side, and share only facts.Unread.
@@ -198,7 +204,8 @@ type healthCollector struct {
 	from  cluster
 	api   *kubeuser.User // nil for a directory
 	facts healthrules.Cluster
-	mu    sync.Mutex // for facts.Unread
+	mu    sync.Mutex                     // for facts.Unread
+	nodes func() ([]*corev1.Node, error) // nil for a directory
 	// hasListedNADs says that facts.NADs has all those of the namespace, or of the cluster.
 	hasListedNADs bool
 }
@@ -269,8 +276,7 @@ func (c *healthCollector) readObjects(ctx context.Context) {
 		return
 	}
 	c.miss("NetworkQoS objects", c.api.EachWithConditions(ctx, "NetworkQoS", c.namespace, add))
-	var nodes []*corev1.Node
-	err = c.api.EachNode(ctx, "", func(node *corev1.Node) { nodes = append(nodes, node) })
+	nodes, err := c.nodes()
 	c.miss("nodes", err)
 	if err == nil { // A part of the list would make the other nodes look deleted.
 		c.facts.Nodes = nodes
@@ -285,46 +291,13 @@ func (c *healthCollector) readObjects(ctx context.Context) {
 	}
 }
 
-func (c *healthCollector) readComponents(ctx context.Context, namespace string) {
-	components := map[string]*healthrules.Component{}
-	named := func(app string) *healthrules.Component {
-		if components[app] == nil {
-			components[app] = &healthrules.Component{Name: app, Versions: map[string]int{}}
-		}
-		return components[app]
+// eachNode passes on the Nodes, which the collector lists only once.
+func (c *healthCollector) eachNode(see func(*corev1.Node)) error {
+	nodes, err := c.nodes()
+	for _, node := range nodes {
+		see(node)
 	}
-	rollouts, err := c.api.Rollouts(ctx, namespace)
-	c.miss("DaemonSets and Deployments", err)
-	for _, r := range rollouts {
-		component := named(r.App)
-		component.Desired += r.Desired
-		component.IsUpdating = component.IsUpdating || r.IsUpdating
-	}
-	withRollout := sets.KeySet(components)
-	c.miss("the daemons' versions", c.api.EachComponentPod(ctx, namespace, func(pod *corev1.Pod) {
-		if pod.DeletionTimestamp != nil || podend.Completed(pod) {
-			return
-		}
-		c.facts.IsBesideOVNKubernetes = c.facts.IsBesideOVNKubernetes || runsBesideOVNKubernetes(pod)
-		component := named(pod.Labels[kubeuser.AppLabel])
-		component.Versions[imageVersion(pod.Spec.Containers[0].Image)]++
-		if !withRollout.Has(component.Name) {
-			component.Desired++
-		}
-		if isPodReady(pod) {
-			component.Ready++
-		}
-	}))
-	for _, app := range slices.Sorted(maps.Keys(components)) {
-		c.facts.Components = append(c.facts.Components, *components[app])
-	}
-}
-
-// imageVersion returns the tag of an image, or else the beginning of its digest.
-func imageVersion(image string) string {
-	name, digest, _ := strings.Cut(path.Base(image), "@")
-	_, tag, _ := strings.Cut(name, ":")
-	return cmp.Or(tag, fmt.Sprintf("%.19s", digest), "latest")
+	return err
 }
 
 // reportedObject reads an object with the controller's parser. Of a policy's NADs, it sets only the names.

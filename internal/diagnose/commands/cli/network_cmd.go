@@ -286,43 +286,39 @@ func (d daemons) nodesFor(ctx context.Context, network *netcheck.Network, flags 
 	if d.hidden != nil {
 		return nil, d.hidden
 	}
-	pods := map[string]*corev1.Pod{}
-	h := newHealth()
-	err := d.api.EachDaemon(ctx, d.namespace, func(pod *corev1.Pod) {
-		h.add(pod)
-		node := daemonNode(pod)
-		if pod.Labels[kubeuser.AppLabel] == kubeuser.NodeApp && node != "" && (pods[node] == nil || isRunning(pod)) {
-			pods[node] = pod
-		}
-	})
+	h, err := readHealth(ctx, d.api, d.namespace, nil)
 	if err != nil {
 		return nil, fmt.Errorf("list the node daemons: %w", err)
 	}
-	if len(pods) == 0 {
-		return nil, fmt.Errorf("namespace %s has no pod of %s (you can set the namespace with --daemon-namespace)", d.namespace, kubeuser.NodeApp)
+	if len(h.nodePods) == 0 && !h.owns(kubeuser.NodeApp) {
+		hint := "you can set the namespace with --daemon-namespace"
+		if h.lacksOwners {
+			hint += "; the cause may be in what could not be read: " + h.Unread
+		}
+		return nil, fmt.Errorf("namespace %s has no pod of %s (%s)", d.namespace, kubeuser.NodeApp, hint)
 	}
-	if d.pluginType == "" && network.PluginType == wire.OVNKubernetes && slices.ContainsFunc(slices.Collect(maps.Values(pods)), runsBesideOVNKubernetes) {
+	if d.pluginType == "" && network.PluginType == wire.OVNKubernetes && h.isBeside {
 		if network.NADOwner != "" {
 			return nil, fmt.Errorf("%s is a network of OVN-Kubernetes; beside it, a network of ovn-dhcp-ipam has type %s", network.Source, installation.BesidePluginType)
 		}
 		return nil, fmt.Errorf("%s is a network of OVN-Kubernetes; for ovn-dhcp-ipam to serve it, change the NAD's type to %q", network.Source, installation.BesidePluginType)
 	}
-	if len(h.Controllers) == 0 {
-		h.IsDeployed, _ = d.api.HasController(ctx, d.namespace) // After an error, the report calls the controller unknown.
-	}
 	h.ask(ctx, d.api, d.namespace, 0)
 	network.Daemons = h.Daemons
-	misplaced := preflight.MisplacedPlugins(ctx, d.api.RESTConfig(), d.namespace, slices.Collect(maps.Values(pods)))
-	nodes, err := d.selectNodes(ctx, flags, slices.Sorted(maps.Keys(pods)))
+	misplaced := preflight.MisplacedPlugins(ctx, d.api.RESTConfig(), d.namespace, slices.Collect(maps.Values(h.nodePods)))
+	nodes, err := d.selectNodes(ctx, flags, slices.Sorted(maps.Keys(h.nodePods)))
 	for i, node := range nodes {
-		pod := pods[node.Name]
+		pod := h.nodePods[node.Name]
 		if pod == nil {
 			continue
 		}
 		nodes[i].Daemon = pod.Name
 		nodes[i].MisplacedPlugin = misplaced[node.Name]
 		nodes[i].ZoneProblem = h.ZoneProblem(node.Name)
-		if pod.Status.Phase != corev1.PodRunning {
+		switch {
+		case h.Kubernetes.IsUnreachable(node.Name):
+			nodes[i].Err = errors.New("its Node is not ready")
+		case pod.Status.Phase != corev1.PodRunning:
 			nodes[i].Err = fmt.Errorf("pod %s/%s is %s", pod.Namespace, pod.Name, pod.Status.Phase)
 		}
 	}

@@ -53,5 +53,10 @@ func (o ovnTools) run(ctx context.Context, command []string) ([]byte, error) {
 		return out, err
 	}
 	parts := strings.Split(o.pod, "/")
+	if pod, err := o.api.GetPod(ctx, parts[0], parts[1]); err == nil { // Otherwise the exec says what is wrong.
+		if err := o.api.CheckKubelet(ctx, pod.Spec.NodeName); err != nil {
+			return nil, err
+		}
+	}
 	return o.api.Exec(ctx, parts[0], parts[1], parts[2], command...)
 }

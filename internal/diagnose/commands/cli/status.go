@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/maphash"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -23,11 +24,13 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/kuberules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/siterules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/commands/bundle"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/commands/kubeuser"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/commands/lookup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/commands/netcheck"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/status"
 )
@@ -73,7 +76,11 @@ func listAttachments(ctx context.Context, from cluster, o statusOptions, printer
 	}
 	defer func() { printWarnings(unchecked.warnings()) }()
 	if o.address != nil {
-		return errors.Join(printer.Print(l.attachmentsOfHolders(o.holders, o.node, wanted)), printer.End(l.unread))
+		found := l.attachmentsOfHolders(o.holders, o.node, wanted)
+		l.noteExplained(found)
+		err := errors.Join(printer.Print(found), printer.End(l.unread))
+		printWarnings(l.causesInKubernetes(false))
+		return err
 	}
 	l.begin(o.namespace)
 	if err := from.EachPod(ctx, o.namespace, o.node, func(pods []corev1.Pod) error {
@@ -81,14 +88,47 @@ func listAttachments(ctx context.Context, from cluster, o statusOptions, printer
 		for i := range pods {
 			found = append(found, l.attachments(&pods[i], wanted)...)
 		}
+		l.noteExplained(found)
 		return printer.Print(found)
 	}); err != nil {
 		return fmt.Errorf("read pods: %w", err)
 	}
 	if !hasMatched {
-		printWarnings(o.whyEmpty(ctx, from))
+		printWarnings(o.whyEmpty(ctx, from, l.health))
 	}
-	return printer.End(l.unread)
+	err := printer.End(l.unread)
+	printWarnings(l.causesInKubernetes(!hasMatched))
+	return err
+}
+
+// causesInKubernetes says once why the daemons of the listed attachments don't run, since the table has only the reason. With
+// ofAll, it includes the other daemons.
+func (l *lister) causesInKubernetes(ofAll bool) (warnings []string) {
+	const most = 3
+	faults, _ := assess.SharedFaults(l.health.report(), slices.Collect(maps.Values(l.explained)))
+	for _, f := range faults {
+		if f.HasConsequences || ofAll && !f.IsTentative {
+			warnings = append(warnings, fmt.Sprintf("%s: %s", f.Reason, f.Message()))
+		}
+	}
+	if len(warnings) > most {
+		return append(warnings[:most], fmt.Sprintf("the daemons have %d more faults, which health lists", len(warnings)-most))
+	}
+	return warnings
+}
+
+// noteExplained remembers those findings of listed attachments whose cause Kubernetes has named.
+func (l *lister) noteExplained(listed []status.Attachment) {
+	if l.explained == nil {
+		l.explained = map[[2]string]finding.Finding{}
+	}
+	for _, a := range listed {
+		for _, f := range a.Findings {
+			if kuberules.Explains(f) {
+				l.explained[[2]string{a.Node, f.Reason}] = f
+			}
+		}
+	}
 }
 
 // lister finds the attachments of pods.
@@ -107,6 +147,8 @@ type lister struct {
 	redacts   bool            // as in statusOptions
 	// ignoresDeletedNADs keeps a NAD that a running pod selects, and that no longer exists, from counting as unread.
 	ignoresDeletedNADs bool
+	// explained has the findings for causesInKubernetes, by node and reason.
+	explained map[[2]string]finding.Finding
 	// placement has the nodes as they were at nodesReadAt.
 	placement   *evidence.Placement
 	nodesReadAt time.Time
@@ -339,7 +381,7 @@ func (l *lister) reconsider(pod *corev1.Pod, a *status.Attachment) {
 	if len(findings) < len(a.Findings) && !slices.ContainsFunc(findings, assess.CutsOff) {
 		a.Reachability = status.ReachabilityUnknown
 	}
-	if !l.daemons().MayControl(a.Node) {
+	if !l.daemons().MayControl(a.Node) || l.health.report().IsUnreachable(a.Node) {
 		a.Binding = ""
 	}
 	if !l.watching {

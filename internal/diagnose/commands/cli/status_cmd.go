@@ -170,9 +170,12 @@ func printWarnings(warnings []string) {
 }
 
 // whyEmpty returns the warnings for a list that would be empty even without --problems.
-func (o statusOptions) whyEmpty(ctx context.Context, from cluster) []string {
+func (o statusOptions) whyEmpty(ctx context.Context, from cluster, daemons *healthReader) []string {
 	warnings := o.missingObjects(ctx, from)
-	if api, ok := from.(*kubeuser.User); ok && o.lacksDaemons(ctx, api) {
+	if daemons != nil {
+		_ = daemons.refresh(ctx) // Nothing is said about pods that the user may not read.
+	}
+	if daemons != nil && daemons.isNotInstalled() {
 		warnings = append(warnings, healthview.NotInstalled)
 	}
 	switch {
@@ -268,16 +271,6 @@ func missingAmong(nads []netcheck.Definition, network, where string) string {
 		names = append(names, d.Name, d.Key())
 	}
 	return missing + didYouMean(network, names)
-}
-
-func (o statusOptions) lacksDaemons(ctx context.Context, api *kubeuser.User) bool {
-	namespace, err := daemonNamespace(ctx, api, o.daemonNamespace)
-	if err != nil {
-		return false
-	}
-	found := false
-	err = api.EachDaemon(ctx, namespace, func(*corev1.Pod) { found = true })
-	return err == nil && !found
 }
 
 func didYouMean(written string, names []string) string {

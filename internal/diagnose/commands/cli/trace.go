@@ -87,7 +87,7 @@ func checkAttachments(ctx context.Context, from cluster, d daemons, o traceOptio
 		collectForRemedies(ctx, from, d, &e)
 		e.Compared = compareServers(ctx, d, e)
 		now := time.Now()
-		checks := assess.Trace(now, e)
+		checks := assess.TraceWithPods(now, e, d.podsIfNeeded(ctx, e))
 		var packets assess.Results
 		if o.packet {
 			packets = assess.Complete(now, e, append(o.tools.follow(ctx, assess.Packets(e)), assess.CheckInbound(e)...))

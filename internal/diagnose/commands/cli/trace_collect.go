@@ -109,6 +109,21 @@ func collect(ctx context.Context, from cluster, d daemons, pod *corev1.Pod, key 
 	return e
 }
 
+// podsIfNeeded returns what Kubernetes knows about the daemons if one of them has not answered or lacks a dependency, and else nil.
+func (d daemons) podsIfNeeded(ctx context.Context, e evidence.Evidence) *assess.Daemons {
+	isInOrder := e.Node != nil && e.Controller != nil && len(e.Node.Dependencies.InError()) == 0
+	if isInOrder || d.usesSockets() || d.hidden != nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	h, err := readHealth(ctx, d.api, d.namespace, nil)
+	if err != nil { // The question to the daemon has failed with the same error.
+		return nil
+	}
+	return &h.Daemons
+}
+
 // answered decodes the answer of a daemon, if there is one.
 func answered[A any](answer []byte, err error) (*A, error) {
 	if err != nil {

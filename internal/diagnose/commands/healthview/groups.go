@@ -11,7 +11,9 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/sets"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/healthrules"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/kuberules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -27,6 +29,9 @@ type fault struct {
 func faultOf(f finding.Finding) fault {
 	if f.Reason == podevent.FailedCreatePodSandBox || f.Reason == podevent.NotAttached {
 		return fault{f.Subject.Kind, f.Impact, f.Reason, wordingOf(f.Message())}
+	}
+	if kuberules.Explains(f) && f.Reason != podevent.NodeNotReady { // Such a finding already stands for all pods with its fault.
+		return fault{f.Subject.Kind, f.Impact, f.Reason, f.Causes[0].Text}
 	}
 	causes := []string{f.Dependency}
 	for _, c := range f.Causes {
@@ -55,8 +60,8 @@ type group struct {
 	turn int
 }
 
-// groupFindings returns the groups, failed dependencies first, and then outages. Within an impact, every fault comes once before any
-// comes again, so that one on many networks hides no other.
+// groupFindings returns the groups: daemons that don't run, failed dependencies, and then outages. Within an impact, every fault
+// comes once before any comes again, so that one on many networks hides no other.
 func groupFindings(h healthrules.Health) (groups []group) {
 	networks := map[string]*healthrules.NetworkHealth{} // by NAD
 	for i, n := range h.Networks {
@@ -100,6 +105,8 @@ func takeTurns(groups []group) []group {
 
 func (g group) rank() int {
 	switch {
+	case assess.ComesFirst(g.findings[0]):
+		return -1
 	case g.findings[0].Dependency != "":
 		return 0
 	case g.impact == finding.Outage:

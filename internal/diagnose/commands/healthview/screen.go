@@ -20,6 +20,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/healthrules"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/kuberules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -48,16 +49,17 @@ func (s Screen) Text() string {
 	}
 	lists := slices.Concat(s.listed("pending", s.Pending), unread, s.unmeasured(), s.dependencies())
 	const frame = 4 // These are two empty lines, the table's header, and the line with further reasons.
-	problems := s.cutEnds(s.problems(healthLines - frame - len(head) - len(s.Networks) - len(lists)))
-	if len(problems) > 0 {
-		head = slices.Concat(problems, []string{""}, head)
-	}
+	problems := s.problems(healthLines - frame - len(head) - len(s.Networks) - len(lists))
 	head = append(head, s.cutEnds(lists)...)
 	var b strings.Builder
+	if len(problems) > 0 {
+		b.WriteString(strings.Join(problems, "\n") + "\n")
+		head = slices.Insert(head, 0, "")
+	}
 	if s.Full && len(s.Findings) > 0 {
 		b.WriteString(strings.TrimPrefix(finding.Text(s.Findings, s.Now, s.Width), "\n") + "\n")
 	}
-	for _, line := range append(head, s.networks(healthLines-len(head))...) {
+	for _, line := range append(head, s.networks(healthLines-len(problems)-len(head))...) {
 		b.WriteString(s.fit(line, s.Width) + "\n")
 	}
 	return b.String()
@@ -201,7 +203,7 @@ func totalWith(total int, parts []string) string {
 }
 
 func workloadTroubles(n healthrules.WorkloadCounts) []string {
-	return slices.Concat(ifAny(n.Outage, "in outage"), ifAny(n.AtRisk, "at risk"), ifAny(n.Starting, "starting"))
+	return slices.Concat(ifAny(n.Outage-n.DownOrUnknown, "in outage"), ifAny(n.DownOrUnknown, "down or unknown"), ifAny(n.AtRisk, "at risk"), ifAny(n.Starting, "starting"))
 }
 
 // networks returns an empty line and the table in so many lines, but always with the worst network.
@@ -270,7 +272,7 @@ func (s Screen) listed(label string, items []string) (lines []string) {
 const shownGroups = 3
 
 // problems returns the first finding of each of the worst groups, as trace prints it. spare is the number of lines that the rest
-// of the screen leaves. The causes are never cut to fit.
+// of the screen leaves. The causes are never cut to fit, and nothing is of a finding that quotes Kubernetes.
 func (s Screen) problems(spare int) (lines []string) {
 	if s.Full {
 		return nil
@@ -281,19 +283,26 @@ func (s Screen) problems(spare int) (lines []string) {
 	for i, g := range shown {
 		observed, causes, remedies := g.findings[0].Paragraphs(s.Now, s.Width)
 		heading := plaintext.Wrap("", g.heading(), s.Width)
+		if kuberules.Explains(g.findings[0]) {
+			lines = append(lines, linesOf(heading+observed+causes+remedies)...)
+			continue
+		}
 		room := (spare-len(lines))/(len(shown)-i) - strings.Count(heading+causes, "\n")
 		if i > 0 && room < 2 {
 			remedies = "" // Only the worst group has its remedy whatever the room.
 		}
 		remedies = atMost(remedies, max(room-room/2, room-strings.Count(observed, "\n"), 2-i))
 		observed = s.observedIn(g.findings[0], max(room-strings.Count(remedies, "\n"), 2-i))
-		lines = append(lines, strings.Split(strings.TrimSuffix(heading+observed+causes+remedies, "\n"), "\n")...)
+		lines = append(lines, s.cutEnds(linesOf(heading+observed+causes+remedies))...)
 	}
 	if rest := groups[len(shown):]; len(rest) > 0 {
-		lines = append(lines, fmt.Sprintf("also: %d more (--full lists all): %s", len(rest), plaintext.FirstFew(reasonsOf(rest), 2)))
+		also := fmt.Sprintf("also: %d more (--full lists all): %s", len(rest), plaintext.FirstFew(reasonsOf(rest), 2))
+		lines = append(lines, plaintext.CutEnd(also, s.Width))
 	}
 	return lines
 }
+
+func linesOf(text string) []string { return strings.Split(strings.TrimSuffix(text, "\n"), "\n") }
 
 // observedIn returns a finding's observations in at most so many lines. It leaves out those that can't begin on a line of their own.
 func (s Screen) observedIn(f finding.Finding, most int) (observed string) {

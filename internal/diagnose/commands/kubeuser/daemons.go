@@ -4,29 +4,30 @@
 package kubeuser
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/podend"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/kuberules"
 )
 
 // AppLabel is the label by which the daemons' pods are found. NodeApp and ControllerApp are its values.
 const (
-	AppLabel      = "app.kubernetes.io/name"
+	AppLabel      = kuberules.AppLabel
 	NodeApp       = "ovn-dhcp-ipam-node"
 	ControllerApp = "ovn-dhcp-ipam-controller"
 )
 
 const daemonSelector = AppLabel + " in (" + NodeApp + "," + ControllerApp + ")"
 
-// DaemonNamespace returns the namespace of the daemons' pods: usual if it has any, or if no namespace has. Any tenant
+// DaemonNamespace returns the namespace of the daemons' pods: usual if it has any. Any tenant
 // can put their label on a pod, so elsewhere only node daemons on the host's network count, and only in one namespace.
 func (u *User) DaemonNamespace(ctx context.Context, usual string) (string, error) {
 	pods, usualErr := u.typed.CoreV1().Pods(usual).List(ctx, metav1.ListOptions{LabelSelector: daemonSelector, Limit: 1})
@@ -47,12 +48,22 @@ func (u *User) DaemonNamespace(ctx context.Context, usual string) (string, error
 	}
 	switch namespaces := sets.List(found); len(namespaces) {
 	case 0:
-		return usual, nil
+		return u.namespaceOfRights(ctx, usual), nil
 	case 1:
 		return namespaces[0], nil
 	default:
 		return "", fmt.Errorf("namespaces %s have pods of %s: choose one with --daemon-namespace", strings.Join(namespaces, ", "), NodeApp)
 	}
+}
+
+// namespaceOfRights returns the namespace of an installation whose pods Kubernetes doesn't create. Any tenant can imitate
+// our DaemonSet, but not the binding of its rights. It returns usual for a user who may not read that.
+func (u *User) namespaceOfRights(ctx context.Context, usual string) string {
+	binding, err := u.typed.RbacV1().ClusterRoleBindings().Get(ctx, NodeApp, metav1.GetOptions{})
+	if err != nil || len(binding.Subjects) != 1 {
+		return usual
+	}
+	return cmp.Or(binding.Subjects[0].Namespace, usual)
 }
 
 // EachDaemon calls see for the pods of node daemons and controllers in a namespace.
@@ -68,15 +79,6 @@ func (u *User) eachLabeledPod(ctx context.Context, namespace, selector string, s
 		}
 		return nil
 	})
-}
-
-// HasController reports whether a namespace has the controller's Deployment. An embedded controller has none.
-func (u *User) HasController(ctx context.Context, namespace string) (bool, error) {
-	_, err := u.typed.AppsV1().Deployments(namespace).Get(ctx, ControllerApp, metav1.GetOptions{})
-	if apierrors.IsNotFound(err) {
-		return false, nil
-	}
-	return err == nil, err
 }
 
 // ControllerFlag returns the different values that the controllers' pods in a namespace have for a flag. One of them is ""

@@ -5,7 +5,6 @@ package kubeuser
 
 import (
 	"context"
-	"slices"
 	"strings"
 	"time"
 
@@ -101,39 +100,6 @@ var componentApps = []string{NodeApp, ControllerApp, "ovn-dhcp-ipam-dhcp", "ovn-
 // EachComponentPod is like EachDaemon, and includes the optional programs.
 func (u *User) EachComponentPod(ctx context.Context, namespace string, see func(*corev1.Pod)) error {
 	return u.eachLabeledPod(ctx, namespace, AppLabel+" in ("+strings.Join(componentApps, ",")+")", see)
-}
-
-// Rollout is the state of a DaemonSet or Deployment.
-type Rollout struct {
-	// App is its pods' value of AppLabel.
-	App        string
-	Desired    int
-	IsUpdating bool
-}
-
-// Rollouts returns the state of an installation's DaemonSets and Deployments.
-func (u *User) Rollouts(ctx context.Context, namespace string) ([]Rollout, error) {
-	daemonSets, err := u.typed.AppsV1().DaemonSets(namespace).List(ctx, metav1.ListOptions{})
-	if err != nil {
-		return nil, err
-	}
-	deployments, err := u.typed.AppsV1().Deployments(namespace).List(ctx, metav1.ListOptions{})
-	if err != nil {
-		return nil, err
-	}
-	var all []Rollout
-	for _, d := range daemonSets.Items {
-		s := d.Status
-		isUpdating := s.ObservedGeneration < d.Generation || s.UpdatedNumberScheduled < s.DesiredNumberScheduled
-		all = append(all, Rollout{App: d.Spec.Template.Labels[AppLabel], Desired: int(s.DesiredNumberScheduled), IsUpdating: isUpdating})
-	}
-	for _, d := range deployments.Items {
-		s := d.Status
-		desired := *d.Spec.Replicas // The API server sets a default.
-		isUpdating := s.ObservedGeneration < d.Generation || s.UpdatedReplicas < max(desired, s.Replicas)
-		all = append(all, Rollout{App: d.Spec.Template.Labels[AppLabel], Desired: int(desired), IsUpdating: isUpdating})
-	}
-	return slices.DeleteFunc(all, func(r Rollout) bool { return !slices.Contains(componentApps, r.App) }), nil
 }
 
 // PodsWithFailedProbes returns the names of the pods for which an Event reports a failed probe since some time.

@@ -277,7 +277,7 @@ func (u *User) mayExec(ctx context.Context, namespace string) error {
 
 // PodsNamed returns the running pods of a namespace with this value of the label
 // app.kubernetes.io/name, on a node. Node "" stands for all.
-func (u *User) PodsNamed(ctx context.Context, namespace, app, node string) ([]string, error) {
+func (u *User) PodsNamed(ctx context.Context, namespace, app, node string) ([]corev1.Pod, error) {
 	options := metav1.ListOptions{LabelSelector: "app.kubernetes.io/name=" + app, FieldSelector: "status.phase=Running"}
 	if node != "" {
 		options.FieldSelector += ",spec.nodeName=" + node
@@ -286,11 +286,7 @@ func (u *User) PodsNamed(ctx context.Context, namespace, app, node string) ([]st
 	if err != nil {
 		return nil, err
 	}
-	var names []string
-	for _, p := range pods.Items {
-		names = append(names, p.Name)
-	}
-	return names, nil
+	return pods.Items, nil
 }
 
 // FollowPods calls begin, and then changed for each pod that EachPod would see. It calls changed again for each of
@@ -369,6 +365,9 @@ func (u *User) ServerVersion(ctx context.Context) (string, error) {
 
 // Log returns the log of a pod's container.
 func (u *User) Log(ctx context.Context, pod *corev1.Pod, options corev1.PodLogOptions) ([]byte, error) {
+	if err := u.CheckKubelet(ctx, pod.Spec.NodeName); err != nil {
+		return nil, err
+	}
 	result := u.typed.CoreV1().Pods(pod.Namespace).GetLogs(pod.Name, &options).Do(ctx)
 	if err := result.Error(); err != nil { // Unlike the error of Raw, this one has the server's message.
 		return nil, err
