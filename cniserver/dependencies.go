@@ -27,8 +27,13 @@ const (
 	dependencyTimeout = 20 * time.Second
 )
 
-// errUnchecked is the result of a check that could show nothing.
+// errUnchecked is the result of a check that could show nothing this time.
 var errUnchecked = errors.New("not checked")
+
+// uncheckable is the result of a check that can show nothing as the daemon is set up. It says why.
+type uncheckable string
+
+func (u uncheckable) Error() string { return string(u) }
 
 // follow returns a function that reports the results of a check until its context ends.
 func (s *Server) follow(name dependency.Name, check func(context.Context) error) func(context.Context) error {
@@ -44,8 +49,10 @@ func (s *Server) follow(name dependency.Name, check func(context.Context) error)
 			err := check(limited)
 			cancel()
 			pause := dependency.PollInterval
+			why, isUncheckable := errors.AsType[uncheckable](err)
+			s.dependencies.SetUnchecked(name, string(why))
 			switch {
-			case errors.Is(err, errUnchecked):
+			case isUncheckable, errors.Is(err, errUnchecked):
 				use.Forget()
 			case err != nil:
 				use.Report(err)
@@ -64,7 +71,7 @@ func (s *Server) follow(name dependency.Name, check func(context.Context) error)
 func (s *Server) checkVSwitchd(ctx context.Context) error {
 	err := s.vswitch.Ping(ctx)
 	if err == nil && !strings.HasPrefix(s.cfg.OVSDB, "unix:") {
-		return errUnchecked
+		return uncheckable("--ovs-db is no Unix socket, so the node daemon can't find that of ovs-vswitchd")
 	}
 	return err
 }
@@ -78,7 +85,8 @@ func (s *Server) checkOVNController(ctx context.Context) error {
 	status, err := s.portLimit.AskOVNController(ctx, "connection-status")
 	isHidden := errors.Is(err, portlimit.ErrNoSocket) || errors.Is(err, os.ErrPermission)
 	if isHidden && s.portLimit.OVNVersion() == "" && chassis.HasController() {
-		return errUnchecked // An installation need not give the daemon access to the socket.
+		// An installation need not give the daemon access to the socket.
+		return uncheckable("the node daemon can't open its control socket; if ovn-controller runs, check --ovn-run-dir and the socket's owner")
 	}
 	if err := connectionFault(status, err); err != nil {
 		return err

@@ -69,6 +69,7 @@ func (s *Server) answer(ctx context.Context, q evidence.Question) evidence.Node 
 	answer.Name = s.cfg.NodeName
 	answer.DisabledObservers = s.disabled
 	answer.Dependencies = s.dependenciesFor(q.Namespace, q.Pod)
+	answer.Unchecked = s.dependencies.Unchecked()
 	return answer
 }
 

@@ -60,7 +60,7 @@ func (c *Controller) serveQuestions(ctx context.Context) error {
 // answer returns what is known about an attachment of a pod.
 func (c *Controller) answer(ctx context.Context, q evidence.Question) evidence.Controller {
 	if q.OnlyDependencies {
-		return evidence.Controller{Dependencies: c.loop.dependencies.States()}
+		return evidence.Controller{Dependencies: c.loop.dependencies.States(), Unchecked: c.loop.dependencies.Unchecked()}
 	}
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
@@ -86,6 +86,7 @@ func (c *Controller) answer(ctx context.Context, q evidence.Question) evidence.C
 	out.Uplink = withZones(uplink, out.Zones)
 	out.NorthboundError, out.SouthboundError = northbound, southbound
 	out.Dependencies = c.loop.dependencies.States()
+	out.Unchecked = c.loop.dependencies.Unchecked()
 	return out
 }
 

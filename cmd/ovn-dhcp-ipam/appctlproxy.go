@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"log/slog"
 	"net"
 	"path/filepath"
@@ -23,10 +24,14 @@ const (
 	// appctlTimeout is longer than the node daemon waits for ovn-controller.
 	appctlTimeout    = 30 * time.Second
 	maxAppctlRequest = 1024
+	// silentSocketPatience is how long the proxy waits at its start for an ovn-controller whose socket doesn't answer.
+	silentSocketPatience = 45 * time.Second
 )
 
 // proxiedCommands are the commands of ovn-appctl that the node daemon sends. None of them changes anything.
 var proxiedCommands = []string{"version", "connection-status", "debug/status"}
+
+var errNoControlSocket = errors.New("there is no control socket")
 
 // An appctlMessage is a request or a reply on a control socket, in JSON-RPC 1.0.
 type appctlMessage struct {
@@ -55,10 +60,11 @@ type appctlProxy struct {
 	log         *slog.Logger
 }
 
-// run listens only after ovn-controller has answered. Until then the node daemon finds no socket, and so it can tell an
-// ovn-controller with another directory from one that has failed.
+// run listens only after ovn-controller has answered, or has left a socket that stays silent. Until then the node daemon finds no
+// socket, and so it can tell an ovn-controller with another directory from one that has failed.
 func (p appctlProxy) run(ctx context.Context) error {
-	if err := p.awaitOVNController(ctx); err != nil {
+	answers, err := p.awaitOVNController(ctx)
+	if err != nil {
 		return err
 	}
 	listener, err := unixsocket.Listen(p.socket)
@@ -66,7 +72,11 @@ func (p appctlProxy) run(ctx context.Context) error {
 		return err
 	}
 	defer context.AfterFunc(ctx, func() { _ = listener.Close() })()
-	p.log.Info("ovn-controller answers", "dir", p.dir)
+	if answers {
+		p.log.Info("ovn-controller answers", "dir", p.dir)
+	} else {
+		p.log.Warn("ovn-controller has a control socket, but doesn't answer", "dir", p.dir)
+	}
 	for {
 		conn, err := listener.Accept()
 		if ctx.Err() != nil {
@@ -79,17 +89,19 @@ func (p appctlProxy) run(ctx context.Context) error {
 	}
 }
 
-func (p appctlProxy) awaitOVNController(ctx context.Context) error {
+func (p appctlProxy) awaitOVNController(ctx context.Context) (answers bool, err error) {
+	began := time.Now()
 	for attempt := 0; ; attempt++ {
 		_, err := p.ask(ctx, "version")
-		if err == nil {
-			return nil
+		isHidden := errors.Is(err, errNoControlSocket) || errors.Is(err, fs.ErrPermission)
+		if err == nil || !isHidden && time.Since(began) >= silentSocketPatience {
+			return err == nil, nil
 		}
 		if attempt == 0 {
 			p.log.Info("waiting for ovn-controller", "err", err)
 		}
 		if err := backoff.Sleep(ctx, time.Second); err != nil {
-			return err
+			return false, err
 		}
 	}
 }
@@ -116,6 +128,9 @@ func (p appctlProxy) ask(ctx context.Context, command string) (appctlMessage, er
 		return appctlMessage{}, fmt.Errorf("the proxy passes only the commands %q", proxiedCommands)
 	}
 	sockets, err := filepath.Glob(filepath.Join(p.dir, "ovn-controller.*ctl"))
+	if len(sockets) == 0 {
+		err = errors.Join(err, errNoControlSocket)
+	}
 	errs := []error{fmt.Errorf("no ovn-controller answers in %s", p.dir), err}
 	for _, socket := range sockets {
 		reply, err := sendAppctl(ctx, socket, command)

@@ -194,6 +194,7 @@ func (c *common) addStaticRanges(ranges *string) {
 func (c *common) completeController(cfg *controller.Config, from source, metrics *metricsServer, log *slog.Logger) {
 	cfg.PluginType, cfg.Learn, cfg.Log = c.pluginType, c.learn, log
 	cfg.AnnotationKey = c.annotationKey
+	listUncheckedInController(cfg, metrics.dependencies)
 	cfg.Source, cfg.AnnotatePod, cfg.Metrics = from.follow(cfg.Zone), from.pods.AnnotatePod, metrics.registry
 }
 

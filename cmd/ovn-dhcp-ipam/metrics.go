@@ -214,6 +214,9 @@ func (m *metricsServer) serveReadiness(w http.ResponseWriter, r *http.Request) {
 	for _, s := range all {
 		fmt.Fprintln(&list, readinessLine(s))
 	}
+	for _, u := range m.dependencies.Unchecked() {
+		fmt.Fprintf(&list, "[?]%s not checked: %s\n", u.Name, u.Why)
+	}
 	isVerbose := r.URL.Query().Has("verbose")
 	switch {
 	case err != nil && isVerbose:

@@ -55,6 +55,7 @@ func runNode(ctx context.Context, args []string) error {
 	if err := completeNodeFlags(cfg, flags); err != nil {
 		return err
 	}
+	flags.listUncheckedOnNode(cfg, metrics.dependencies)
 	metrics.log = log
 	metrics.api = from.kube
 	return metrics.runFromStart(ctx, func(ctx context.Context, started func(readiness)) error {

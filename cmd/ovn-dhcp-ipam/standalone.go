@@ -39,6 +39,7 @@ func newStandalone(args []string) (run func(context.Context) error, metrics *met
 	if err := completeNodeFlags(nodeConfig, flags); err != nil {
 		return nil, nil, err
 	}
+	flags.listUncheckedOnNode(nodeConfig, metrics.dependencies)
 	metrics.log = log
 	server, err := newServer(nodeConfig, flags, from, metrics.registry, log)
 	if err != nil {

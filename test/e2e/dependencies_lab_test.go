@@ -10,6 +10,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -96,6 +97,35 @@ func TestFailedDependencyIsNamed(t *testing.T) {
 	}
 }
 
+// TestHiddenOVNControllerIsNotChecked gives the node daemon a directory without ovn-controller's socket.
+func TestHiddenOVNControllerIsNotChecked(t *testing.T) {
+	t.Parallel()
+	keepSetup(t, "its world sets the form")
+	w := newDependencyWorld(t)
+	w.attachMember("default", "running", 0, nil)
+	w.waitForAdminReport([]string{"trace", "pod", "running"}, "all in order", "ovn-controller ok")
+	if out, _ := w.runProduct("health"); strings.Contains(out, "not checked") {
+		t.Errorf("health doubts a check that runs:\n%s", out)
+	}
+
+	hidden := t.TempDir()
+	w.FurtherNodeArgs = []string{"--ovn-run-dir", hidden}
+	w.must(w.StopNode(0, syscall.SIGTERM))
+	w.must(w.StartNode(t.Context(), 0))
+	const why = "not checked: the node daemon can't open its control socket"
+	w.waitForAdminReport([]string{"health"}, "healthy as far as it was checked", "ovn-controller is "+why)
+	w.waitForAdminReport([]string{"trace", "pod", "running"}, "ovn-controller "+why, "nothing has failed")
+	w.waitForAdminReport([]string{"trace", "network", "lan"}, "unknown: ovn-controller on node1", why)
+
+	// The check begins as soon as it can.
+	sockets, err := filepath.Glob(filepath.Join(w.Lab.Nodes[0].Dir, "ovn-controller.*ctl"))
+	if err != nil || len(sockets) != 1 {
+		t.Fatalf("ovn-controller's sockets are %q: %v", sockets, err)
+	}
+	w.must(os.Symlink(sockets[0], filepath.Join(hidden, "ovn-controller.ctl")))
+	w.waitForAdminReport([]string{"trace", "pod", "running"}, "all in order", "ovn-controller ok")
+}
+
 // TestDeniedWriteShowsInItsPodsTrace lets an admission policy keep the node daemon from restoring one pod's entry.
 func TestDeniedWriteShowsInItsPodsTrace(t *testing.T) {
 	t.Parallel()
@@ -130,7 +160,7 @@ func newDependencyWorld(t *testing.T) dependencyWorld {
 	monitor := &monitoredWorld{dir: t.TempDir(), prometheus: nextMonitoringAddress(), controller: nextMonitoringAddress()}
 	w := dependencyWorld{operatorWorld{monitor: monitor, kubeWorld: newKubeWorld(t, site.Options{
 		Lab: lab.Options{ZonePerNode: true}, Form: string(installation.Interconnect),
-		NodeArgs: metricsArgs, ControllerArgs: []string{"--metrics-bind-address", monitor.controller},
+		NodeArgs: append([]string{"--max-ports=150"}, metricsArgs...), ControllerArgs: []string{"--metrics-bind-address", monitor.controller},
 	})}}
 	w.must(w.StopNode(0, syscall.SIGTERM))
 	w.runOnNode(0, "mount", "-t", "tmpfs", "tmpfs", w.recordsDir())

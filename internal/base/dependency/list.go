@@ -21,9 +21,10 @@ const maxError = 600
 
 // List has the dependencies of a process. It is safe for concurrent use, and its zero value is empty.
 type List struct {
-	mu   sync.Mutex
-	past map[Name]State // only the last success and the last error
-	uses []*Use
+	mu        sync.Mutex
+	past      map[Name]State // only the last success and the last error
+	uses      []*Use
+	unchecked map[Name]Unchecked
 }
 
 type contextKey struct{}
@@ -290,10 +291,18 @@ func (a Attempt) Report(err error) {
 // logInterval is how often Log looks at the list, in which time alone can make a dependency fail.
 const logInterval = 5 * time.Second
 
-// Log logs when a dependency begins and ceases to make the daemon unready, until ctx ends.
+// Log logs when a dependency begins and ceases to make the daemon unready, and each check that can't be made, until ctx ends.
 func (l *List) Log(ctx context.Context, log *slog.Logger) {
 	wasFailing := map[Name]bool{}
+	var wasUnchecked []Unchecked
 	for backoff.Sleep(ctx, logInterval) == nil {
+		unchecked := l.Unchecked()
+		for _, u := range unchecked {
+			if !slices.Contains(wasUnchecked, u) {
+				log.Info("a check can't be made", "check", u.Name, "why", u.Why)
+			}
+		}
+		wasUnchecked = unchecked
 		for _, s := range l.States() {
 			switch {
 			case s.Failing && !wasFailing[s.Name]:

@@ -30,6 +30,8 @@ type GrantReview struct {
 type Controller struct {
 	// Dependencies is nil if the daemon is of a version that doesn't say.
 	Dependencies dependency.States `json:"dependencies,omitempty"`
+	// Unchecked lists the checks that the daemon can't make as it is set up.
+	Unchecked []dependency.Unchecked `json:"unchecked,omitempty"`
 	// NorthboundError and SouthboundError say why a database can't be reached.
 	NorthboundError string `json:"northboundError,omitempty"`
 	SouthboundError string `json:"southboundError,omitempty"`

@@ -19,6 +19,8 @@ type Node struct {
 	Name string `json:"name"`
 	// Dependencies is nil if the daemon is of a version that doesn't say.
 	Dependencies dependency.States `json:"dependencies,omitempty"`
+	// Unchecked lists the checks that the daemon can't make as it is set up.
+	Unchecked []dependency.Unchecked `json:"unchecked,omitempty"`
 	// DisabledObservers are the observers that are turned off on the node. Their fields below are empty. Without the observer
 	// trace, that holds for all of them but Audit.
 	DisabledObservers observer.Set `json:"disabledObservers,omitempty"`

@@ -67,7 +67,7 @@ type Question struct {
 	Network *NetworkQuestion `json:"network,omitempty"`
 	// Audit is set if the question is that of the audit command. The answer then has only its field Audit.
 	Audit *AuditQuestion `json:"audit,omitempty"`
-	// OnlyDependencies asks for nothing but the field Dependencies, which the daemon answers from memory.
+	// OnlyDependencies asks for nothing but the fields Dependencies and Unchecked, which the daemon answers from memory.
 	OnlyDependencies bool `json:"onlyDependencies,omitempty"`
 }
 

@@ -43,6 +43,7 @@ type DaemonPod struct {
 // DaemonAnswer is the result of asking a daemon for its dependencies. It is the zero value for an older daemon.
 type DaemonAnswer struct {
 	Dependencies dependency.States
+	Unchecked    []dependency.Unchecked
 	Err          error
 }
 

@@ -5,6 +5,7 @@ package assess
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 
@@ -55,6 +56,26 @@ func TestTraceBlamesTheDependency(t *testing.T) {
 		if got := impactsOf(Trace(now, *e).Findings()); got != test.want {
 			t.Errorf("%s: got %q, want %q", name, got, test.want)
 		}
+	}
+}
+
+func TestTraceShowsWhatTheDaemonsCannotCheck(t *testing.T) {
+	e := healthy()
+	notChecked := func() (places []string) {
+		for _, r := range Trace(now, *e) {
+			if r.Verdict == Unknown && r.Message() == "not checked: a flag is empty" {
+				places = append(places, r.Place)
+			}
+		}
+		return places
+	}
+	if got := notChecked(); len(got) > 0 {
+		t.Errorf("with all checks: %q are not checked", got)
+	}
+	e.Node.Unchecked = []dependency.Unchecked{{Name: dependency.OVNController, Why: "a flag is empty"}}
+	e.Controller.Unchecked = []dependency.Unchecked{{Name: dependency.Southbound, Why: "a flag is empty"}}
+	if got, want := notChecked(), []string{"ovn-controller", finding.PlaceSouthbound}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
 

@@ -56,6 +56,9 @@ func (n networkNode) trace() NodeTrace {
 		return t
 	default:
 		t.Checks = append(t.Checks, n.checkColumns()...)
+		for _, r := range n.pod.uncheckedOnNode() {
+			t.Checks = append(t.Checks, n.pod.placed(r.Place, r.showing("")))
+		}
 	}
 	if n.ZoneProblem != "" && !IsNodeDown(daemon.Finding) {
 		zone := failed(podevent.ControllerNotReady, "%s", n.ZoneProblem).advise(finding.RowOf(podevent.ControllerNotReady).Step())

@@ -319,6 +319,9 @@ func compareNodes(now time.Time, network *NetworkFacts, nodes []CheckedNode) *co
 func (c *comparedNetwork) checkWhole(nodes []CheckedNode) []NetworkCheck {
 	a := c.whole
 	checks := []NetworkCheck{a.placed(finding.PlaceNetwork, checkNetwork(a).showing("")), a.placed(finding.PlaceController, c.checkController().showing(""))}
+	if r, isUnchecked := a.uncheckedSouthbound(); isUnchecked {
+		checks = append(checks, a.placed(finding.PlaceSouthbound, r.showing("")))
+	}
 	failed := a.controller().dependencies.Failing()
 	if c.Controller != nil && len(c.Controller.NADProblems) > 0 && disturbs(failed, finding.PlaceNetwork) {
 		checks[0].setUnknown("the controller can't judge it now")

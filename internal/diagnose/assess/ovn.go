@@ -57,6 +57,9 @@ func checkNorthbound(a *attachment) Result {
 }
 
 func checkSouthbound(a *attachment) Result {
+	if r, isUnchecked := a.uncheckedSouthbound(); isUnchecked {
+		return a.withOVNFault(r, northdAbort)
+	}
 	switch {
 	case a.Controller == nil:
 		return unknown(controllerNotAsked)

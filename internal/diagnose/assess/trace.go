@@ -39,7 +39,7 @@ func TraceWithPods(now time.Time, e evidence.Evidence, daemons *Daemons) Results
 	results = a.downgradeWhileStarting(results)
 	results.removeSeeTraceClauses()
 	results = a.withCancelRemedy(results)
-	return a.uncheckedWhileStarting(results)
+	return a.withUnchecked(a.uncheckedWhileStarting(results))
 }
 
 // Diagnose returns a Trace in its released form.

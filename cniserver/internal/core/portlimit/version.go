@@ -34,7 +34,7 @@ func (g *Gate) Run(ctx context.Context) error {
 	}
 	for {
 		interval := askInterval
-		if err != nil && needed {
+		if err != nil {
 			interval = retryInterval
 		}
 		if err := backoff.Sleep(ctx, interval); err != nil {

@@ -90,6 +90,8 @@ type Health struct {
 	DisabledEverywhere observer.Set `json:"-"`
 	// Unprobed counts those of Workloads.Unmeasured that are so only for lack of an observer.
 	Unprobed int `json:"-"`
+	// Unchecked has the checks that the daemons which were asked can't make. They don't change the state.
+	Unchecked []UncheckedBy `json:"unchecked,omitempty"`
 	// Networks are sorted with the worst first.
 	Networks []NetworkHealth `json:"networks"`
 	// Resources are those that NADs name for scheduling.
@@ -118,6 +120,7 @@ func OfCluster(c Cluster) Health {
 	h.addPrerequisites(c)
 	h.addDaemons(c)
 	h.addDisabledObservers(c)
+	h.addUnchecked(c)
 	h.addResources(c)
 	h.addNADs(c)
 	h.addObjects(c)

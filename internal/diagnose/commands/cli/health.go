@@ -16,7 +16,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/dependency"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/healthrules"
@@ -235,10 +234,10 @@ func (h *health) ask(ctx context.Context, api *kubeuser.User, namespace string, 
 
 func (r runningDaemon) ask(ctx context.Context, api *kubeuser.User, namespace string) assess.DaemonAnswer {
 	d := daemons{api: api, namespace: namespace, pluginType: r.pluginType}
-	answer, err := answered[struct{ Dependencies dependency.States }](d.execIn(ctx, r.pod, r.role, evidence.DependenciesQuestion()))
+	answer, err := answered[dependenciesAnswer](d.execIn(ctx, r.pod, r.role, evidence.DependenciesQuestion()))
 	switch {
 	case err == nil:
-		return assess.DaemonAnswer{Dependencies: answer.Dependencies}
+		return assess.DaemonAnswer{Dependencies: answer.Dependencies, Unchecked: answer.Unchecked}
 	case r.role == "node": // A central controller works without the Node of its pod.
 		err = d.orMissingNode(ctx, r.node, err)
 	}

@@ -11,6 +11,12 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
 )
 
+// dependenciesAnswer is what any daemon answers to evidence.DependenciesQuestion.
+type dependenciesAnswer struct {
+	Dependencies dependency.States
+	Unchecked    []dependency.Unchecked
+}
+
 // answerOrCause asks a daemon. One that is starting, or can't be elected, answers only the question for its dependencies.
 // The error is then an assess.WaitingError.
 func answerOrCause[A any](q evidence.Question, ask func(evidence.Question) ([]byte, error)) (*A, error) {
@@ -18,7 +24,7 @@ func answerOrCause[A any](q evidence.Question, ask func(evidence.Question) ([]by
 	if err == nil || apierrors.IsForbidden(err) {
 		return answer, err
 	}
-	standby, _ := answered[struct{ Dependencies dependency.States }](ask(evidence.DependenciesQuestion())) // The first error says more.
+	standby, _ := answered[dependenciesAnswer](ask(evidence.DependenciesQuestion())) // The first error says more.
 	if standby == nil || len(standby.Dependencies.Failing()) == 0 {
 		return nil, err
 	}

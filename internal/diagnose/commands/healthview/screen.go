@@ -42,7 +42,7 @@ type Screen struct {
 
 // Text returns the findings, the summary and the table of networks.
 func (s Screen) Text() string {
-	head := slices.Concat(s.warnings(), s.summary(), s.prerequisites(), s.cutEnds(s.turnedOff()), s.resources())
+	head := slices.Concat(s.warnings(), s.summary(), s.prerequisites(), s.cutEnds(s.turnedOff()), s.unchecked(), s.resources())
 	unread := s.listed("not read", s.Unread)
 	for i, line := range unread {
 		unread[i] = s.fit(line, s.Width) // An error has its cause at the end.
@@ -113,7 +113,7 @@ func (s Screen) summary() []string {
 		workloads = totalWith(s.Workloads.Total, workloadTroubles(s.Workloads))
 	}
 	state := string(s.State)
-	if s.State == healthrules.Healthy && s.IsPartlyChecked() {
+	if s.State == healthrules.Healthy && (s.IsPartlyChecked() || len(s.Unchecked) > 0) {
 		state += " as far as it was checked; an outage can go unnoticed"
 	}
 	return []string{
