@@ -105,11 +105,16 @@ func inOneAndTwoZones(t *testing.T, name string, test func(t *testing.T, zones i
 func TestZonesChooseOneHolder(t *testing.T) {
 	for name, x := range conflicts {
 		inOneAndTwoZones(t, name, func(t *testing.T, zones int) {
+			restarted := map[string]bool{} // Most histories end in the same state.
 			for history := range orders(append(rounds(zones), []step{reports(x.young)}, []step{reports(x.old)})...) {
 				c := newCluster(t, zones)
 				c.play(history...)
 				settle(c.zones...)
-				x.keepsHolder(c, x.holder(c))
+				holder := x.holder(c)
+				if end := c.annotations(); !restarted[end] {
+					restarted[end] = true
+					x.keepsHolder(c, holder)
+				}
 			}
 		})
 	}

@@ -111,11 +111,16 @@ func (c *cluster) must(err error) {
 
 func (c *cluster) fail(format string, args ...any) {
 	c.t.Helper()
-	var annotations []string
-	for name, pod := range c.pods {
-		annotations = append(annotations, name+": "+pod.Annotations[podnet.Annotation])
+	c.t.Fatalf("%s\nafter: %s\n%s", fmt.Sprintf(format, args...), strings.Join(c.history, ", "), c.annotations())
+}
+
+// annotations returns a line for each pod.
+func (c *cluster) annotations() string {
+	var lines []string
+	for _, name := range slices.Sorted(maps.Keys(c.pods)) {
+		lines = append(lines, name+": "+c.pods[name].Annotations[podnet.Annotation])
 	}
-	c.t.Fatalf("%s\nafter: %s\n%s", fmt.Sprintf(format, args...), strings.Join(c.history, ", "), strings.Join(annotations, "\n"))
+	return strings.Join(lines, "\n")
 }
 
 // report writes a client's entry as its node does, and creates its pod if necessary.
