@@ -87,3 +87,38 @@ func (s *simulation) checkStayedBound(w *simWorkload) {
 		s.t.Errorf("the entry of %s has had the states %q", w.record.Pod, states)
 	}
 }
+
+// TestGuestsAreRenewedWithoutAPI has the API swallow all requests. Each renewal for a guest is to be written into its entry, and
+// more of these writes hang than the daemon makes at a time.
+func TestGuestsAreRenewedWithoutAPI(t *testing.T) {
+	const leaseTime = 4 * time.Minute
+	for name, add := range map[string]func(*simulation){
+		"answered": func(s *simulation) { s.addAnsweredGuest() },
+		"silent":   func(s *simulation) { s.addGuest().SetPaused(true) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, 1, simnet.Noise{}, func(s *simulation) {
+				s.DHCP.SetLeaseTime(leaseTime)
+				for range 100 {
+					add(s)
+				}
+				s.stopDaemon()
+				s.api.IsSilent.Store(true)
+				s.startDaemon()
+				time.Sleep(3 * leaseTime)
+				for _, w := range s.workloads {
+					times := append(s.DHCP.Acks(w.MAC), time.Now())
+					for i := range times[1:] {
+						if gap := times[i+1].Sub(times[i]); gap >= leaseTime {
+							s.t.Fatalf("the lease of %s was not renewed for %v", w.record.Pod, gap)
+						}
+					}
+				}
+				s.api.IsSilent.Store(false)
+				s.within(2*leaseTime, "current entries", func() bool {
+					return !slices.ContainsFunc(s.workloads, func(w *simWorkload) bool { return s.entryOf(w).DHCP.Expires.Before(time.Now()) })
+				})
+			})
+		})
+	}
+}

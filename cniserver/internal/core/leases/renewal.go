@@ -61,7 +61,7 @@ func (u *Updater) OnChange(ctx context.Context, key string, old, now dhcp.Lease)
 	if err != nil {
 		return err
 	}
-	if _, err := u.syncer.Sync(ctx, key, portsync.NewLease); err != nil {
+	if err := u.publish(ctx, key, reason == ""); err != nil {
 		return err
 	}
 	if reason != "" {
@@ -72,6 +72,17 @@ func (u *Updater) OnChange(ctx context.Context, key string, old, now dhcp.Lease)
 	u.pods.WarnLargeMTU(ctx, a, had, now)
 	u.pods.WarnOmittedOptions(ctx, a, had, now)
 	return nil
+}
+
+// publish syncs an attachment with its new lease. If only the times are new, it doesn't wait long for the API.
+func (u *Updater) publish(ctx context.Context, key string, isRenewal bool) error {
+	if isRenewal {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, publishTimeout)
+		defer cancel()
+	}
+	_, err := u.syncer.Sync(ctx, key, portsync.NewLease)
+	return err
 }
 
 // applyLease moves a pod's interface from one lease to the next, and returns the routes that podif.Reconfigure has omitted.

@@ -25,6 +25,8 @@ var errWriteLost = errors.New("the connection to the API server was lost")
 
 // API implements cniserver.Pods for pods with unique names. A stored pod is never changed, only replaced.
 type API struct {
+	// IsSilent makes each message wait, as behind a firewall that drops them.
+	IsSilent atomic.Bool
 	// Nodes is the result of CountNodes.
 	Nodes atomic.Int64
 	// WatchLag is a time.Duration by which watches get new versions later than the noise says.
@@ -130,6 +132,11 @@ func (a *API) nextDelay(kind message, name string) time.Duration {
 
 // travel waits as long as a request or a response takes.
 func (a *API) travel(ctx context.Context, kind message, name string) error {
+	for a.IsSilent.Load() {
+		if err := backoff.Sleep(ctx, time.Second); err != nil {
+			return err
+		}
+	}
 	a.mu.Lock()
 	delay := a.nextDelay(kind, name)
 	a.mu.Unlock()
