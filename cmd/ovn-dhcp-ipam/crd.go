@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/commands/cli"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/source/kube"
 )
@@ -30,6 +31,7 @@ func runCRD(ctx context.Context, args []string) error {
 	}
 	metrics.log = log
 	return metrics.runFromStart(ctx, func(ctx context.Context, started func(readiness)) error {
+		defer answerAsStandby(cli.OptionalDaemonSocket("crd"), metrics.dependencies, log)()
 		if err := cluster.EnsureGrantCRD(ctx); err != nil {
 			return err
 		}

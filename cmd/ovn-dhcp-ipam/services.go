@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/services"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/commands/cli"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/source/kube"
 )
@@ -43,6 +44,7 @@ func runServices(ctx context.Context, args []string) error {
 	}
 	metrics.log = log
 	return metrics.runFromStart(ctx, func(ctx context.Context, started func(readiness)) error {
+		defer answerAsStandby(cli.OptionalDaemonSocket("services"), metrics.dependencies, log)()
 		if err := flags.setUpNode(ctx, source{kube: client}, "", log); err != nil {
 			return err
 		}

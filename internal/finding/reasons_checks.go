@@ -49,8 +49,8 @@ var checkFindings = []Row{{
 	Remedy:  "Read the log and the Events of the controller's pod.",
 }, {
 	Reason: podevent.DaemonNotReady, Subject: Daemon, Impact: AtRisk,
-	Meaning: "Kubernetes can't run a pod of another daemon, such as the one for Services.",
-	Remedy:  "Correct [the cause that `health` quotes](../operations/troubleshooting.md#the-daemons-dont-start).",
+	Meaning: "Another daemon, such as the one for Services, is down or not ready.",
+	Remedy:  "Correct [the cause that `health` names](../operations/troubleshooting.md#the-daemons-dont-start).",
 }, {
 	Reason: podevent.NodeNotReady, Subject: Node, Impact: Outage, Place: PlaceDaemon, Rechecked: ByNode, breaks: anyPart,
 	Meaning: "The Node is not ready, so its workloads are down, or their state is unknown.",

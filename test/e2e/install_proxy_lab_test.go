@@ -269,7 +269,7 @@ func TestFirstStartBehindRefusingProxy(t *testing.T) {
 		if !answersOK(t.Context(), address, "/livez") {
 			t.Errorf("%s fails its liveness probe", args[0])
 		}
-		if len(args) > 1 {
+		if len(args) > 1 { // The others have fixed sockets, which a daemon of another test may hold.
 			if answer, err := tracesocket.Ask(t.Context(), args[2], evidence.DependenciesQuestion()); !strings.Contains(string(answer), proxy.refusal()) {
 				t.Errorf("%s answers %s, %v", args[0], answer, err)
 			}

@@ -19,6 +19,8 @@ import (
 type Daemons struct {
 	// Nodes and Controllers have the pods by the node that they serve, "" for all nodes.
 	Nodes, Controllers map[string][]DaemonPod
+	// Optional has the pods of the other daemons that run, but are not ready.
+	Optional []OptionalPod
 	// Answers has what the daemons that were asked have said, by DaemonPod.Name.
 	Answers map[string]DaemonAnswer
 	// IsDeployed says that the controller has a Deployment, though it has no pod.

@@ -78,13 +78,12 @@ func ruleOf(name dependency.Name) (dependencyRule, int) {
 // the worst findings.
 func SortFindings(findings []finding.Finding) {
 	rank := func(f finding.Finding) int {
-		if ComesFirst(f) {
+		switch {
+		case ComesFirst(f):
 			return -1
-		}
-		switch dependency.Name(f.Dependency) {
-		case "":
+		case f.Dependency == "":
 			return len(dependencyRules) + 1
-		case dependency.AnnotationKey: // The cause is whatever keeps the controller from starting.
+		case ComesLast(f):
 			return len(dependencyRules) + 2
 		}
 		_, position := ruleOf(dependency.Name(f.Dependency))
@@ -105,6 +104,27 @@ func ofDependencies(reason, daemon string, failed dependency.States) finding.Fin
 	}
 	return f
 }
+
+// OptionalPod is a pod of a daemon that no workload needs to get its address, such as the one for Services.
+type OptionalPod struct{ App, Name string }
+
+// OptionalRisks returns a finding for each of the Optional pods that has said what it is waiting for.
+func (d *Daemons) OptionalRisks() (risks []finding.Finding) {
+	for _, pod := range d.Optional {
+		failed := d.Answers[pod.Name].Dependencies.Failing()
+		if len(failed) == 0 {
+			continue
+		}
+		f := ofDependencies(podevent.DaemonNotReady, "pod "+pod.Name, failed)
+		f.Subject = finding.Subject{Kind: finding.Daemon, Name: pod.App}
+		f.Impact = finding.AtRisk
+		risks = append(risks, f)
+	}
+	return risks
+}
+
+// ComesLast reports whether a finding is about a daemon that only waits for the controller, whose own fault is the cause.
+func ComesLast(f finding.Finding) bool { return f.Dependency == string(dependency.AnnotationKey) }
 
 // disturbs reports whether a fault at a place may follow from one of some failed dependencies.
 func disturbs(failed dependency.States, place string) bool {

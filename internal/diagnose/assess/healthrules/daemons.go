@@ -64,6 +64,7 @@ func (h *Health) addDaemons(c Cluster) {
 	for _, node := range nodes {
 		h.Findings = append(h.Findings, d.Risks(node)...)
 	}
+	h.Findings = append(h.Findings, d.OptionalRisks()...)
 	if i := slices.IndexFunc(h.Daemons, func(c Component) bool { return c.Name == podevent.NodeComponent }); i >= 0 {
 		unserved := slices.DeleteFunc(slices.Clone(nodes), d.MayServe)
 		h.Daemons[i].Desired = max(h.Daemons[i].Desired, len(nodes))

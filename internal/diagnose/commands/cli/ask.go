@@ -182,7 +182,7 @@ const ControllerSocket = controllerSocket
 func newAsk() *cobra.Command {
 	var socket, pluginType string
 	cmd := &cobra.Command{
-		Use:   "ask (node | controller | capture) QUESTION",
+		Use:   "ask (node | controller | services | crd | capture) QUESTION",
 		Short: "Query a daemon on this machine (used by trace and capture)",
 		Long:  "Query a daemon on this machine about a pod. trace and capture run this command in the daemons' pods.\nThe question and the answer are JSON. A capture ends when the standard input closes or falls silent.",
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -196,7 +196,7 @@ func newAsk() *cobra.Command {
 
 func askLocalDaemon(ctx context.Context, socket, pluginType string, arguments []string) error {
 	if len(arguments) != 2 {
-		return errors.New("two arguments are needed: ask node|controller|capture QUESTION")
+		return errors.New("two arguments are needed: ask node|controller|services|crd|capture QUESTION")
 	}
 	switch {
 	case socket != "":
@@ -204,8 +204,10 @@ func askLocalDaemon(ctx context.Context, socket, pluginType string, arguments []
 		socket = wire.FindSocket(pluginType)
 	case arguments[0] == "controller":
 		socket = controllerSocket
+	case slices.Contains(optionalDaemons, arguments[0]):
+		socket = OptionalDaemonSocket(arguments[0])
 	default:
-		return fmt.Errorf("%q must be node, controller or capture", arguments[0])
+		return fmt.Errorf("%q must be node, controller, services, crd or capture", arguments[0])
 	}
 	if arguments[0] == "capture" {
 		var r capture.Request

@@ -136,15 +136,16 @@ func (h *health) add(pod *corev1.Pod) {
 	}
 	h.facts.AddPod(pod, node)
 	h.count(pod)
-	if app != kubeuser.NodeApp && app != kubeuser.ControllerApp {
-		return
-	}
 	isReachable := !h.facts.IsUnreachable(pod.Spec.NodeName)
 	p := assess.DaemonPod{Name: pod.Namespace + "/" + pod.Name}
 	p.IsReady = h.facts.IsReady(pod)
 	p.IsFailing = isReachable && pod.DeletionTimestamp == nil && slices.ContainsFunc(pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool {
 		return c.State.Running != nil && !c.Ready
 	})
+	if app != kubeuser.NodeApp && app != kubeuser.ControllerApp {
+		h.addOptional(pod, p)
+		return
+	}
 	if isReachable && isRunning(pod) {
 		h.running = append(h.running, runningDaemonOf(pod, p.IsFailing))
 	}

@@ -4,12 +4,34 @@
 package cli
 
 import (
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/dependency"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/commands/kubeuser"
 )
+
+// optionalDaemons are the other daemons that have a readiness probe. They answer only the question for their dependencies.
+var optionalDaemons = []string{"services", "crd"}
+
+// OptionalDaemonSocket returns the abstract socket of the daemon that one of the commands services and crd runs.
+func OptionalDaemonSocket(command string) string { return "@" + Program + "-" + command }
+
+// addOptional notes the pod of an optional daemon, if that has to be asked why it is not ready.
+func (h *health) addOptional(pod *corev1.Pod, state assess.DaemonPod) {
+	app := pod.Labels[kubeuser.AppLabel]
+	role := strings.TrimPrefix(app, Program+"-")
+	if !state.IsFailing || !slices.Contains(optionalDaemons, role) {
+		return
+	}
+	h.running = append(h.running, runningDaemon{pod: pod.Name, node: pod.Spec.NodeName, role: role, isFailing: true})
+	h.Optional = append(h.Optional, assess.OptionalPod{App: app, Name: state.Name})
+}
 
 // dependenciesAnswer is what any daemon answers to evidence.DependenciesQuestion.
 type dependenciesAnswer struct {

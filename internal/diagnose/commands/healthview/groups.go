@@ -107,6 +107,8 @@ func (g group) rank() int {
 	switch {
 	case assess.ComesFirst(g.findings[0]):
 		return -1
+	case assess.ComesLast(g.findings[0]):
+		return 3
 	case g.findings[0].Dependency != "":
 		return 0
 	case g.impact == finding.Outage:

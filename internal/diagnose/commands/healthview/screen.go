@@ -292,7 +292,13 @@ func (s Screen) problems(spare int) (lines []string) {
 			remedies = "" // Only the worst group has its remedy whatever the room.
 		}
 		remedies = atMost(remedies, max(room-room/2, room-strings.Count(observed, "\n"), 2-i))
-		observed = s.observedIn(g.findings[0], max(room-strings.Count(remedies, "\n"), 2-i))
+		least := 2 - i
+		if first := g.findings[0]; i == 0 && first.Dependency != "" { // A dependency's error has its cause at the end.
+			first.Observations = first.Observations[:1]
+			whole, _, _ := first.Paragraphs(s.Now, s.Width)
+			least = strings.Count(whole, "\n")
+		}
+		observed = s.observedIn(g.findings[0], max(room-strings.Count(remedies, "\n"), least))
 		lines = append(lines, s.cutEnds(linesOf(heading+observed+causes+remedies))...)
 	}
 	if rest := groups[len(shown):]; len(rest) > 0 {
