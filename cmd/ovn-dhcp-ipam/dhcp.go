@@ -4,7 +4,10 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"flag"
 	"fmt"
 	"os"
 	"time"
@@ -15,27 +18,61 @@ import (
 // probeUsage is the help of the flag --probe.
 const probeUsage = "check a pod's new address with ARP, and decline it if another host uses it; the check adds half a second to the pod's start"
 
+// These are the help of flags that have one name in our command line, and another in the stock daemon's.
+const (
+	socketUsage       = "Unix `socket` to listen on"
+	hostPrefixUsage   = "`directory` where the host's root filesystem is mounted; prepended to the paths of the socket and of network namespaces"
+	leaseTimeoutUsage = "how long a pod may wait for its lease"
+)
+
+// dhcpOptions holds the flags of the command dhcp.
+type dhcpOptions struct {
+	cnirpc.Config
+	socket, pidFile string
+	metrics         *metricsServer
+}
+
+// parseDHCPFlags parses our own command line, or the stock daemon's if args begin with "daemon". The two don't share
+// their flags, because --timeout means something else in each.
+func parseDHCPFlags(args []string) (*dhcpOptions, error) {
+	o := &dhcpOptions{}
+	flags := newFlags("dhcp", "Run a replacement for the CNI dhcp plugin's daemon. systemd can start this daemon by socket activation. As \"dhcp daemon\", this command takes the stock daemon's flags.")
+	timeoutFlag := "timeout"
+	if len(args) > 0 && args[0] == stockCommand {
+		args = args[1:]
+		timeoutFlag = "resendtimeout"
+		flags.usage = "dhcp " + stockCommand
+		flags.set.Init(flags.usage, flag.ContinueOnError)
+		o.addStockFlags(flags.set)
+	} else {
+		flags.set.StringVar(&o.socket, "socket", cnirpc.DefaultSocket, socketUsage)
+		flags.set.StringVar(&o.HostPrefix, "host-prefix", "", hostPrefixUsage)
+		flags.set.DurationVar(&o.Timeout, timeoutFlag, 45*time.Second, leaseTimeoutUsage)
+	}
+	flags.set.StringVar(&o.StateDir, "state-dir", "/var/lib/ovn-dhcp-ipam/dhcp", "`directory` that stores leases")
+	flags.addMaxFrameRate(&o.MaxFrameRate)
+	flags.set.BoolVar(&o.Probe, "probe", false, probeUsage)
+	o.metrics = flags.addMetrics()
+	o.Metrics = o.metrics.registry
+	var err error
+	if o.Log, err = flags.parse(args); err != nil {
+		return nil, err
+	}
+	if o.Timeout <= 0 {
+		return nil, fmt.Errorf("flag --%s: %v: must be more than 0", timeoutFlag, o.Timeout)
+	}
+	o.socket = cmp.Or(o.socket, cnirpc.DefaultSocket)
+	o.metrics.log = o.Log
+	return o, nil
+}
+
 // runDHCP runs the daemon for the CNI plugin dhcp.
 func runDHCP(ctx context.Context, args []string) error {
-	flags := newFlags("dhcp", "Run a replacement for the CNI dhcp plugin's daemon (\"dhcp daemon\"). systemd can start this daemon by socket activation.")
-	var socket string
-	var cfg cnirpc.Config
-	flags.set.StringVar(&socket, "socket", cnirpc.DefaultSocket, "Unix `socket` to listen on")
-	flags.set.StringVar(&cfg.HostPrefix, "host-prefix", "", "`directory` where the host's root filesystem is mounted; prepended to the paths of the socket and of network namespaces")
-	flags.set.StringVar(&cfg.StateDir, "state-dir", "/var/lib/ovn-dhcp-ipam/dhcp", "`directory` that stores leases")
-	flags.set.DurationVar(&cfg.Timeout, "timeout", 45*time.Second, "how long a pod may wait for its lease")
-	flags.addMaxFrameRate(&cfg.MaxFrameRate)
-	flags.set.BoolVar(&cfg.Probe, "probe", false, probeUsage)
-	metrics := flags.addMetrics()
-	cfg.Metrics = metrics.registry
-	var err error
-	if cfg.Log, err = flags.parse(args); err != nil {
+	o, err := parseDHCPFlags(args)
+	if err != nil {
 		return err
 	}
-	if cfg.Timeout <= 0 {
-		return fmt.Errorf("flag --timeout: %v: must be more than 0", cfg.Timeout)
-	}
-	server, err := cnirpc.New(cfg)
+	server, err := cnirpc.New(o.Config)
 	if err != nil {
 		return err
 	}
@@ -45,10 +82,16 @@ func runDHCP(ctx context.Context, args []string) error {
 			return err
 		}
 	}
-	listener, err := cnirpc.Listen(cfg.HostPrefix + socket)
+	listener, err := cnirpc.Listen(o.HostPrefix + o.socket)
 	if err != nil {
 		return err
 	}
-	metrics.log = cfg.Log
-	return metrics.run(ctx, func(ctx context.Context) error { return server.Run(ctx, listener) })
+	// Only the daemon that has got the state directory and the socket may write the file.
+	if o.pidFile != "" {
+		if err := writePIDFile(o.pidFile); err != nil {
+			return errors.Join(err, listener.Close())
+		}
+		defer os.Remove(o.pidFile)
+	}
+	return o.metrics.run(ctx, func(ctx context.Context) error { return server.Run(ctx, listener) })
 }

@@ -87,7 +87,6 @@ func recordKey(id string) string {
 func (c pluginCall) dhcpConfig() (dhcp.Config, error) {
 	cfg := dhcp.Config{
 		ClientID: append([]byte{0}, c.id[:min(len(c.id), maxClientID)]...), // type 0: not a hardware address
-		Unicast:  true,
 	}
 	err := c.conf.IPAM.applyOptions(&cfg, parseArgs(c.args))
 	return cfg, err

@@ -18,6 +18,7 @@
 //   - If option 121 has no default route, the result has no gateway, and the plugin sbr adds no default route.
 //   - If the plugin tuning changes the MAC address, the lease is renewed with the new one, and may get another IP address.
 //   - It releases leases in a way that servers accept.
+//   - If no server answers, the error doesn't have the stock daemon's words "no more tries".
 //
 // Behind OVN-Kubernetes (at c192e876), expect a VM on a DPU's host to get no lease, because the MAC address of a virtual
 // function that is passed through there is not set.

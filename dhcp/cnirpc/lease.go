@@ -115,6 +115,7 @@ func (s *Server) openClient(a pluginCall, hasRecord bool) (c dhcp.Client, err er
 	}
 	c.Config.HardwareAddr, c.Config.Probe = c.Link.HardwareAddr(), s.cfg.Probe
 	c.Config.Lenient = true
+	c.Config.Unicast = !s.cfg.Broadcast
 	c.LinkID, err = c.Link.ID()
 	if err != nil {
 		return c, err

@@ -52,6 +52,8 @@ type Config struct {
 	Timeout time.Duration
 	// Probe makes the client ask by ARP whether an address is free before it uses it: see dhcp.Config.
 	Probe bool
+	// Broadcast asks servers to broadcast their answers to a first transmission too, and not only to retransmissions.
+	Broadcast bool
 	// MaxFrameRate caps the frames a second that the server sends. It is
 	// at least 5, or 0 to limit only retransmissions.
 	MaxFrameRate int

@@ -18,6 +18,9 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"time"
+
+	"github.com/insomniacslk/dhcp/dhcpv4"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/manual"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
@@ -74,6 +77,32 @@ func TestCNIDHCPDaemon(t *testing.T) {
 	shown := manual.Output{Page: "docs/guides/cni-dhcp-daemon.md", Command: "ip -brief -4 address show net1", Varies: []string{`net1\S*`}}
 	manual.Shows(h.t, shown, func() string { return h.runIn(netns, "ip", strings.Fields(shown.Command)[1:]...) })
 	h.stopAndAssertSocketRemoved()
+
+	h.stockFlags = true
+	for i, broadcast := range []bool{false, true} {
+		h.start(fmt.Sprint("-broadcast=", broadcast))
+		if got := h.firstDiscoverAsksForBroadcast(fmt.Sprint("stock", i)); got != broadcast {
+			t.Errorf("with -broadcast=%v, the first DISCOVER has the broadcast flag: %v", broadcast, got)
+		}
+		h.stopAndAssertSocketRemoved()
+	}
+}
+
+// firstDiscoverAsksForBroadcast attaches a pod, and returns the broadcast flag of its first DISCOVER.
+func (h *cniHost) firstDiscoverAsksForBroadcast(name string) bool {
+	h.t.Helper()
+	server := h.openStationIn(h.Lab.PhysNetns(), h.Lab.Phys.Bridge, nil, h.Lab.Phys.Gateway)
+	pod := h.attach(h.conf("macvlan", "eth0", nil), name)
+	const headers = 14 + 20 + 8 // Ethernet, IPv4 and UDP
+	for deadline := time.Now().Add(waitTimeout); time.Now().Before(deadline); {
+		frame := h.receive(server, deadline)
+		m, err := dhcpv4.FromBytes(frame[min(headers, len(frame)):])
+		if err == nil && m.MessageType() == dhcpv4.MessageTypeDiscover && m.ClientHWAddr.String() == pod.mac {
+			return m.IsBroadcast()
+		}
+	}
+	h.t.Fatalf("no DISCOVER of pod %s has arrived", name)
+	return false
 }
 
 // TestCNIDHCPHostPrefix runs the daemon in a container that has the host's root directory

@@ -40,8 +40,10 @@ type cniHost struct {
 	// netnsDir is a prefix for the paths of network namespaces that the plugins get.
 	netnsDir string
 	reserved string // the DHCP server's file of reserved addresses
-	log      *os.File
-	daemon   *exec.Cmd // nil if none is running
+	// stockFlags gives the daemon the command line of the stock daemon.
+	stockFlags bool
+	log        *os.File
+	daemon     *exec.Cmd // nil if none is running
 }
 
 // quickRenewal makes clients renew their leases after three seconds.
@@ -104,7 +106,12 @@ func (h *cniHost) command(args ...string) *exec.Cmd {
 	h.must(err)
 	wrapper, err := shipped.Wrapper("dhcp")
 	h.must(err)
-	args = slices.Concat(wrapper, []string{h.root + filepath.Join(bin, "ovn-dhcp-ipam"), "dhcp", "--socket", h.socket, "--state-dir", h.root + h.state, "--log-level", "debug"}, args)
+	listen := []string{"--socket", h.socket}
+	if h.stockFlags {
+		listen = []string{"daemon", "-socketpath", h.socket}
+	}
+	program := []string{h.root + filepath.Join(bin, "ovn-dhcp-ipam"), "dhcp"}
+	args = slices.Concat(wrapper, program, listen, []string{"--state-dir", h.root + h.state, "--log-level", "debug"}, args)
 	if h.root != "" {
 		args = slices.Concat([]string{"unshare", "--mount", "--propagation", "slave", "sh", "-c", containerScript, "sh"}, args, []string{"--host-prefix", h.root})
 	}
