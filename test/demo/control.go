@@ -23,9 +23,12 @@ type control struct {
 }
 
 // serveControl serves calls in the background until the process ends.
-func serveControl(f folder, c *control) error {
+func serveControl(f folder, c *control, pods *podControl) error {
 	server := rpc.NewServer()
 	if err := server.RegisterName("Demo", c); err != nil {
+		return err
+	}
+	if err := server.RegisterName("Pods", pods); err != nil {
 		return err
 	}
 	listener, err := net.Listen("unix", f.control())
@@ -36,23 +39,28 @@ func serveControl(f folder, c *control) error {
 	return nil
 }
 
-// callControl calls a method of the running demo's control.
-func callControl(f folder, method, action string) error {
+// callControl calls a method of the running demo, and prints its reply.
+func callControl(f folder, method, args string) error {
 	client, err := rpc.Dial("unix", f.control())
 	if err != nil {
 		return fmt.Errorf("connect to the demo: %w", err)
 	}
 	defer client.Close()
-	return client.Call("Demo."+method, action, &struct{}{})
+	var reply string
+	if err := client.Call(method, args, &reply); err != nil {
+		return err
+	}
+	fmt.Print(reply)
+	return nil
 }
 
 // DHCP stops, starts or restarts the DHCP server.
-func (c *control) DHCP(action string, _ *struct{}) error {
+func (c *control) DHCP(action string, _ *string) error {
 	return c.apply(action, c.dhcp.Stop, c.dhcp.Start)
 }
 
 // VM stops, starts or restarts the guest. Its pod stays attached.
-func (c *control) VM(action string, _ *struct{}) error {
+func (c *control) VM(action string, _ *string) error {
 	stop := func() error { return c.guest.Stop(c.ctx) }
 	return c.apply(action, stop, c.guest.Start)
 }

@@ -20,7 +20,7 @@ func main() {
 
 func run(args []string) error {
 	if len(args) != 3 {
-		return errors.New("usage: demo up|serve|down LAB_DIR BIN_DIR, or demo dhcp|vm LAB_DIR stop|start|restart")
+		return errors.New("usage: demo up|serve|down LAB_DIR BIN_DIR, demo dhcp|vm LAB_DIR stop|start|restart, or demo add_pod|remove_pod LAB_DIR NAME")
 	}
 	f := folder(args[1])
 	switch args[0] {
@@ -31,9 +31,13 @@ func run(args []string) error {
 	case "down":
 		return down(f)
 	case "dhcp":
-		return callControl(f, "DHCP", args[2])
+		return callControl(f, "Demo.DHCP", args[2])
 	case "vm":
-		return callControl(f, "VM", args[2])
+		return callControl(f, "Demo.VM", args[2])
+	case "add_pod":
+		return callControl(f, "Pods.Add", args[2])
+	case "remove_pod":
+		return callControl(f, "Pods.Remove", args[2])
 	}
 	return fmt.Errorf("unknown command %q", args[0])
 }

@@ -46,7 +46,7 @@ func serve(f folder, bin string) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := serveControl(f, &control{ctx: ctx, dhcp: s.Lab.DHCP, guest: guest}); err != nil {
+	if err := serveControl(f, &control{ctx: ctx, dhcp: s.Lab.DHCP, guest: guest}, &podControl{ctx: ctx, site: s}); err != nil {
 		return err
 	}
 	fmt.Println(ready)

@@ -94,8 +94,21 @@ func writeEnv(f folder, bin string, pid int) error {
 			return err
 		}
 	}
-	run := f.run()
-	env := fmt.Sprintf(`export PATH="$PATH:/usr/sbin:/sbin"
+	if err := os.WriteFile(f.env(), []byte(shellSettings(f, bin, pid)), 0o644); err != nil {
+		return err
+	}
+	fmt.Printf(`
+The demo keeps running until "make demo-down". To type the commands above, first open a shell that has them:
+   make shell
+Then "status" lists all addresses, "add_pod NAME" adds a pod, and "ovn-nbctl show" lists OVN's switches and ports.
+The demo has no Kubernetes, so its pods, networks and policy are files in %s.
+`, relative(filepath.Join(f.run(), "objects")))
+	return nil
+}
+
+// shellSettings returns the variables and functions of the demo's shell. pid is a process in the lab's namespaces.
+func shellSettings(f folder, bin string, pid int) string {
+	return fmt.Sprintf(`export PATH="$PATH:/usr/sbin:/sbin"
 export OVN_NB_DB='unix:%[1]s/central/ovnnb_db.sock'
 export OVN_SB_DB='unix:%[1]s/central/ovnsb_db.sock'
 # "lab COMMAND" runs a command where the lab's processes and network namespaces
@@ -106,7 +119,7 @@ node() { _node=$1; shift; lab nsenter --target "$(cat '%[1]s'/"$_node"/ovs-vswit
 # "site COMMAND" runs a command on the physical network's gateway.
 site() { lab nsenter --net='%[5]s' -- "$@"; }
 pod() {
-	_pod=$(lab ip netns list | awk '{print $1}' | grep -e "-$1\$") || { echo "no pod $1 in the lab" >&2; return 1; }
+	_pod=$(lab ip netns list | awk '{print $1}' | grep -Fx -e "%[7]s-$1") || { echo "no pod $1 in the lab" >&2; return 1; }
 	shift; lab ip netns exec "$_pod" "$@"
 }
 # "guest NAME COMMAND" runs a command in the guest of vm2 or vm3.
@@ -127,17 +140,10 @@ status() { lab '%[3]s'/ovn-dhcp-ipam status --objects '%[1]s'/objects "$@"; }
 # These take stop, start or restart.
 dhcp() { '%[3]s'/demo dhcp '%[4]s' "$*"; }
 vm() { '%[3]s'/demo vm '%[4]s' "$*"; }
-`, run, pid, bin, f, f.siteNetns(), lab.GuestNetns("$_vm", kubevirt.HashedInterface("nic1")))
-	if err := os.WriteFile(f.env(), []byte(env), 0o644); err != nil {
-		return err
-	}
-	fmt.Printf(`
-The demo keeps running until "make demo-down". To type the commands above, first open a shell that has them:
-   make shell
-Then "status" lists all addresses, and "ovn-nbctl show" lists OVN's switches and ports.
-The demo has no Kubernetes, so its pods, networks and policy are files in %s.
-`, relative(filepath.Join(run, "objects")))
-	return nil
+# "add_pod NAME [NODE]" attaches a new pod to the network lan, and "remove_pod NAME" deletes a pod.
+add_pod() { '%[3]s'/demo add_pod '%[4]s' "$*"; }
+remove_pod() { '%[3]s'/demo remove_pod '%[4]s' "$*"; }
+`, f.run(), pid, bin, f, f.siteNetns(), lab.GuestNetns("$_vm", kubevirt.HashedInterface("nic1")), filepath.Base(f.run()))
 }
 
 // relative returns a path relative to the working directory if that is shorter.
