@@ -8,6 +8,7 @@ package e2e
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -38,4 +39,18 @@ func (w *world) waitForManual(o manual.Output, more ...string) {
 // socketArgs returns the arguments with which trace reaches the daemons for a node. A lab has no kubelet for pods/exec.
 func (w *world) socketArgs(node int) []string {
 	return []string{"--node-socket", w.CNISocket(node), "--controller-socket", w.controllerSockets(0, node)}
+}
+
+// fromPolicyGuide returns the first code block of the guide that has a text.
+func (w *world) fromPolicyGuide(text string) string {
+	w.t.Helper()
+	page, err := os.ReadFile("../../docs/guides/policies.md")
+	w.must(err)
+	for _, block := range regexp.MustCompile("(?ms)^```\\w*\n(.*?)^```$").FindAllStringSubmatch(string(page), -1) {
+		if strings.Contains(block[1], text) {
+			return block[1]
+		}
+	}
+	w.t.Fatalf("the guide has no block with %q", text)
+	return ""
 }

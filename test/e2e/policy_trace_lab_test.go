@@ -9,8 +9,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
+	"net"
 	"net/netip"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -348,10 +348,7 @@ func TestPolicyGuide(t *testing.T) {
 	w.waitForDHCPEvent(guest, v.addr, "bound", 1)
 	stations := map[string]*station{"web": web.station, "db": w.openStation(guest.Netns, "eth0", v.mac, v.addr.Addr())}
 
-	text, err := os.ReadFile("../../" + page)
-	w.must(err)
-	_, policy, _ := strings.Cut(string(text), "```yaml\n")
-	policy, _, _ = strings.Cut(policy, "```")
+	policy := w.fromPolicyGuide("kind: MultiNetworkPolicy")
 	w.apply(policy)
 	w.waitForTraffic("the guide's policy", stations, map[string]bool{"web>db tcp/22": true, "web>db tcp/5432": false})
 	w.waitForManual(manual.Output{Page: page, Command: "kubectl ovn-dhcp trace pod/web --to vm/db:22"})
@@ -360,4 +357,37 @@ func TestPolicyGuide(t *testing.T) {
 	w.apply(strings.Replace(policy, "protocol: TCP", "protocol: tcp", 1))
 	w.waitForTraffic("an invalid policy", stations, map[string]bool{"web>db tcp/22": false})
 	w.waitForManual(manual.Output{Page: page, Command: "kubectl ovn-dhcp trace pod/web --to vm/db:22", Skip: 1, Await: []string{"is invalid"}})
+
+	w.deleteObject("MultiNetworkPolicy", "default", "db")
+	w.testIsolatedPorts(stations)
+}
+
+// testIsolatedPorts applies the guide's policy that keeps the workloads of a VLAN from reaching each other.
+func (w *world) testIsolatedPorts(stations map[string]*station) {
+	for name, addr := range map[string]netip.Addr{
+		"gateway":  w.Lab.Phys.Gateway,
+		"neighbor": w.Lab.Phys.Host(9),
+		"remote":   netip.MustParseAddr("192.0.2.9"),
+	} {
+		host := w.openStationIn(w.Lab.PhysNetns(), w.Lab.Phys.Bridge, nil, addr)
+		mac, err := net.ParseMAC(host.conn.LocalAddr().String())
+		w.must(err)
+		host.mac = mac
+		stations[name] = host
+	}
+	traffic := func(withinVLAN bool) map[string]bool {
+		return map[string]bool{
+			"web>db tcp/22":         withinVLAN,
+			"db>web udp/5001":       withinVLAN,
+			"web>neighbor udp/5002": withinVLAN,
+			"neighbor>db udp/5003":  withinVLAN,
+			"web>gateway udp/5004":  true,
+			"gateway>db udp/5005":   true,
+			"db>remote udp/5006":    true,
+			"remote>web udp/5007":   true,
+		}
+	}
+	w.waitForTraffic("no policy", stations, traffic(true))
+	w.apply(w.fromPolicyGuide("name: isolated"))
+	w.waitForTraffic("isolated ports", stations, traffic(false))
 }

@@ -11,7 +11,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"sync"
 	"syscall"
@@ -102,20 +101,6 @@ func newLabelledGuest(t *testing.T) *labelledGuest {
 	w.running = w.bootGuestOnline(w.vm)
 	w.guest = socketHost{w.world, "guest", w.Lab.NetnsPath(w.running.Netns), w.vm.addr.Addr()}
 	return w
-}
-
-// fromPolicyGuide returns the first code block of the guide that has a text.
-func (w *labelledGuest) fromPolicyGuide(text string) string {
-	w.t.Helper()
-	page, err := os.ReadFile("../../docs/guides/policies.md")
-	w.must(err)
-	for _, block := range regexp.MustCompile("(?ms)^```\\w*\n(.*?)^```$").FindAllStringSubmatch(string(page), -1) {
-		if strings.Contains(block[1], text) {
-			return block[1]
-		}
-	}
-	w.t.Fatalf("the guide has no block with %q", text)
-	return ""
 }
 
 // kubectlAsAdmin runs a command line of kubectl. The tests' CRD of VirtualMachines has no short name.
