@@ -43,7 +43,7 @@ func newAudit(program string, source *sourceFlags) *cobra.Command {
 With -o yaml, audit prints NetworkGrants that would let the dropped traffic through port security.
 Review audit's NetworkGrants before you apply them, because their addresses come from the workloads' own packets.
 
-You need the permissions to list the daemons' pods and to exec into them.
+To run audit, you must be allowed to list the pods of the ovn-dhcp-ipam daemons, and to exec into them.
 The exit status is 1 if audit proposes to grant an address, but could not check that no other host uses it.`,
 		Example: examples(program, `
 # Show what port security would drop in all namespaces

@@ -44,7 +44,7 @@ func newCapture(program string, source *sourceFlags) *cobra.Command {
 		Short: "Show the DHCP, ARP and neighbor discovery of a pod or virtual machine, at its port and at the uplink",
 		Long: `Show the DHCP, ARP and neighbor discovery frames of a pod or virtual machine.
 Frames are captured both at the workload's port and at the node's uplink, so you can see where they get lost.
-You need the permissions to list the daemons' pods and to exec into them.`,
+To run capture, you must be allowed to list the pods of the ovn-dhcp-ipam daemons, and to exec into them.`,
 		Example: examples(program, `
 # See whether a pod's DHCP requests get an answer
 $ capture pod/web -n shop
