@@ -24,7 +24,7 @@ var (
 // TestVersionFollowsRecordings checks that users can look up each recorded release, and that the checkout calls itself by
 // one version, which is later than all of them.
 func TestVersionFollowsRecordings(t *testing.T) {
-	rows := releaseRow.FindAllStringSubmatch(string(readFile(t, checkout+"/docs/reference/older-versions.md")), -1)
+	rows := releaseRow.FindAllStringSubmatch(string(readFile(t, checkout+"/deploy/older-versions.md")), -1)
 	var listed []string
 	for _, row := range rows {
 		listed = append(listed, filepath.Join("testdata", row[2], "stored.txtar"))
@@ -32,7 +32,7 @@ func TestVersionFollowsRecordings(t *testing.T) {
 	recorded, err := filepath.Glob("testdata/*/stored.txtar")
 	must(t, err)
 	if slices.Sort(listed); !slices.Equal(listed, recorded) {
-		t.Fatalf("the versions in docs/reference/older-versions.md would have the recordings %v, but there are %v", listed, recorded)
+		t.Fatalf("the versions in deploy/older-versions.md would have the recordings %v, but there are %v", listed, recorded)
 	}
 	newest := slices.MaxFunc(rows, func(a, b []string) int {
 		order, err := version.MustParseSemantic(a[1]).Compare(b[1])
