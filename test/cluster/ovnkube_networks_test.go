@@ -84,7 +84,7 @@ func (o ovnKube) labelledNetwork(t *testing.T) {
 	shell(t, "helm -n ovn-dhcp-ipam upgrade ovn-dhcp-ipam deploy/chart --reuse-values --set labelledNetworks=true")
 	guide := shell(t, `sed -n '/^apiVersion: k8s.ovn.org/,/mode: DHCP/p' docs/guides/networks.md`)
 	for name, mode := range map[string]string{"cameras": "DHCP", "doors": "Disabled"} {
-		apply(t, strings.NewReplacer("cameras", name, "310", "100", "DHCP", mode).Replace(guide))
+		apply(t, strings.NewReplacer("sensors", name, "310", "100", "DHCP", mode).Replace(guide))
 		shell(t, "kubectl wait --for=condition=NetworkCreated --timeout 5m clusteruserdefinednetwork/"+name)
 		pair := o.startPods(t, name)
 		o.answers(t, pair[0].address)
