@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package compat checks that the interfaces and the stored data of released versions keep working.
-// docs/development/compatibility.md says how to record a release.
+// README.md says how to record a release.
 //
 // The snapshot of a release's API consists of Go declarations without bodies, so it is independent of the compiler's
 // export format. Its stored data is in these recordings:

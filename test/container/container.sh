@@ -9,7 +9,7 @@
 #   container.sh down TARGET LINK                   run demo-down or cluster-down in the checkout's container, and remove its link
 #   container.sh clean                              remove the images and the volume with the caches
 #
-# It has to work with macOS's bash 3.2 and BSD tools. docs/development/development.md#containers describes its settings.
+# It has to work with macOS's bash 3.2 and BSD tools. README.md describes its settings.
 set -eo pipefail
 
 project=ovn-dhcp-ipam

@@ -13,7 +13,7 @@ const root = "../../"
 
 func filesWithExamples(t *testing.T) (all []string) {
 	t.Helper()
-	for _, pattern := range []string{"README.md", "docs/*/*.md", "test/*.md", "test/*/*.md", "deploy/examples/*"} {
+	for _, pattern := range []string{"README.md", "docs/*/*.md", "test/*.md", "test/*/*.md", "deploy/*.md", "deploy/examples/*"} {
 		files, err := filepath.Glob(root + pattern)
 		if err != nil || len(files) == 0 {
 			t.Fatalf("no files match %s: %v", pattern, err)
