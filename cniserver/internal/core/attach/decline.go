@@ -4,6 +4,7 @@
 package attach
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -128,28 +129,43 @@ func (s *Attacher) checkRejectedLease(ctx context.Context, a state.Attachment) (
 		return reconcile.Done, nil
 	}
 	rejection, err := s.pods.RejectionInEntry(ctx, a, lease.Addr.Addr())
-	if rejection == nil {
+	if err != nil {
 		return reconcile.Done, err
 	}
-	if s.ovn.awaitsHolder(ctx, a, rejection.Fact, lease.Server) {
+	if rejection == nil {
+		s.setHandoverSince(a, time.Time{})
+		return reconcile.Done, nil
+	}
+	holder := s.ovn.checkHolder(ctx, rejection.Fact, lease.Server)
+	if holder == holderUndecided {
 		return reconcile.Done, reconcile.ErrNotYet
 	}
+	if since := cmp.Or(a.HandoverSince, time.Now()); time.Since(since) < longestHandover(holder) {
+		s.setHandoverSince(a, since)
+		return reconcile.Done, reconcile.ErrNotYet
+	}
+	s.setHandoverSince(a, time.Time{})
 	conflict := &conflicts.Error{Addr: rejection.Address, Server: lease.Server, Problem: rejection.Text, Reserved: rejection.Reserved}
 	return s.replaceLease(ctx, a, lease, conflict)
 }
 
-// awaitsHolder reports whether it is too early to decline a lease after the ADD, whose deadline would otherwise end the wait.
-func (o *ovnWaiter) awaitsHolder(ctx context.Context, a state.Attachment, rejected podevent.Fact, server netip.Addr) bool {
-	key := fmt.Sprintf("%s_%s", a.UID, rejected.Address)
-	switch o.checkHolder(ctx, rejected, server) {
+// longestHandover returns how long a lease is not declined after the ADD, whose deadline would otherwise end the wait.
+func longestHandover(holder holderState) time.Duration {
+	switch holder {
 	case holderLeaving:
-		return o.waits.Elapsed(key) <= conflicts.DecisionTime
+		return conflicts.DecisionTime
 	case holderGone: // A controller has yet to notice that.
-		return o.waits.Elapsed(key) <= conflicts.LongestDaemonWait
-	case holderUndecided:
-		return true
+		return conflicts.LongestDaemonWait
 	}
-	return false
+	return 0
+}
+
+func (s *Attacher) setHandoverSince(a state.Attachment, since time.Time) {
+	if a.HandoverSince.Equal(since) {
+		return
+	}
+	a.HandoverSince = since
+	_, _ = s.attachments.Keep(a.Key(), a) // If the disk fails, SyncLater reports that and tries again.
 }
 
 func (s *Attacher) replaceLease(ctx context.Context, a state.Attachment, taken dhcp.Lease, conflict *conflicts.Error) (next time.Duration, err error) {

@@ -57,6 +57,8 @@ type Attachment struct {
 	// InterfaceMissing says that a lease keeper didn't find the interface in the pod. It is not stored on disk, since the next
 	// daemon may see the network namespace.
 	InterfaceMissing bool `json:"-"`
+	// HandoverSince is since when the attachment has waited for a pod that is giving up its leased address, or the zero Time.
+	HandoverSince time.Time `json:"handover_since,omitzero"`
 
 	OnNetwork
 	Endpoint
