@@ -17,7 +17,8 @@ import (
 // quietGuest returns a history with one client that sends no ARP unasked.
 func quietGuest(kind clientKind) history {
 	h := historyOf([]clientKind{kind})
-	h.policy.LeaseTime = 2 * time.Hour
+	h.policy.LeaseTime = time.Hour
+	h.hasNoObservers = true // They only cost time here.
 	return h
 }
 
@@ -112,6 +113,7 @@ func TestRestartAsksNoServerAboutKnownLease(t *testing.T) {
 func TestUnseenRenewalIsRepeated(t *testing.T) {
 	h := contest(deafGuest, simnet.Policy{LeaseTime: time.Hour})
 	h.clients[0].hasReservation = true
+	h.hasNoObservers = true
 	h.then(t, func(j *judge, holder *client) {
 		held := holder.Addr()
 		j.restartAfter(j.nodes[0], 40*time.Minute)
@@ -151,6 +153,14 @@ func TestIgnoredGuestsDelayNoOthers(t *testing.T) {
 	h.then(t, func(j *judge, _ *client) {
 		j.dhcp.SetCondition(simnet.Silent, true)
 		j.elapse(12 * time.Minute)
+		// The server still knows the guests whose turns have just passed.
+		lastTurn := map[string]time.Time{}
+		for _, f := range j.nodes[0].node.TakeFrames() {
+			if m := dhcpIn(f); m != nil {
+				lastTurn[m.ClientHWAddr.String()] = f.At
+			}
+		}
+		slices.SortFunc(j.clients, func(a, b *client) int { return lastTurn[a.mac.String()].Compare(lastTurn[b.mac.String()]) })
 		for _, c := range j.clients[:guests-served] {
 			j.dhcp.Reserve(c.mac, netip.Addr{})
 		}

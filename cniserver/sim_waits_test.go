@@ -20,9 +20,10 @@ import (
 // contest returns a history in which the first client has started, and the second is yet to start on the other node.
 func contest(holder clientKind, policy simnet.Policy) history {
 	return history{
-		policy:  policy,
-		clients: []actor{{kind: holder}, {kind: ordinaryGuest, node: 1}},
-		steps:   []step{{act: startWorkload, wait: 20 * time.Second}},
+		policy:         policy,
+		hasNoObservers: true, // They only cost time here.
+		clients:        []actor{{kind: holder}, {kind: ordinaryGuest, node: 1}},
+		steps:          []step{{act: startWorkload, wait: 20 * time.Second}},
 	}
 }
 
@@ -83,7 +84,7 @@ func TestNewcomerWaitsForNodeThatHasYetToAsk(t *testing.T) {
 	contest(staticGuest, simnet.Policy{LeaseTime: caseLeaseTime, HasPool: true, WaitsForHolder: true}).then(t, func(j *judge, holder *client) {
 		held, newcomer := holder.Addr(), j.clients[1]
 		j.dhcp.SetCondition(simnet.Silent, true)
-		j.elapse(2 * time.Hour)
+		j.elapse(10 * time.Minute)
 		j.dhcp.Reserve(newcomer.mac, held)
 		j.dhcp.SetCondition(simnet.Healthy, true)
 		j.start(newcomer, j.nodes[1])
@@ -102,7 +103,8 @@ func TestWaitForStuckPodEnds(t *testing.T) {
 		if newcomer.Addr() != held {
 			j.t.Errorf("the newcomer has not waited for %s", held)
 		}
-		j.elapse(3 * time.Minute)
+		j.restartAfter(j.nodes[1], time.Second)
+		j.elapse(150 * time.Second)
 		newcomer.Renew()
 		j.elapse(30 * time.Second)
 		j.assertHas(newcomer, held, false)
@@ -143,7 +145,7 @@ func TestWaitEndsAfterMigration(t *testing.T) {
 }
 
 func TestNewLeaseDisprovesAssumedOne(t *testing.T) {
-	const leaseTime = 2 * time.Hour
+	const leaseTime = 30 * time.Minute
 	restart := func(j *judge, _ *client) { j.restartAfter(j.nodes[0], time.Second) }
 	migrate := func(j *judge, c *client) { j.migrate(c, migration{copying: time.Second, reporting: time.Second}) }
 	for name, test := range map[string]struct {
@@ -171,7 +173,7 @@ func TestNewLeaseDisprovesAssumedOne(t *testing.T) {
 				if holder.mayUse(held) {
 					j.t.Error("the former holder may still use the address")
 				}
-				j.elapse(2 * leaseTime)
+				j.elapse(leaseTime)
 				j.assertHas(newcomer, held, true)
 			})
 		})

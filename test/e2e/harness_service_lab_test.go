@@ -27,11 +27,15 @@ type serviceWorld struct {
 
 // newServiceWorld starts no server yet.
 func newServiceWorld(t *testing.T, nodes int, config lab.ServiceConfig) *serviceWorld {
-	w := newWorld(t, site.Options{Lab: lab.Options{Nodes: nodes}})
+	return newWorld(t, site.Options{Lab: lab.Options{Nodes: nodes}}).withService(config)
+}
+
+// withService replaces the lab's dnsmasq by a service that has no running server yet.
+func (w *world) withService(config lab.ServiceConfig) *serviceWorld {
 	w.must(w.Lab.DHCP.Stop())
 	config.Name = "site"
 	config.GatewayNetns = w.Lab.PhysNetns()
-	service, err := w.Lab.NewDHCPService(t.Context(), config)
+	service, err := w.Lab.NewDHCPService(w.t.Context(), config)
 	w.must(err)
 	return &serviceWorld{world: w, service: service}
 }
@@ -39,6 +43,26 @@ func newServiceWorld(t *testing.T, nodes int, config lab.ServiceConfig) *service
 func (w *serviceWorld) startServer(machine int) {
 	w.t.Helper()
 	w.must(w.service.Start(w.t.Context(), machine, w.scope))
+}
+
+// replaceReservations restarts the first server with these reservations.
+func (w *serviceWorld) replaceReservations(reservations ...lab.Reservation) {
+	w.t.Helper()
+	w.must(w.service.Stop(0))
+	w.scope.Reservations = reservations
+	w.startServer(0)
+}
+
+// bootClient boots a VM's guest with a kind of DHCP client, and sets the VM's address to the one that the client gets.
+func (w *world) bootClient(v *vm, kind string) (*lab.Guest, *lab.DHCPClient) {
+	w.t.Helper()
+	g := w.addGuest(v)
+	client, err := w.Lab.NewDHCPClient(kind, v.machine.Name)
+	w.must(err)
+	w.must(client.Start(g.Netns))
+	v.addr, err = client.Await(w.t.Context())
+	w.must(err)
+	return g, client
 }
 
 func macOfVM(name string) net.HardwareAddr {

@@ -84,12 +84,13 @@ func TestNodeAddresses(t *testing.T) {
 	}
 }
 
-// testLeaseOfNodeAddress gives the second node the address that a pod has leased. The pod's successor must get another.
+// testLeaseOfNodeAddress gives the second node the address that a pod has leased. The pod and its successor must get another.
 func (w *world) testLeaseOfNodeAddress() {
 	pod, netns := w.newPod("displaced", 0)
 	_, taken := resultAddresses(w.t, w.callCNI(0, w.Attach("ADD", pod, w.lan, netns)))
 	w.runOnNode(1, "ip", "addr", "add", taken.String(), "dev", "br-ex")
 	w.waitForPodEvent(pod, podevent.AddressInUse, taken.Addr().String())
+	w.waitForReachable(w.waitForAddressOtherThan(pod, taken.Addr()).Addr().String())
 	w.callCNI(0, w.Attach("DEL", pod, w.lan, netns))
 	w.must(w.Delete("pod", pod.Namespace, pod.Name))
 

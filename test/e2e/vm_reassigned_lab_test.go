@@ -22,26 +22,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
-// replaceReservations restarts the first server with these reservations.
-func (w *serviceWorld) replaceReservations(reservations ...lab.Reservation) {
-	w.t.Helper()
-	w.must(w.service.Stop(0))
-	w.scope.Reservations = reservations
-	w.startServer(0)
-}
-
-// bootClient boots a VM's guest with a kind of DHCP client, and sets the VM's address to the one that the client gets.
-func (w *world) bootClient(v *vm, kind string) (*lab.Guest, *lab.DHCPClient) {
-	w.t.Helper()
-	g := w.addGuest(v)
-	client, err := w.Lab.NewDHCPClient(kind, v.machine.Name)
-	w.must(err)
-	w.must(client.Start(g.Netns))
-	v.addr, err = client.Await(w.t.Context())
-	w.must(err)
-	return g, client
-}
-
 // TestGuestKeepsReassignedAddress moves the reservation of a running guest, whose lease has hours left, to a workload on another
 // node. The guest keeps the address, also when its own DHCP messages put that in question.
 func TestGuestKeepsReassignedAddress(t *testing.T) {

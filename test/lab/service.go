@@ -125,6 +125,15 @@ func (s *DHCPService) Start(ctx context.Context, machine int, scope Scope) error
 	})
 }
 
+// Log returns what a machine's server has logged so far.
+func (s *DHCPService) Log(machine int) string {
+	log, err := os.ReadFile(s.daemons[machine].log)
+	if err != nil {
+		return err.Error()
+	}
+	return string(log)
+}
+
 // AwaitPair waits until both servers of a Paired scope are in their normal state, also after one has returned.
 func (s *DHCPService) AwaitPair(ctx context.Context) error {
 	ctx, cancel := s.lab.bounded(ctx)
