@@ -145,6 +145,8 @@ func TestObstacleOfOwner(t *testing.T) {
 			"pod-not-created: StatefulSet d reports FailedCreate: latest",
 		},
 		"Job":          {job(started), "kind: Job, name: d", "pod-not-created: Job d reports FailedCreate: latest"},
+		"ending Job":   {job(started + `, uncountedTerminatedPods: {succeeded: [u]}`), "", ""},
+		"failing Job":  {job(started + `, uncountedTerminatedPods: {failed: [u]}`), "", ""},
 		"complete Job": {job(started + `, conditions: [{type: Complete, status: "True"}]`), "kind: Job, name: d", ""},
 	} {
 		f := Facts{Owners: []Owner{test.owner}}

@@ -105,7 +105,9 @@ func OfStatefulSet(set *appsv1.StatefulSet) Owner {
 // OfJob reads a Job. One that is complete or suspended asks for no pod.
 func OfJob(j *batchv1.Job) Owner {
 	o := newOwner("Job", j.ObjectMeta, j.Spec.Template, 1, j.Status.Active+j.Status.Succeeded)
-	o.isStuck = j.Status.StartTime != nil && j.Status.Failed == 0 // After a pod has failed, the Job pauses.
+	ended := ptr.Deref(j.Status.UncountedTerminatedPods, batchv1.UncountedTerminatedPods{}) // A pod passes through here to the counters.
+	o.existing += len(ended.Succeeded)
+	o.isStuck = j.Status.StartTime != nil && j.Status.Failed == 0 && len(ended.Failed) == 0 // After a pod has failed, the Job pauses.
 	for _, c := range j.Status.Conditions {
 		switch {
 		case c.Status != corev1.ConditionTrue:
