@@ -36,6 +36,8 @@ type CheckedNode struct {
 	Name string
 	// Daemon is the daemon's pod or socket; "" if the node has no daemon.
 	Daemon string
+	// Container is the one that runs the daemon in that pod.
+	Container string
 	// Required says that the user has named the node, so it must have the network.
 	Required bool
 	// ControlPlane says that a taint keeps workloads off the node, because it is part of the control plane.

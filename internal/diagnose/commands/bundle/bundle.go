@@ -124,7 +124,7 @@ var neighbors = []string{"ovnkube", "kube-ovn", "ovs-", "multus", "virt-handler"
 func (c *collector) readVersions(ctx context.Context, kubernetes string, daemons []*corev1.Pod) ([]byte, error) {
 	images := sets.New[string]()
 	for _, pod := range daemons {
-		images.Insert(pod.Labels[kubeuser.AppLabel] + ": " + pod.Spec.Containers[0].Image)
+		images.Insert(pod.Labels[kubeuser.AppLabel] + ": " + kubeuser.DaemonContainer(pod).Image)
 	}
 	err := c.api.EachOfResource(ctx, resource("apps", "daemonsets", "v1")[0], "", func(set *unstructured.Unstructured) {
 		if !slices.ContainsFunc(neighbors, func(name string) bool { return strings.Contains(set.GetName(), name) }) {

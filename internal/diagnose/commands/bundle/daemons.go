@@ -108,7 +108,7 @@ func (c *collector) dump(ctx context.Context, pods []*corev1.Pod) ([]byte, error
 				answers <- answer{err: err}
 				return
 			}
-			dump, err := c.api.Exec(ctx, pod.Namespace, pod.Name, pod.Spec.Containers[0].Name, dumpCommand(pod)...)
+			dump, err := c.api.Exec(ctx, pod.Namespace, pod.Name, kubeuser.DaemonContainer(pod).Name, dumpCommand(pod)...)
 			answers <- answer{dump, err}
 		}()
 	}
@@ -133,7 +133,7 @@ func checkWhole(dump []byte) error {
 // dumpCommand returns the command that prints the dump in a daemon's pod. The daemon's flags say where it listens.
 func dumpCommand(pod *corev1.Pod) []string {
 	command := []string{product, "dump", strings.TrimPrefix(pod.Labels[kubeuser.AppLabel], product+"-")}
-	args := pod.Spec.Containers[0].Args
+	args := kubeuser.DaemonContainer(pod).Args
 	for i, arg := range args {
 		name, value, hasValue := strings.Cut(arg, "=")
 		if !hasValue && i+1 < len(args) {
@@ -154,7 +154,7 @@ func dumpCommand(pod *corev1.Pod) []string {
 func (c *collector) logParts(pod *corev1.Pod) []Part {
 	isOurs := map[string]bool{}
 	for _, container := range slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers) {
-		isOurs[container.Name] = container.Image == pod.Spec.Containers[0].Image
+		isOurs[container.Name] = container.Image == kubeuser.DaemonContainer(pod).Image
 	}
 	var parts []Part
 	for _, container := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {

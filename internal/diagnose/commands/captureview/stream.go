@@ -55,8 +55,9 @@ func InPod(api *kubeuser.User, namespace, pluginType, node string, r capture.Req
 		if len(pods) == 0 {
 			return fmt.Errorf("namespace %s has no running pod of %s on this node", namespace, kubeuser.NodeApp)
 		}
+		container := kubeuser.DaemonContainer(&pods[0]).Name
 		answer := &usedWriter{Writer: out}
-		err = api.Stream(ctx, namespace, pods[0].Name, "", heartbeats{stop}, answer, "ovn-dhcp-ipam", "ask", "--plugin-type", pluginType, "capture", string(request))
+		err = api.Stream(ctx, namespace, pods[0].Name, container, heartbeats{stop}, answer, "ovn-dhcp-ipam", "ask", "--plugin-type", pluginType, "capture", string(request))
 		// A program that knows the command reports even its errors as records.
 		if exit, ok := errors.AsType[utilexec.CodeExitError](err); ok && exit.Code == 1 && !answer.isUsed {
 			return fmt.Errorf("%w (%w)", tracesocket.ErrNoCapture, err)

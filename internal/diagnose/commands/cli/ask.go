@@ -139,7 +139,7 @@ func (d daemons) exec(ctx context.Context, daemon, node string, q evidence.Quest
 			failures = append(failures, err)
 			continue
 		}
-		answer, err := d.execIn(ctx, pod.Name, daemon, q)
+		answer, err := d.execIn(ctx, pod.Name, kubeuser.DaemonContainer(&pod).Name, daemon, q)
 		if err == nil || apierrors.IsForbidden(err) { // The other pods would be forbidden too.
 			return answer, err
 		}
@@ -152,12 +152,12 @@ func (d daemons) exec(ctx context.Context, daemon, node string, q evidence.Quest
 }
 
 // execIn asks the daemon in one pod.
-func (d daemons) execIn(ctx context.Context, pod, daemon string, q evidence.Question) ([]byte, error) {
+func (d daemons) execIn(ctx context.Context, pod, container, daemon string, q evidence.Question) ([]byte, error) {
 	question, err := json.Marshal(q)
 	if err != nil {
 		return nil, err
 	}
-	return d.api.Exec(ctx, d.namespace, pod, "", "ovn-dhcp-ipam", "ask", "--plugin-type", d.pluginType, daemon, string(question))
+	return d.api.Exec(ctx, d.namespace, pod, container, "ovn-dhcp-ipam", "ask", "--plugin-type", d.pluginType, daemon, string(question))
 }
 
 // socketList is the value of a flag that names Unix sockets, separated by commas.

@@ -175,14 +175,15 @@ const (
 
 // runningDaemon is a daemon that can be asked.
 type runningDaemon struct {
-	pod, node, role, pluginType string
-	isFailing                   bool
+	pod, container, node, role, pluginType string
+	isFailing                              bool
 }
 
 var pluginTypeFlag = regexp.MustCompile(`-plugin-type[= ](\S+)`)
 
 func runningDaemonOf(pod *corev1.Pod, isFailing bool) runningDaemon {
 	d := runningDaemon{pod: pod.Name, node: pod.Spec.NodeName, role: "controller", pluginType: wire.OVNKubernetes, isFailing: isFailing}
+	d.container = kubeuser.DaemonContainer(pod).Name
 	if pod.Labels[kubeuser.AppLabel] == kubeuser.NodeApp {
 		d.role = "node"
 	}
@@ -235,7 +236,7 @@ func (h *health) ask(ctx context.Context, api *kubeuser.User, namespace string, 
 
 func (r runningDaemon) ask(ctx context.Context, api *kubeuser.User, namespace string) assess.DaemonAnswer {
 	d := daemons{api: api, namespace: namespace, pluginType: r.pluginType}
-	answer, err := answered[dependenciesAnswer](d.execIn(ctx, r.pod, r.role, evidence.DependenciesQuestion()))
+	answer, err := answered[dependenciesAnswer](d.execIn(ctx, r.pod, r.container, r.role, evidence.DependenciesQuestion()))
 	switch {
 	case err == nil:
 		return assess.DaemonAnswer{Dependencies: answer.Dependencies, Unchecked: answer.Unchecked}

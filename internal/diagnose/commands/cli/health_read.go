@@ -119,7 +119,7 @@ func (h *health) count(pod *corev1.Pod) {
 		component.Ready++
 	}
 	if len(pod.Spec.Containers) > 0 {
-		component.Versions[imageVersion(pod.Spec.Containers[0].Image)]++
+		component.Versions[imageVersion(kubeuser.DaemonContainer(pod).Image)]++
 	}
 }
 

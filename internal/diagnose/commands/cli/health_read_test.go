@@ -157,6 +157,34 @@ func TestCommandsQuoteKubernetes(t *testing.T) {
 	}
 }
 
+// TestCommandsFindTheDaemonBesideAnInjectedContainer checks that each exec names its container, which the API server demands if a pod has several.
+func TestCommandsFindTheDaemonBesideAnInjectedContainer(t *testing.T) {
+	const status = readyStatus + `, containerStatuses: [{name: main, ready: true, state: {running: {}}}]`
+	objects := slices.Clone(workingCluster()[2:])
+	for daemon, kind := range map[string]string{"node": "DaemonSet", "controller": "ReplicaSet"} {
+		pod := strings.ReplaceAll(daemonPodText(daemon, kind, "node1", status), "name: main", "name: "+daemon)
+		objects = append(objects, strings.Replace(pod, "containers: [", `containers: [{name: mesh, image: "mesh:v77"}, `, 1))
+	}
+	var execs atomic.Int32
+	flags := serveHandler(t, func(w http.ResponseWriter, r *http.Request) {
+		if !strings.HasSuffix(r.URL.Path, "/exec") {
+			objectHandler(t, objects...)(w, r)
+			return
+		}
+		execs.Add(1)
+		if container := r.URL.Query().Get("container"); !strings.HasSuffix(r.URL.Path, "/"+container+"-on-node1/exec") {
+			t.Errorf("%s has the container %q", r.URL.Path, container)
+		}
+		w.WriteHeader(http.StatusBadGateway)
+	})
+	for _, line := range []string{"health --full", "trace pod web", "trace network lan --node node1", "capture web"} {
+		out, messages := runMain(t, strings.Fields(line+flags))
+		if execs.Swap(0) == 0 || strings.Contains(out, "v77") {
+			t.Errorf("%s has asked no daemon, or shows the other container's version:\n%s%s", line, out, messages)
+		}
+	}
+}
+
 func healthOf(t *testing.T, flags string) (h healthrules.Health) {
 	t.Helper()
 	out, _ := runMain(t, strings.Fields("health -o json"+flags))

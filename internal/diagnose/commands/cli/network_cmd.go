@@ -271,7 +271,9 @@ func (d daemons) askNode(ctx context.Context, node netcheck.Node, q evidence.Que
 	if d.usesSockets() {
 		return answerOrCause[evidence.Node](q, func(q evidence.Question) ([]byte, error) { return tracesocket.Ask(ctx, node.Daemon, q) })
 	}
-	answer, err := answerOrCause[evidence.Node](q, func(q evidence.Question) ([]byte, error) { return d.execIn(ctx, node.Daemon, "node", q) })
+	answer, err := answerOrCause[evidence.Node](q, func(q evidence.Question) ([]byte, error) {
+		return d.execIn(ctx, node.Daemon, node.Container, "node", q)
+	})
 	return answer, d.orMissingNode(ctx, node.Name, err)
 }
 
@@ -313,6 +315,7 @@ func (d daemons) nodesFor(ctx context.Context, network *netcheck.Network, flags 
 			continue
 		}
 		nodes[i].Daemon = pod.Name
+		nodes[i].Container = kubeuser.DaemonContainer(pod).Name
 		nodes[i].MisplacedPlugin = misplaced[node.Name]
 		nodes[i].ZoneProblem = h.ZoneProblem(node.Name)
 		switch {

@@ -27,6 +27,17 @@ const (
 
 const daemonSelector = AppLabel + " in (" + NodeApp + "," + ControllerApp + ")"
 
+// DaemonContainer returns the container that runs a pod's daemon. A webhook may have added others, also before it. If none has
+// the name that our manifests give it, the first one counts.
+func DaemonContainer(pod *corev1.Pod) corev1.Container {
+	containers := pod.Spec.Containers
+	if len(containers) == 0 {
+		return corev1.Container{}
+	}
+	i := slices.IndexFunc(containers, func(c corev1.Container) bool { return "ovn-dhcp-ipam-"+c.Name == pod.Labels[AppLabel] })
+	return containers[max(i, 0)]
+}
+
 // DaemonNamespace returns the namespace of the daemons' pods: usual if it has any. Any tenant
 // can put their label on a pod, so elsewhere only node daemons on the host's network count, and only in one namespace.
 func (u *User) DaemonNamespace(ctx context.Context, usual string) (string, error) {
