@@ -107,7 +107,8 @@ func (a *analysis) podSecurity(admission *Admission) {
 		level = admission.Namespace.Labels[podSecurityLabel]
 	}
 	workload, rejection := admission.need(withoutPrivileges)
-	isAccepted := rejection == nil && admission.hasAllVerdicts()
+	// Pod Security can exempt a user, but Kubernetes' controllers create the real pods. So a label outweighs the dry run.
+	isAccepted := level == "" && rejection == nil && admission.hasAllVerdicts()
 	label := a.kubectl(labelAsPrivileged(a.options.Namespace))
 	switch {
 	case rejection != nil && (level == privileged || !isFromPlugin(rejection)):
@@ -253,6 +254,9 @@ func (a *analysis) verdict(admission *Admission) {
 		case t.Rejection != nil:
 			a.rejected(t.Workload, t.Rejection)
 			a.todo("%s", a.adviceOnRejection(t.Rejection))
+			if t.BorrowsAccount && !isFromPlugin(t.Rejection) {
+				a.todo("If it is about the service account default, ignore it. Only the dry run uses that account, because the chart has yet to create ours.")
+			}
 			return
 		}
 	}

@@ -66,7 +66,8 @@ apiVersion: apiserver.config.k8s.io/v1
 kind: AdmissionConfiguration
 plugins:
 - name: PodSecurity
-  configuration: {apiVersion: pod-security.admission.config.k8s.io/v1, kind: PodSecurityConfiguration, defaults: {enforce: restricted}}
+  configuration: {apiVersion: pod-security.admission.config.k8s.io/v1, kind: PodSecurityConfiguration, defaults: {enforce: restricted},
+    exemptions: {usernames: [exempt]}}
 - name: ResourceQuota
   configuration:
     apiVersion: apiserver.config.k8s.io/v1
@@ -135,6 +136,10 @@ func (c hardenedCluster) testPodSecurityByLabel() {
 	must(c.T, err)
 	report := c.awaitAs(reader, "not checked whether policies accept our pods: you may not create pods", "level restricted forbids")
 	contains(c.T, report.Command, labelAsPrivileged("labelled"))
+
+	exempt, err := c.plane.Config("exempt", "system:masters")
+	must(c.T, err)
+	contains(c.T, c.awaitAs(exempt, "the API server accepts our pods").Command, labelAsPrivileged("labelled"))
 
 	c.install(c.await("level restricted forbids", "To install it"))
 	c.uninstall()
@@ -220,6 +225,9 @@ func (c hardenedCluster) testValidatingPolicies() {
 
 	c.demand("host", "pods", "!object.spec.?hostNetwork.orValue(false)")
 	c.awaitObstacle("rejects the privileges of ovn-dhcp-ipam-node", "the rule host is broken", "Exempt namespace policies")
+
+	c.demand("account", "pods", "object.spec.serviceAccountName != 'default'")
+	c.awaitObstacle("the rule account is broken", "If it is about the service account default")
 }
 
 func (c hardenedCluster) shell(command string) {

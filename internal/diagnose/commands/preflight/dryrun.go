@@ -45,6 +45,8 @@ type Trial struct {
 	Err error
 	// Rejection is nil if some changes make the API server accept the pod, and it accepts the DaemonSet or Deployment.
 	Rejection error
+	// BorrowsAccount says that the rejected pod had the service account "default" in place of its own.
+	BorrowsAccount bool
 	// Needs has each of those changes, with the rejection that it avoids.
 	Needs map[change]error
 	// NodeSelector has what admission has added to the node selector of a DaemonSet's pod.
@@ -114,6 +116,7 @@ func (d dryRun) try(ctx context.Context, w workload) Trial {
 		return t
 	}
 	t.Rejection = rejections[withLimits|withoutPrivileges] // It is about neither of the two things that we can put right.
+	t.BorrowsAccount = original.Spec.ServiceAccountName != w.Spec.Template.Spec.ServiceAccountName
 	return t
 }
 
