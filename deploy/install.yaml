@@ -730,16 +730,19 @@ spec:
   - expression: dyn(object.metadata)
     name: after
   - expression: 'variables.after.?managedFields == variables.before.?managedFields
-      ? [] : variables.after.?managedFields.orValue([]).map(entry, entry.fieldsV1.exists(k,
-      k.startsWith("f:")), entry.fieldsV1[?"f:metadata"].orValue({}))'
+      || request.?subResource.orValue("") == "" && size(variables.after.?managedFields.orValue([]).filter(entry,
+      entry.operation == "Update")) >= 10 ? [] : variables.after.?managedFields.orValue([]).map(entry,
+      entry.fieldsV1.exists(k, k.startsWith("f:")), entry.fieldsV1[?"f:metadata"].orValue({}))'
     name: managed
   - expression: '["labels", "annotations", "finalizers", "ownerReferences"].map(field,
       variables.before[?field].orValue(dyn([])).filter(k, !(k in variables.after[?field].orValue(dyn([]))))
       + variables.after[?field].orValue(dyn([])).filter(k, (!(k in variables.before[?field].orValue(dyn([])))
       || field in ["labels", "annotations"] && variables.before[field][k] != variables.after[field][k])
-      && (size(variables.managed) == 0 || variables.managed.exists(fields, "f:" +
-      field in fields && (field == "ownerReferences" || (field == "finalizers" ? ''v:"''
-      + k + ''"'' : "f:" + k) in fields["f:" + field])))))'
+      && (size(variables.managed) == 0 || field == "annotations" && k == "kubectl.kubernetes.io/last-applied-configuration"
+      || field == "ownerReferences" && !k.uid.matches("^[-0-9a-f]+$") || variables.managed.exists(fields,
+      "f:" + field in fields && (field == "ownerReferences" ? ''k:{"uid":"'' + k.uid
+      + ''"}'' : field == "finalizers" ? ''v:"'' + k + ''"'' : "f:" + k) in fields["f:"
+      + field]))))'
     name: changed
 ---
 apiVersion: admissionregistration.k8s.io/v1
@@ -860,16 +863,19 @@ spec:
   - expression: dyn(object.metadata)
     name: after
   - expression: 'variables.after.?managedFields == variables.before.?managedFields
-      ? [] : variables.after.?managedFields.orValue([]).map(entry, entry.fieldsV1.exists(k,
-      k.startsWith("f:")), entry.fieldsV1[?"f:metadata"].orValue({}))'
+      || request.?subResource.orValue("") == "" && size(variables.after.?managedFields.orValue([]).filter(entry,
+      entry.operation == "Update")) >= 10 ? [] : variables.after.?managedFields.orValue([]).map(entry,
+      entry.fieldsV1.exists(k, k.startsWith("f:")), entry.fieldsV1[?"f:metadata"].orValue({}))'
     name: managed
   - expression: '["labels", "annotations", "finalizers", "ownerReferences"].map(field,
       variables.before[?field].orValue(dyn([])).filter(k, !(k in variables.after[?field].orValue(dyn([]))))
       + variables.after[?field].orValue(dyn([])).filter(k, (!(k in variables.before[?field].orValue(dyn([])))
       || field in ["labels", "annotations"] && variables.before[field][k] != variables.after[field][k])
-      && (size(variables.managed) == 0 || variables.managed.exists(fields, "f:" +
-      field in fields && (field == "ownerReferences" || (field == "finalizers" ? ''v:"''
-      + k + ''"'' : "f:" + k) in fields["f:" + field])))))'
+      && (size(variables.managed) == 0 || field == "annotations" && k == "kubectl.kubernetes.io/last-applied-configuration"
+      || field == "ownerReferences" && !k.uid.matches("^[-0-9a-f]+$") || variables.managed.exists(fields,
+      "f:" + field in fields && (field == "ownerReferences" ? ''k:{"uid":"'' + k.uid
+      + ''"}'' : field == "finalizers" ? ''v:"'' + k + ''"'' : "f:" + k) in fields["f:"
+      + field]))))'
     name: changed
   - expression: 'oldObject == null ? dyn({}) : dyn(oldObject)'
     name: old
@@ -910,16 +916,19 @@ spec:
   - expression: dyn(object.metadata)
     name: after
   - expression: 'variables.after.?managedFields == variables.before.?managedFields
-      ? [] : variables.after.?managedFields.orValue([]).map(entry, entry.fieldsV1.exists(k,
-      k.startsWith("f:")), entry.fieldsV1[?"f:metadata"].orValue({}))'
+      || request.?subResource.orValue("") == "" && size(variables.after.?managedFields.orValue([]).filter(entry,
+      entry.operation == "Update")) >= 10 ? [] : variables.after.?managedFields.orValue([]).map(entry,
+      entry.fieldsV1.exists(k, k.startsWith("f:")), entry.fieldsV1[?"f:metadata"].orValue({}))'
     name: managed
   - expression: '["labels", "annotations", "finalizers", "ownerReferences"].map(field,
       variables.before[?field].orValue(dyn([])).filter(k, !(k in variables.after[?field].orValue(dyn([]))))
       + variables.after[?field].orValue(dyn([])).filter(k, (!(k in variables.before[?field].orValue(dyn([])))
       || field in ["labels", "annotations"] && variables.before[field][k] != variables.after[field][k])
-      && (size(variables.managed) == 0 || variables.managed.exists(fields, "f:" +
-      field in fields && (field == "ownerReferences" || (field == "finalizers" ? ''v:"''
-      + k + ''"'' : "f:" + k) in fields["f:" + field])))))'
+      && (size(variables.managed) == 0 || field == "annotations" && k == "kubectl.kubernetes.io/last-applied-configuration"
+      || field == "ownerReferences" && !k.uid.matches("^[-0-9a-f]+$") || variables.managed.exists(fields,
+      "f:" + field in fields && (field == "ownerReferences" ? ''k:{"uid":"'' + k.uid
+      + ''"}'' : field == "finalizers" ? ''v:"'' + k + ''"'' : "f:" + k) in fields["f:"
+      + field]))))'
     name: changed
 ---
 apiVersion: admissionregistration.k8s.io/v1
@@ -972,16 +981,19 @@ spec:
   - expression: dyn(object.metadata)
     name: after
   - expression: 'variables.after.?managedFields == variables.before.?managedFields
-      ? [] : variables.after.?managedFields.orValue([]).map(entry, entry.fieldsV1.exists(k,
-      k.startsWith("f:")), entry.fieldsV1[?"f:metadata"].orValue({}))'
+      || request.?subResource.orValue("") == "" && size(variables.after.?managedFields.orValue([]).filter(entry,
+      entry.operation == "Update")) >= 10 ? [] : variables.after.?managedFields.orValue([]).map(entry,
+      entry.fieldsV1.exists(k, k.startsWith("f:")), entry.fieldsV1[?"f:metadata"].orValue({}))'
     name: managed
   - expression: '["labels", "annotations", "finalizers", "ownerReferences"].map(field,
       variables.before[?field].orValue(dyn([])).filter(k, !(k in variables.after[?field].orValue(dyn([]))))
       + variables.after[?field].orValue(dyn([])).filter(k, (!(k in variables.before[?field].orValue(dyn([])))
       || field in ["labels", "annotations"] && variables.before[field][k] != variables.after[field][k])
-      && (size(variables.managed) == 0 || variables.managed.exists(fields, "f:" +
-      field in fields && (field == "ownerReferences" || (field == "finalizers" ? ''v:"''
-      + k + ''"'' : "f:" + k) in fields["f:" + field])))))'
+      && (size(variables.managed) == 0 || field == "annotations" && k == "kubectl.kubernetes.io/last-applied-configuration"
+      || field == "ownerReferences" && !k.uid.matches("^[-0-9a-f]+$") || variables.managed.exists(fields,
+      "f:" + field in fields && (field == "ownerReferences" ? ''k:{"uid":"'' + k.uid
+      + ''"}'' : field == "finalizers" ? ''v:"'' + k + ''"'' : "f:" + k) in fields["f:"
+      + field]))))'
     name: changed
 ---
 apiVersion: admissionregistration.k8s.io/v1
@@ -1042,24 +1054,29 @@ spec:
     message: the Lease of a node can't have the labels of the controllers' records
   - expression: object == null || size(variables.changed[2]) == 0 && object.metadata.?ownerReferences.orValue([]).exists(owner,
       owner.kind == "Node" && "network-tests-" + owner.name == object.metadata.name)
+      && variables.changed[3].all(owner, !(owner in variables.after.ownerReferences)
+      || owner.kind == "Node" && "network-tests-" + owner.name == object.metadata.name)
     message: the Lease of a node must have that Node as an owner, and the daemon may
-      change no finalizer
+      add no other owner and change no finalizer
   variables:
   - expression: 'oldObject == null ? dyn({}) : dyn(oldObject.metadata)'
     name: before
   - expression: dyn(object.metadata)
     name: after
   - expression: 'variables.after.?managedFields == variables.before.?managedFields
-      ? [] : variables.after.?managedFields.orValue([]).map(entry, entry.fieldsV1.exists(k,
-      k.startsWith("f:")), entry.fieldsV1[?"f:metadata"].orValue({}))'
+      || request.?subResource.orValue("") == "" && size(variables.after.?managedFields.orValue([]).filter(entry,
+      entry.operation == "Update")) >= 10 ? [] : variables.after.?managedFields.orValue([]).map(entry,
+      entry.fieldsV1.exists(k, k.startsWith("f:")), entry.fieldsV1[?"f:metadata"].orValue({}))'
     name: managed
   - expression: '["labels", "annotations", "finalizers", "ownerReferences"].map(field,
       variables.before[?field].orValue(dyn([])).filter(k, !(k in variables.after[?field].orValue(dyn([]))))
       + variables.after[?field].orValue(dyn([])).filter(k, (!(k in variables.before[?field].orValue(dyn([])))
       || field in ["labels", "annotations"] && variables.before[field][k] != variables.after[field][k])
-      && (size(variables.managed) == 0 || variables.managed.exists(fields, "f:" +
-      field in fields && (field == "ownerReferences" || (field == "finalizers" ? ''v:"''
-      + k + ''"'' : "f:" + k) in fields["f:" + field])))))'
+      && (size(variables.managed) == 0 || field == "annotations" && k == "kubectl.kubernetes.io/last-applied-configuration"
+      || field == "ownerReferences" && !k.uid.matches("^[-0-9a-f]+$") || variables.managed.exists(fields,
+      "f:" + field in fields && (field == "ownerReferences" ? ''k:{"uid":"'' + k.uid
+      + ''"}'' : field == "finalizers" ? ''v:"'' + k + ''"'' : "f:" + k) in fields["f:"
+      + field]))))'
     name: changed
 ---
 apiVersion: admissionregistration.k8s.io/v1
@@ -1112,16 +1129,19 @@ spec:
   - expression: dyn(object.metadata)
     name: after
   - expression: 'variables.after.?managedFields == variables.before.?managedFields
-      ? [] : variables.after.?managedFields.orValue([]).map(entry, entry.fieldsV1.exists(k,
-      k.startsWith("f:")), entry.fieldsV1[?"f:metadata"].orValue({}))'
+      || request.?subResource.orValue("") == "" && size(variables.after.?managedFields.orValue([]).filter(entry,
+      entry.operation == "Update")) >= 10 ? [] : variables.after.?managedFields.orValue([]).map(entry,
+      entry.fieldsV1.exists(k, k.startsWith("f:")), entry.fieldsV1[?"f:metadata"].orValue({}))'
     name: managed
   - expression: '["labels", "annotations", "finalizers", "ownerReferences"].map(field,
       variables.before[?field].orValue(dyn([])).filter(k, !(k in variables.after[?field].orValue(dyn([]))))
       + variables.after[?field].orValue(dyn([])).filter(k, (!(k in variables.before[?field].orValue(dyn([])))
       || field in ["labels", "annotations"] && variables.before[field][k] != variables.after[field][k])
-      && (size(variables.managed) == 0 || variables.managed.exists(fields, "f:" +
-      field in fields && (field == "ownerReferences" || (field == "finalizers" ? ''v:"''
-      + k + ''"'' : "f:" + k) in fields["f:" + field])))))'
+      && (size(variables.managed) == 0 || field == "annotations" && k == "kubectl.kubernetes.io/last-applied-configuration"
+      || field == "ownerReferences" && !k.uid.matches("^[-0-9a-f]+$") || variables.managed.exists(fields,
+      "f:" + field in fields && (field == "ownerReferences" ? ''k:{"uid":"'' + k.uid
+      + ''"}'' : field == "finalizers" ? ''v:"'' + k + ''"'' : "f:" + k) in fields["f:"
+      + field]))))'
     name: changed
   - expression: '[dyn(oldObject.status), dyn(object.status)]'
     name: statuses

@@ -54,7 +54,8 @@ spec:
     expression: dyn(object.metadata)
   - name: managed
     expression: >-
-      variables.after.?managedFields == variables.before.?managedFields ? [] :
+      variables.after.?managedFields == variables.before.?managedFields ||
+      request.?subResource.orValue("") == "" && size(variables.after.?managedFields.orValue([]).filter(entry, entry.operation == "Update")) >= 10 ? [] :
       variables.after.?managedFields.orValue([]).map(entry, entry.fieldsV1.exists(k, k.startsWith("f:")), entry.fieldsV1[?"f:metadata"].orValue({}))
   - name: changed
     expression: >-
@@ -62,8 +63,9 @@ spec:
       variables.before[?field].orValue(dyn([])).filter(k, !(k in variables.after[?field].orValue(dyn([])))) +
       variables.after[?field].orValue(dyn([])).filter(k,
       (!(k in variables.before[?field].orValue(dyn([]))) || field in ["labels", "annotations"] && variables.before[field][k] != variables.after[field][k]) &&
-      (size(variables.managed) == 0 || variables.managed.exists(fields, "f:" + field in fields &&
-      (field == "ownerReferences" || (field == "finalizers" ? 'v:"' + k + '"' : "f:" + k) in fields["f:" + field])))))
+      (size(variables.managed) == 0 || field == "annotations" && k == "kubectl.kubernetes.io/last-applied-configuration" ||
+      field == "ownerReferences" && !k.uid.matches("^[-0-9a-f]+$") || variables.managed.exists(fields, "f:" + field in fields &&
+      (field == "ownerReferences" ? 'k:{"uid":"' + k.uid + '"}' : field == "finalizers" ? 'v:"' + k + '"' : "f:" + k) in fields["f:" + field]))))
   - name: old
     expression: 'oldObject == null ? dyn({}) : dyn(oldObject)'
   - name: data
@@ -175,7 +177,8 @@ spec:
     expression: dyn(object.metadata)
   - name: managed
     expression: >-
-      variables.after.?managedFields == variables.before.?managedFields ? [] :
+      variables.after.?managedFields == variables.before.?managedFields ||
+      request.?subResource.orValue("") == "" && size(variables.after.?managedFields.orValue([]).filter(entry, entry.operation == "Update")) >= 10 ? [] :
       variables.after.?managedFields.orValue([]).map(entry, entry.fieldsV1.exists(k, k.startsWith("f:")), entry.fieldsV1[?"f:metadata"].orValue({}))
   - name: changed
     expression: >-
@@ -183,8 +186,9 @@ spec:
       variables.before[?field].orValue(dyn([])).filter(k, !(k in variables.after[?field].orValue(dyn([])))) +
       variables.after[?field].orValue(dyn([])).filter(k,
       (!(k in variables.before[?field].orValue(dyn([]))) || field in ["labels", "annotations"] && variables.before[field][k] != variables.after[field][k]) &&
-      (size(variables.managed) == 0 || variables.managed.exists(fields, "f:" + field in fields &&
-      (field == "ownerReferences" || (field == "finalizers" ? 'v:"' + k + '"' : "f:" + k) in fields["f:" + field])))))
+      (size(variables.managed) == 0 || field == "annotations" && k == "kubectl.kubernetes.io/last-applied-configuration" ||
+      field == "ownerReferences" && !k.uid.matches("^[-0-9a-f]+$") || variables.managed.exists(fields, "f:" + field in fields &&
+      (field == "ownerReferences" ? 'k:{"uid":"' + k.uid + '"}' : field == "finalizers" ? 'v:"' + k + '"' : "f:" + k) in fields["f:" + field]))))
   validations:
   - expression: >-
       object.spec == oldObject.spec && variables.changed[2].all(name, name == "k8s.ovn.org/user-defined-network-protection") &&
@@ -224,7 +228,8 @@ spec:
     expression: dyn(object.metadata)
   - name: managed
     expression: >-
-      variables.after.?managedFields == variables.before.?managedFields ? [] :
+      variables.after.?managedFields == variables.before.?managedFields ||
+      request.?subResource.orValue("") == "" && size(variables.after.?managedFields.orValue([]).filter(entry, entry.operation == "Update")) >= 10 ? [] :
       variables.after.?managedFields.orValue([]).map(entry, entry.fieldsV1.exists(k, k.startsWith("f:")), entry.fieldsV1[?"f:metadata"].orValue({}))
   - name: changed
     expression: >-
@@ -232,8 +237,9 @@ spec:
       variables.before[?field].orValue(dyn([])).filter(k, !(k in variables.after[?field].orValue(dyn([])))) +
       variables.after[?field].orValue(dyn([])).filter(k,
       (!(k in variables.before[?field].orValue(dyn([]))) || field in ["labels", "annotations"] && variables.before[field][k] != variables.after[field][k]) &&
-      (size(variables.managed) == 0 || variables.managed.exists(fields, "f:" + field in fields &&
-      (field == "ownerReferences" || (field == "finalizers" ? 'v:"' + k + '"' : "f:" + k) in fields["f:" + field])))))
+      (size(variables.managed) == 0 || field == "annotations" && k == "kubectl.kubernetes.io/last-applied-configuration" ||
+      field == "ownerReferences" && !k.uid.matches("^[-0-9a-f]+$") || variables.managed.exists(fields, "f:" + field in fields &&
+      (field == "ownerReferences" ? 'k:{"uid":"' + k.uid + '"}' : field == "finalizers" ? 'v:"' + k + '"' : "f:" + k) in fields["f:" + field]))))
   validations:
   - expression: >-
       size(variables.changed[3]) == 0 &&

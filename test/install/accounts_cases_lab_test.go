@@ -56,6 +56,7 @@ var targets = []struct{ path, body string }{
 	{nads, generatedNAD("lan", "ovn-k8s-cni-overlay")},
 	{nads, `{apiVersion: k8s.cni.cncf.io/v1, kind: NetworkAttachmentDefinition, metadata: {name: theirs}, spec: {config: '{"type":"macvlan"}'}}`},
 	{networks, networkObject("lan", "labels: {}")},
+	{networks, networkObject("applied", `annotations: {kubectl.kubernetes.io/last-applied-configuration: "{}"}`)},
 }
 
 // otherKinds is the row of security.md that checkWritableKinds tries.
@@ -130,6 +131,9 @@ var forbiddenWrites = map[string]func(form string) []attempt{
 		return []attempt{
 			{"node", "patch", leases + "/network-tests-n1", ofNode, ""},
 			{"node", "patch", leases + "/network-tests-n1", `metadata: {finalizers: [a.example/b]}`, "no finalizer"},
+			{"node", "patch", leases + "/network-tests-n1", `metadata: {finalizers: [a.example/b], ` + untracked("coordination.k8s.io/v1") + `}`, "no finalizer"},
+			{"node", "patch", leases + "/network-tests-n1", withSecondOwner("2"), "no other owner"},
+			{"node", "patch", leases + "/network-tests-n1", withSecondOwner(`a"b`), "no other owner"},
 			{"node", "patch", leases + "/network-tests-n1", ofRecord, "labels of the controllers"},
 			{"node", "patch", leases + "/network-tests-n2", ofNode, "of its own node"},
 			{"node", "delete", leases + "/network-tests-n2", "", "of its own node"},
@@ -222,6 +226,9 @@ var forbiddenWrites = map[string]func(form string) []attempt{
 			{"controller", "patch", networks + "/lan", `metadata: {labels: {a: b}, managedFields: [{}]}`, refusal},
 			{"controller", "patch", networks + "/lan", `metadata: {labels: {a: b},
   managedFields: [{manager: a, operation: Update, apiVersion: k8s.ovn.org/v1, fieldsType: FieldsV1, fieldsV1: {"f:spec": {}}}]}`, refusal},
+			{"controller", "patch", networks + "/lan", `metadata: {labels: {a: b}, ` + untracked("k8s.ovn.org/v1") + `}`, refusal},
+			// The API server itself rewrites this annotation, after it has tracked the request.
+			{"controller", "apply as kubectl", networks + "/applied", `{apiVersion: k8s.ovn.org/v1, kind: ClusterUserDefinedNetwork, metadata: {finalizers: [` + cudn.Finalizer + `]}}`, refusal},
 		}
 	},
 	"No daemon can change a CRD that is not listed for its account, or any CRD's owner or conversion webhook.": func(form string) []attempt {
@@ -267,6 +274,8 @@ var beforeRecord = []attempt{
 	{"controller", "create", configMaps, `{metadata: {name: ovn-dhcp-ipam-installation}, data: {ovn-kubernetes: removed}}`, "only annotation-key"},
 	{"controller", "create", configMaps, `{data: {annotation-key: ` + annotation + `},
   metadata: {name: ovn-dhcp-ipam-installation, ownerReferences: [{apiVersion: v1, kind: Node, name: gone, uid: "1"}]}}`, "only annotation-key"},
+	{"controller", "create", configMaps, `{data: {annotation-key: ` + annotation + `},
+  metadata: {name: ovn-dhcp-ipam-installation, finalizers: [a.example/b], ` + untracked("v1") + `}}`, "only annotation-key"},
 }
 
 // optionalRights are the requests of the features that the values below "rights" turn off.
@@ -314,6 +323,21 @@ func record(key string) string {
 
 func nodeLease(node string) string {
 	return fmt.Sprintf(`metadata: {name: network-tests-%s, ownerReferences: [{apiVersion: v1, kind: Node, name: %[1]s, uid: "1"}]}`, node)
+}
+
+func withSecondOwner(uid string) string {
+	return fmt.Sprintf(`metadata: {ownerReferences: [{apiVersion: v1, kind: Node, name: n1, uid: "1"}, {apiVersion: v1, kind: Node, name: n2, uid: %q}]}`, uid)
+}
+
+// untracked returns managedFields with which the API server lists a request's changes in no entry. To get down to ten entries,
+// it merges the request's entry into "ancient-changes", then merges that one with itself, and deletes it.
+func untracked(apiVersion string) string {
+	const entry = `{manager: %s, time: "%d-01-01T00:00:00Z", operation: Update, apiVersion: %s, fieldsType: FieldsV1, fieldsV1: {"f:other": {}}}`
+	entries := []string{fmt.Sprintf(entry, "oldest", 2000, apiVersion), fmt.Sprintf(entry, "ancient-changes", 3000, apiVersion)}
+	for i := range 9 {
+		entries = append(entries, fmt.Sprintf(entry, fmt.Sprint("later-", i), 4000, apiVersion))
+	}
+	return "managedFields: [" + strings.Join(entries, ", ") + "]"
 }
 
 func event(name, component string) string {

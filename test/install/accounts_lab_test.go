@@ -150,6 +150,8 @@ func newAccountCluster(t *testing.T, plane *kube.ControlPlane) *accountCluster {
 	for _, object := range targets {
 		c.must(attempt{"admin", "create", object.path, object.body, ""})
 	}
+	c.must(attempt{"admin", "patch", networks + "/applied", `metadata: {managedFields: [{manager: a, operation: Update, apiVersion: k8s.ovn.org/v1,
+  fieldsType: FieldsV1, fieldsV1: {"f:spec": {}}}]}`, ""}) // No entry lists its annotation.
 	create(t, plane.Client, "default", "near", "n1", "")
 	create(t, plane.Client, "default", "far", "n2", "")
 	return c
@@ -188,6 +190,8 @@ func (c *accountCluster) request(a attempt) *rest.Request {
 		return api.Patch(types.MergePatchType).AbsPath(a.path).Body(body)
 	case "apply":
 		return api.Patch(types.ApplyPatchType).AbsPath(a.path).Body(body).Param("fieldManager", "test").Param("force", "true")
+	case "apply as kubectl":
+		return api.Patch(types.ApplyPatchType).AbsPath(a.path).Body(body).Param("fieldManager", "kubectl")
 	case "put":
 		return api.Put().AbsPath(a.path).Body(body)
 	case "update":

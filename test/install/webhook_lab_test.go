@@ -120,8 +120,8 @@ func addDefaults(object *unstructured.Unstructured) {
 	if object.GetDeletionTimestamp() == nil {
 		object.SetFinalizers(append(object.GetFinalizers(), defaultKey))
 	}
-	if object.GetKind() == "ConfigMap" && object.GetResourceVersion() == "" {
-		owner := metav1.OwnerReference{APIVersion: "v1", Kind: "Namespace", Name: namespace, UID: "2"}
+	if strings.HasPrefix(object.GetName(), "network-tests-") || object.GetKind() == "ConfigMap" && object.GetResourceVersion() == "" {
+		owner := metav1.OwnerReference{APIVersion: "v1", Kind: "Namespace", Name: namespace, UID: "3"}
 		object.SetOwnerReferences(append(object.GetOwnerReferences(), owner))
 	}
 }

@@ -36,20 +36,24 @@ spec:
   - name: after
     expression: dyn(object.metadata)
   # The metadata that each entry lists. If the API server has left the entries as they were, it may have failed to track this
-  # request. The variable is empty then, and all changes count as the daemon's.
+  # request. It can also lose the request's entry when it merges those of updates down to ten, if the client has sent entries of its
+  # own, which only a subresource ignores. The variable is empty in both cases, and all changes count as the daemon's.
   - name: managed
     expression: >-
-      variables.after.?managedFields == variables.before.?managedFields ? [] :
+      variables.after.?managedFields == variables.before.?managedFields ||
+      request.?subResource.orValue("") == "" && size(variables.after.?managedFields.orValue([]).filter(entry, entry.operation == "Update")) >= 10 ? [] :
       variables.after.?managedFields.orValue([]).map(entry, entry.fieldsV1.exists(k, k.startsWith("f:")), entry.fieldsV1[?"f:metadata"].orValue({}))
-  # Four lists: the labels, annotations, finalizers and owners that the daemon has added, changed or removed.
+  # Four lists: the labels, annotations, finalizers and owners that the daemon has added, changed or removed. So that nothing
+  # escapes, they also have kubectl's annotation, which an apply rewrites untracked, and owners whose UID JSON might spell differently.
   - name: changed
     expression: >-
       ["labels", "annotations", "finalizers", "ownerReferences"].map(field,
       variables.before[?field].orValue(dyn([])).filter(k, !(k in variables.after[?field].orValue(dyn([])))) +
       variables.after[?field].orValue(dyn([])).filter(k,
       (!(k in variables.before[?field].orValue(dyn([]))) || field in ["labels", "annotations"] && variables.before[field][k] != variables.after[field][k]) &&
-      (size(variables.managed) == 0 || variables.managed.exists(fields, "f:" + field in fields &&
-      (field == "ownerReferences" || (field == "finalizers" ? 'v:"' + k + '"' : "f:" + k) in fields["f:" + field])))))
+      (size(variables.managed) == 0 || field == "annotations" && k == "kubectl.kubernetes.io/last-applied-configuration" ||
+      field == "ownerReferences" && !k.uid.matches("^[-0-9a-f]+$") || variables.managed.exists(fields, "f:" + field in fields &&
+      (field == "ownerReferences" ? 'k:{"uid":"' + k.uid + '"}' : field == "finalizers" ? 'v:"' + k + '"' : "f:" + k) in fields["f:" + field]))))
   validations:
   - expression: request.operation == "UPDATE" && request.?subResource.orValue("") == "status"
     message: the daemons of ovn-dhcp-ipam change nothing of a pod but an annotation, by its status
@@ -204,7 +208,8 @@ spec:
     expression: dyn(object.metadata)
   - name: managed
     expression: >-
-      variables.after.?managedFields == variables.before.?managedFields ? [] :
+      variables.after.?managedFields == variables.before.?managedFields ||
+      request.?subResource.orValue("") == "" && size(variables.after.?managedFields.orValue([]).filter(entry, entry.operation == "Update")) >= 10 ? [] :
       variables.after.?managedFields.orValue([]).map(entry, entry.fieldsV1.exists(k, k.startsWith("f:")), entry.fieldsV1[?"f:metadata"].orValue({}))
   - name: changed
     expression: >-
@@ -212,8 +217,9 @@ spec:
       variables.before[?field].orValue(dyn([])).filter(k, !(k in variables.after[?field].orValue(dyn([])))) +
       variables.after[?field].orValue(dyn([])).filter(k,
       (!(k in variables.before[?field].orValue(dyn([]))) || field in ["labels", "annotations"] && variables.before[field][k] != variables.after[field][k]) &&
-      (size(variables.managed) == 0 || variables.managed.exists(fields, "f:" + field in fields &&
-      (field == "ownerReferences" || (field == "finalizers" ? 'v:"' + k + '"' : "f:" + k) in fields["f:" + field])))))
+      (size(variables.managed) == 0 || field == "annotations" && k == "kubectl.kubernetes.io/last-applied-configuration" ||
+      field == "ownerReferences" && !k.uid.matches("^[-0-9a-f]+$") || variables.managed.exists(fields, "f:" + field in fields &&
+      (field == "ownerReferences" ? 'k:{"uid":"' + k.uid + '"}' : field == "finalizers" ? 'v:"' + k + '"' : "f:" + k) in fields["f:" + field]))))
   # As maps, the two statuses can be compared in all fields, including those of later Kubernetes versions.
   - name: statuses
     expression: '[dyn(oldObject.status), dyn(object.status)]'
@@ -271,7 +277,8 @@ spec:
     expression: dyn(object.metadata)
   - name: managed
     expression: >-
-      variables.after.?managedFields == variables.before.?managedFields ? [] :
+      variables.after.?managedFields == variables.before.?managedFields ||
+      request.?subResource.orValue("") == "" && size(variables.after.?managedFields.orValue([]).filter(entry, entry.operation == "Update")) >= 10 ? [] :
       variables.after.?managedFields.orValue([]).map(entry, entry.fieldsV1.exists(k, k.startsWith("f:")), entry.fieldsV1[?"f:metadata"].orValue({}))
   - name: changed
     expression: >-
@@ -279,8 +286,9 @@ spec:
       variables.before[?field].orValue(dyn([])).filter(k, !(k in variables.after[?field].orValue(dyn([])))) +
       variables.after[?field].orValue(dyn([])).filter(k,
       (!(k in variables.before[?field].orValue(dyn([]))) || field in ["labels", "annotations"] && variables.before[field][k] != variables.after[field][k]) &&
-      (size(variables.managed) == 0 || variables.managed.exists(fields, "f:" + field in fields &&
-      (field == "ownerReferences" || (field == "finalizers" ? 'v:"' + k + '"' : "f:" + k) in fields["f:" + field])))))
+      (size(variables.managed) == 0 || field == "annotations" && k == "kubectl.kubernetes.io/last-applied-configuration" ||
+      field == "ownerReferences" && !k.uid.matches("^[-0-9a-f]+$") || variables.managed.exists(fields, "f:" + field in fields &&
+      (field == "ownerReferences" ? 'k:{"uid":"' + k.uid + '"}' : field == "finalizers" ? 'v:"' + k + '"' : "f:" + k) in fields["f:" + field]))))
   validations:
   - expression: >-
       request.userInfo.?extra["authentication.kubernetes.io/node-name"].orValue([]).exists(node,
@@ -290,8 +298,10 @@ spec:
     message: the Lease of a node can't have the labels of the controllers' records
   - expression: >-
       object == null || size(variables.changed[2]) == 0 &&
-      object.metadata.?ownerReferences.orValue([]).exists(owner, owner.kind == "Node" && "network-tests-" + owner.name == object.metadata.name)
-    message: the Lease of a node must have that Node as an owner, and the daemon may change no finalizer
+      object.metadata.?ownerReferences.orValue([]).exists(owner, owner.kind == "Node" && "network-tests-" + owner.name == object.metadata.name) &&
+      variables.changed[3].all(owner, !(owner in variables.after.ownerReferences) ||
+      owner.kind == "Node" && "network-tests-" + owner.name == object.metadata.name)
+    message: the Lease of a node must have that Node as an owner, and the daemon may add no other owner and change no finalizer
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
