@@ -69,7 +69,8 @@ const (
 	// limit is the state's duration, or the time from Acquired to T1 or T2 if that is shorter, divided by fuzzDivisor.
 	fuzzDivisor = 32
 
-	firstDiscoverRetry, longestDiscoverRetry = time.Second, 5 * time.Minute
+	// A server that ignores a client sends no sign of its repair, so longestDiscoverRetry is how long that takes to be noticed.
+	firstDiscoverRetry, longestDiscoverRetry = time.Second, 3 * time.Minute
 	// A server that rejects requests is reachable and may grant a lease at any moment, so the client retries sooner.
 	longestRetryAfterNAK = 10 * time.Second
 

@@ -54,7 +54,7 @@ func TestNext(t *testing.T) {
 		"loss untold":              {"2h", leaseRecord{State: lost, Lease: &l, Notified: &l}, retryState{}, notify, time.Time{}},
 		"lost":                     {"2h", leaseRecord{State: lost, Lease: &l}, retryState{}, rediscover, time.Time{}},
 		"lost, once in vain":       {"2h", leaseRecord{State: lost}, retryState{lastExchange: at("2h"), failures: 1, jitter: 0.5}, rediscover, at("2h1s")},
-		"lost, often in vain":      {"9h", leaseRecord{State: lost}, retryState{lastExchange: at("9h"), failures: 999, jitter: 0.5}, rediscover, at("9h5m")},
+		"lost, often in vain":      {"9h", leaseRecord{State: lost}, retryState{lastExchange: at("9h"), failures: 999, jitter: 0.5}, rediscover, at("9h3m")},
 		"lost, often refused":      {"9h", leaseRecord{State: lost}, retryState{lastExchange: at("9h"), failures: 999, rejected: true, jitter: 0.5}, rediscover, at("9h10s")},
 		"held":                     {"1m", leaseRecord{State: held, Lease: &l}, retryState{}, drop, at("1h")},
 		"held for ever":            {"1m", leaseRecord{State: held, Lease: &forever}, retryState{}, idle, time.Time{}},
