@@ -149,8 +149,9 @@ func (arb *Arbiter) claimOfIP(k rowgroup.Key, ip netip.Addr) addressClaim {
 		return addressClaim{has: arb.rows.Get(k).HasAddr(ip), weak: true}
 	}
 	e := nic.ClientWithMAC(a.MAC)
+	running := arb.networks.EntryWithGuest(p, nic).ClientWithMAC(a.MAC)
 	isUnused := e.HasUnusedGuestLease() && !arb.awaitsGuestBesideClone(e, ip)
-	unconfirmed := a.FollowsLease() && (a.Phase == portaddr.Lost || isUnused || arb.hasOnlyAssumedLease(e))
+	unconfirmed := a.FollowsLease() && (a.Phase == portaddr.Lost || isUnused || arb.hasOnlyAssumedLease(running))
 	presumed := arb.isCopyOfSource(p, nic) || arb.objects.LocationOf(p) != input.InOurZone && !arb.objects.RecordedRow(p, nic).HasAddr(ip)
 	return addressClaim{wants: true, has: arb.hasIP(p, nic, ip), presumed: presumed, weak: unconfirmed || arb.isAbandoned(p, e)}
 }

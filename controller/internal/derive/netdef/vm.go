@@ -52,6 +52,22 @@ func (nets *Networks) MigrationSource(p *input.Pod, e input.Entry) (source input
 	return source, true
 }
 
+// EntryWithGuest returns a NIC's entry in the pod in which its guest runs, or else e. The other pod of a migration has an older
+// copy of the guest's lease.
+func (nets *Networks) EntryWithGuest(p *input.Pod, e input.Entry) input.Entry {
+	if p.VM == "" {
+		return e
+	}
+	guest := nets.objects.Pods.Get(nets.objects.PodRunningGuest(p, ""))
+	if guest == nil || guest == p || guest.Namespace != p.Namespace {
+		return e
+	}
+	if theirs, ok := nets.SameNICIn(e, guest); ok && nets.IsOnSegmentOf(theirs.Key, nets.NetworkOfPort(e.Key)) {
+		return theirs
+	}
+	return e
+}
+
 // AnyOtherPodOfNIC reports whether test returns true for the annotation entry of e's NIC in another active pod of p's VM.
 // That may be on another network of the segment, since a migration can move a NIC there.
 func (nets *Networks) AnyOtherPodOfNIC(p *input.Pod, e input.Entry, test func(*input.Pod, input.Entry) bool) bool {

@@ -268,10 +268,11 @@ func (g *Guards) ReservedAddressMembers(k rowgroup.Key, p *input.Pod, e input.En
 	}
 	var taken, ofOVNKubeGuest []netip.Addr
 	if known {
+		running := g.networks.EntryWithGuest(p, e)
 		for _, a := range g.arbiter.AllowedOnPort(p, e, network) {
 			if e.IsOVNKubeGuest() {
 				ofOVNKubeGuest = append(ofOVNKubeGuest, a.Addr())
-			} else if a.IsOwn() && !e.ClientWithMAC(a.MAC).HasUnconfirmedGuestAddress() {
+			} else if a.IsOwn() && !e.ClientWithMAC(a.MAC).HasUnconfirmedGuestAddress() && !running.ClientWithMAC(a.MAC).HasUnconfirmedGuestAddress() {
 				taken = append(taken, a.Addr())
 			}
 		}
