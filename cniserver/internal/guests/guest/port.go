@@ -42,8 +42,10 @@ type guestPort struct {
 	// otherUse and isAudited are as in leaserules.DHCPClient, according to the last update of the pod.
 	otherUse  string
 	isAudited bool
-	// arrived is when the guest has migrated to the port, if this daemon has seen that. followed is when it began to follow the guest.
-	arrived, followed time.Time
+	// arrived is when the guest has migrated to the port, if this daemon has seen that.
+	arrived time.Time
+	// hasSeenReports says that the port has seen the entry as the previous daemon has left it.
+	hasSeenReports bool
 	// hadLease is state.GuestPort.HadLease.
 	hadLease bool
 	// provisional is the address of a lease that only the ADD has held, or the zero Addr.
@@ -86,7 +88,6 @@ func (p *guestPort) follow(now time.Time, others []state.Station) {
 	if limit := p.record.MaxStations(); limit > 0 && !p.awaited {
 		p.stations = stations.New(now, limit, others)
 	}
-	p.followed = now
 	for name, s := range p.clients() {
 		var watched guestlease.Watched
 		if name == ownClient {

@@ -53,10 +53,14 @@ func (g *guestPorts) OnServerBack(on state.Segment) {
 }
 
 // inheritOutages tells the servers' records of the outages that an earlier daemon, or another node, has reported for a port.
+// This daemon's own reports follow the first version of the entry, and a lease may just have run out while no daemon ran. They count
+// only after a migration, because the source's reports are lost if its pod ends early.
 func (g *guestPorts) inheritOutages(p *guestPort, on state.Segment, problems []entryproblem.Problem) {
+	isFromOther := !p.hasSeenReports || p.awaited
+	p.hasSeenReports = true
 	for _, found := range problems {
 		isOutage := found.Reason == podevent.DHCPLeaseOverdue || found.Reason == podevent.DHCPRenewalUnanswered && !found.Advisory
-		if isOutage && found.DHCP.Since.Before(p.followed) {
+		if isOutage && (isFromOther || found.DHCP.Since.Before(p.arrived)) {
 			g.servers.NoteOutage(dhcpservers.Server{Segment: on, Addr: found.DHCP.Server}, found.DHCP.Since)
 		}
 	}
