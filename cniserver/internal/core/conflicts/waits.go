@@ -52,7 +52,7 @@ func (h GuestHolder) IsAboutToYield(now time.Time, server netip.Addr, waited fun
 		// Its node keeps the address until the lease's server answers.
 		return h.DHCP.Server == server && !h.reports(podevent.SiteUnreachable) && waited() <= DecisionTime
 	}
-	return (stands == standing.Void || stands == standing.Overdue) && -left <= LongestDaemonWait
+	return (stands == standing.Void || left <= 0) && -left <= LongestDaemonWait
 }
 
 func (h GuestHolder) reports(reason string) bool {
