@@ -41,6 +41,8 @@ type cluster struct {
 	nad         string
 	isAnswered  bool
 	clients     []*client
+	// twins are the pods that wait for the MAC address of a client.
+	twins []*launcher
 	// agenda is sorted by time.
 	agenda []appointment
 	// woken has a value if a port or a client's lease has changed.
@@ -54,6 +56,10 @@ type clusterNode struct {
 	*simulation
 	zone   *simZone
 	isDown bool
+	// isCutOff says that its switch port has lost the VLAN.
+	isCutOff bool
+	// awaitsUpgrade says that its next daemon finds only what the last release stores.
+	awaitsUpgrade bool
 }
 
 type appointment struct {
@@ -86,8 +92,11 @@ type client struct {
 	pods                  []*launcher
 	launched              int
 	isPaused, isUnplugged bool
-	// probes is simnet.Habits.Probes.
-	probes bool
+	// habits are those that don't follow from the kind.
+	habits simnet.Habits
+	// bootTime is how much longer than a second the guest takes to boot.
+	bootTime  time.Duration
+	isBooting bool
 	// published is the lease in a plain pod's entry.
 	published simnet.Lease
 }
@@ -112,13 +121,17 @@ func newCluster(t *testing.T, h history, log *slog.Logger) *cluster {
 	if h.isAnswered {
 		answer = `,"answer":"ovn"`
 	}
-	w.nad = `{"cniVersion":"1.0.0","name":"lan","type":"ovn-k8s-cni-overlay","netAttachDefName":"ns/lan","topology":"localnet","ipam":{"type":"dhcp"` + answer + `}}`
+	learn := ""
+	if h.learnsAll {
+		learn = `"learn":"all",`
+	}
+	w.nad = `{"cniVersion":"1.0.0","name":"lan","type":"ovn-k8s-cni-overlay","netAttachDefName":"ns/lan","topology":"localnet",` + learn + `"ipam":{"type":"dhcp"` + answer + `}}`
 	zone := &simZone{changed: w.wake}
 	for i, name := range clusterNodes {
 		if h.hasZones {
 			zone = &simZone{name: name, changed: w.wake}
 		}
-		n := &clusterNode{simulation: new(*w.simulation), zone: zone}
+		n := &clusterNode{simulation: new(*w.simulation), zone: zone, awaitsUpgrade: h.hasOldState && i == 0}
 		n.node, n.nodeName, n.stateDir, n.datapath, n.log = w.AddNode(name), name, t.TempDir(), &simDatapath{}, log.With("node", name)
 		n.startDaemon()
 		w.nodes[i] = n
@@ -157,13 +170,22 @@ func (w *cluster) advance(until time.Time) {
 		if c.kind == plainPod && c.Client != nil && c.Lease() != c.published {
 			w.publishPod(c)
 		}
-		for _, l := range c.pods {
-			if port := l.node.zone.portOf(l.name); port.name != "" && !port.isUp && l.node.zone.SetUp(port.name, true) == nil {
-				port.isUp = true
-			}
+	}
+	for _, l := range w.launchers() {
+		if port := l.node.zone.portOf(l.name); port.name != "" && !port.isUp && l.node.zone.SetUp(port.name, true) == nil {
+			port.isUp = true
 		}
 	}
 	synctest.Wait()
+}
+
+// launchers returns all pods that have not ended.
+func (w *cluster) launchers() []*launcher {
+	all := slices.Clone(w.twins)
+	for _, c := range w.clients {
+		all = append(all, c.pods...)
+	}
+	return all
 }
 
 func (w *cluster) setController(z *simZone, runs bool) {
@@ -182,6 +204,10 @@ func (w *cluster) setDaemon(n *clusterNode, runs bool) {
 	}
 	w.beforeChange()
 	n.isDown = !runs
+	if runs && n.awaitsUpgrade {
+		n.awaitsUpgrade = false
+		w.keepOnlyReleasedFields(n)
+	}
 	if runs {
 		n.startDaemon()
 	} else {
@@ -194,6 +220,12 @@ func (w *cluster) setDaemon(n *clusterNode, runs bool) {
 	}
 }
 
+// setCutOff takes the VLAN from a node's switch port, or gives it back. The link stays up.
+func (n *clusterNode) setCutOff(isCutOff bool) {
+	n.isCutOff = isCutOff
+	n.node.Drop(func(simnet.Frame) bool { return isCutOff })
+}
+
 // canAdd reports whether an ADD on a node would succeed.
 func (n *clusterNode) canAdd() bool { return !n.isDown && n.zone.stop != nil }
 
@@ -203,17 +235,43 @@ func (w *cluster) addClient(kind clientKind) *client {
 	return c
 }
 
-// launch creates a client's next pod, and its port.
-func (w *cluster) launch(c *client, n *clusterNode) *launcher {
-	c.launched++
-	l := &launcher{name: fmt.Sprint(c.name, c.launched), node: n}
-	pod := &corev1.Pod{
+func (l *launcher) newPod() *corev1.Pod {
+	return &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{
 			Namespace: "ns", Name: l.name, UID: ktypes.UID(l.name), CreationTimestamp: metav1.Now(),
 			Labels: map[string]string{}, Annotations: map[string]string{},
 		},
-		Spec: corev1.PodSpec{NodeName: n.nodeName}, Status: corev1.PodStatus{Phase: corev1.PodRunning},
+		Spec: corev1.PodSpec{NodeName: l.node.nodeName}, Status: corev1.PodStatus{Phase: corev1.PodRunning},
 	}
+}
+
+// addTwin creates a pod that asks for a running client's MAC address, and gives up after some time. Its ADD waits for the port.
+func (w *cluster) addTwin(c *client, n *clusterNode, patience time.Duration) {
+	if c.Client == nil || !n.canAdd() {
+		return
+	}
+	c.launched++
+	l := &launcher{name: fmt.Sprint("twin-of-", c.name, c.launched), node: n}
+	pod := l.newPod()
+	var err error
+	pod.Annotations[podnet.Annotation], err = podnet.WithEntry("", simNADKey, podnet.Entry{MAC: c.mac, IPAMMode: podnet.IPAMTypeDHCP, Role: podnet.RoleSecondary})
+	w.must(err)
+	w.api.Put(pod)
+	w.twins = append(w.twins, l)
+	w.after(patience, func() {
+		w.api.Update(l.name, func(pod *corev1.Pod) {
+			pod.Status.Phase = corev1.PodFailed
+			clear(pod.Annotations)
+		})
+		w.twins = slices.DeleteFunc(w.twins, func(other *launcher) bool { return other == l })
+	})
+}
+
+// launch creates a client's next pod, and its port.
+func (w *cluster) launch(c *client, n *clusterNode) *launcher {
+	c.launched++
+	l := &launcher{name: fmt.Sprint(c.name, c.launched), node: n}
+	pod := l.newPod()
 	if c.kind != plainPod {
 		pod.Labels["vm.kubevirt.io/name"] = c.name
 	}
@@ -245,18 +303,30 @@ func (w *cluster) start(c *client, n *clusterNode) {
 	default:
 		leased = w.add(c, c.home)
 	}
-	missesNAK := c.kind == deafGuest || c.kind == stationGuest
-	c.Client = host.NewClient(simnet.Habits{MissesNAK: missesNAK, NeverRenews: c.kind == onceGuest, WantsBroadcast: c.kind == plainPod, Probes: c.probes}, w.wake)
+	habits := c.habits
+	habits.MissesNAK = c.kind == deafGuest || c.kind == stationGuest
+	habits.NeverRenews = c.kind == onceGuest
+	habits.WantsBroadcast = habits.WantsBroadcast || c.kind == plainPod
+	c.Client = host.NewClient(habits, w.wake)
 	if c.kind == plainPod {
 		w.publishPod(c)
 	}
 	time.Sleep(time.Second)
-	switch {
-	case c.kind != staticGuest:
-		c.Restart()
-	case leased.IsValid():
-		c.AddAddr(leased)
+	boot := func() {
+		c.isBooting = false
+		switch {
+		case c.kind != staticGuest:
+			c.Restart()
+		case leased.IsValid():
+			c.AddAddr(leased)
+		}
 	}
+	if c.bootTime == 0 {
+		boot()
+		return
+	}
+	c.isBooting = true
+	w.after(c.bootTime, boot)
 }
 
 // restart ends a workload without a RELEASE, and starts it again on a node.
@@ -264,7 +334,7 @@ func (w *cluster) restart(c *client, n *clusterNode) {
 	c.setPaused(true)
 	c.home.port.StopGuest()
 	w.end(c, c.home)
-	*c = client{name: c.name, kind: c.kind, mac: c.mac, launched: c.launched, probes: c.probes}
+	*c = client{name: c.name, kind: c.kind, mac: c.mac, launched: c.launched, habits: c.habits, bootTime: c.bootTime}
 	time.Sleep(time.Second)
 	w.start(c, n)
 }
@@ -350,6 +420,8 @@ type migration struct {
 	copying, lingering, reporting, ending time.Duration
 	// sourceAway and targetAway say for how long a daemon is down from the start of the copying on.
 	sourceAway, targetAway time.Duration
+	// isCancelled says that the copying ends with the target pod, and the guest stays.
+	isCancelled bool
 }
 
 // migrate begins to move a guest to the other node.
@@ -365,6 +437,14 @@ func (w *cluster) migrate(c *client, m migration) {
 	w.interrupt(source.node, m.sourceAway)
 	w.interrupt(target.node, m.targetAway)
 	time.Sleep(time.Second) // The ADD waits for OVN.
+	if m.isCancelled {
+		w.after(m.copying, target.port.StopGuest)
+		w.after(m.copying+m.ending, func() {
+			w.api.Update(target.name, func(pod *corev1.Pod) { pod.Status.Phase = corev1.PodFailed })
+			w.end(c, target)
+		})
+		return
+	}
 	w.after(m.copying, func() {
 		w.beforeChange()
 		target.port.TakeOver(slices.Compact([]*simnet.Host{c.nic, c.Host})...)
@@ -388,9 +468,9 @@ func (w *cluster) interrupt(n *clusterNode, away time.Duration) {
 	}
 }
 
-// end completes the source pod of a migration, and repeats its DEL until the daemon runs.
+// end completes a pod, and repeats its DEL until the daemon runs.
 func (w *cluster) end(c *client, l *launcher) {
-	if w.api.Pod(l.name).Status.Phase != corev1.PodSucceeded {
+	if w.api.Pod(l.name).Status.Phase == corev1.PodRunning {
 		w.api.Update(l.name, func(pod *corev1.Pod) { pod.Status.Phase = corev1.PodSucceeded })
 	}
 	if l.node.isDown {
@@ -432,4 +512,10 @@ func (c *client) unplug() {
 // sender returns what the client may send where it runs.
 func (c *client) sender() sender { return c.home.node.zone.portOf(c.home.name).senders[c.mac.String()] }
 
-func (c *client) mayUse(addr netip.Addr) bool { return slices.Contains(c.sender().addrs, addr) }
+func (c *client) mayUse(addr netip.Addr) bool { return c.sender().mayUse(addr) }
+
+// runs reports whether the workload has started, and still has its NIC. It may be paused.
+func (c *client) runs() bool { return c.Client != nil && !c.isUnplugged }
+
+// works reports whether the client has an address, and may send from it.
+func (c *client) works() bool { return c.mayUse(c.Addr()) }

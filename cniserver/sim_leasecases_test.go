@@ -175,6 +175,49 @@ func TestAnsweredGuestMovesOnlyWithController(t *testing.T) {
 	h.then(t, func(j *judge, c *client) { j.assertUsable(c) })
 }
 
+// TestLeaseThatEndsUnwatchedIsNoOutage lets a lease run out while the daemon is down. The server then ignores the guest.
+func TestLeaseThatEndsUnwatchedIsNoOutage(t *testing.T) {
+	h := historyOf([]clientKind{staticGuest, plainPod}, step{act: reserve, client: 1}, step{act: restartDaemon, lasts: 200 * time.Second})
+	h.policy.IgnoresUnknown = true
+	h.passes(t, "guest", 1)
+}
+
+// TestOtherPodOfMigrationBlocksNoAddress opens the port of a guest while the other pod's entry says that it is bound.
+func TestOtherPodOfMigrationBlocksNoAddress(t *testing.T) {
+	migrate := step{act: migrateGuest, migration: migration{copying: 10 * time.Second, reporting: time.Second, ending: time.Minute}, wait: 5 * time.Second}
+	stray := step{act: strayDiscover, wait: 30 * time.Second}
+	for name, h := range map[string]history{"before": historyOf([]clientKind{onceGuest}, migrate, stray), "after": historyOf([]clientKind{onceGuest}, migrate, step{wait: 15 * time.Second}, stray)} {
+		h.learnsAll = true
+		h.passes(t, name+" the switchover", 1)
+	}
+}
+
+// TestSourceOfMigrationHoldsNoAddress ends an assumed lease on the target, while the source pod's entry still has that lease.
+func TestSourceOfMigrationHoldsNoAddress(t *testing.T) {
+	migrate := step{act: migrateGuest, migration: migration{copying: time.Second, reporting: time.Second, ending: 2 * time.Minute}, wait: 2 * time.Minute}
+	h := historyOf([]clientKind{onceGuest, plainPod}, step{act: reserve, client: 1}, step{act: cutUplink, wait: 4 * time.Minute}, migrate)
+	h.passes(t, "guest", 1)
+}
+
+// TestNoDeclineAgainstUnusedLease lets the lease of an ADD run out before the guest boots, and while its daemon is down.
+func TestNoDeclineAgainstUnusedLease(t *testing.T) {
+	h := historyOf([]clientKind{ordinaryGuest}, step{act: restartDaemon, lasts: 5 * time.Minute}, step{act: reserve, client: 1, wait: caseLeaseTime})
+	h.clients[0].bootTime = time.Minute
+	h.clients = append(h.clients, actor{kind: ordinaryGuest, node: 1, bootTime: time.Minute})
+	h.steps = append(h.steps, step{act: startWorkload, client: 1})
+	h.passes(t, "guest", 1)
+}
+
+// TestAnsweredGuestGetsCorrectedReservation corrects it at each phase of the node's retries. The server has ignored the guest until then.
+func TestAnsweredGuestGetsCorrectedReservation(t *testing.T) {
+	for wait := 10 * time.Minute; wait < 15*time.Minute; wait += time.Minute {
+		h := historyOf([]clientKind{ordinaryGuest}, step{act: deleteReservation}, step{act: restartVM, wait: wait}, step{act: reserve, wait: 4*time.Minute + 30*time.Second})
+		h.isAnswered = true
+		h.policy.IgnoresUnknown = true
+		h.then(t, func(j *judge, c *client) { j.assertUsable(c) })
+	}
+}
+
 // then plays a history, and passes its first client to a function that goes on without the judge's rules.
 func (h history) then(t *testing.T, goOn func(*judge, *client)) {
 	synctest.Test(t, func(t *testing.T) {

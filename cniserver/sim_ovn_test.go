@@ -37,6 +37,7 @@ type simZone struct {
 	changed func()
 	// ports holds the enabled ports by the UID of their pod.
 	ports atomic.Pointer[map[string]*logicalPort]
+	simSouthbound
 }
 
 // logicalPort is what the rows say about a port.
@@ -56,6 +57,18 @@ type sender struct {
 	isOpen bool
 	// dhcpSources are further addresses from which it may send to DHCP servers.
 	dhcpSources []netip.Addr
+	// pinned is nil unless ACLs list what an open port must not send from. It may then send to DHCP servers from all other
+	// addresses, and anything else too if it chooses its address.
+	pinned  []netip.Addr
+	chooses bool
+}
+
+func (s sender) mayUse(addr netip.Addr) bool {
+	return addr.IsValid() && !slices.Contains(s.pinned, addr) && (s.chooses || slices.Contains(s.addrs, addr))
+}
+
+func (s sender) mayAskFrom(addr netip.Addr) bool {
+	return s.mayUse(addr) || addr.IsUnspecified() || slices.Contains(s.dhcpSources, addr) || s.pinned != nil && !slices.Contains(s.pinned, addr)
 }
 
 func (z *simZone) start(s *simulation, nad string) {
@@ -113,7 +126,10 @@ func logicalPortsIn(rows nbdb.Rows) map[string]*logicalPort {
 			p.senders[words[0]] = sender{addrs: addrsAmong(words)}
 			if slices.Contains(words, "0.0.0.0/0") {
 				addrs := append(slices.Clone(slots[words[0]]), netip.IPv4Unspecified())
-				p.senders[words[0]] = sender{addrs: addrs, isOpen: true, dhcpSources: addrsAmong(members("dhcpSources", ""))}
+				p.senders[words[0]] = sender{
+					addrs: addrs, isOpen: true, dhcpSources: addrsAmong(members("dhcpSources", "")),
+					pinned: addrsAmong(members("pinnedAddresses", "")), chooses: slices.Contains(members("choosingPorts", ""), words[0]),
+				}
 			}
 		}
 		for _, options := range rows.DHCPOptions {
@@ -157,17 +173,19 @@ func (g portSecurity) Admit(frame []byte, answer func([]byte)) bool {
 	port := g.zone.portOf(g.pod)
 	from, ok := port.senders[net.HardwareAddr(frame[6:12]).String()]
 	if arp, isARP := ether.ParseARP(frame); isARP {
-		return slices.Contains(from.addrs, arp.Sender)
+		if from.mayUse(arp.Sender) && frame[0]&1 == 1 {
+			g.zone.learn(arp)
+		}
+		return from.mayUse(arp.Sender)
 	}
 	if !ok || ether.Type(frame) != ether.TypeIPv4 {
 		return false
 	}
 	source := netip.AddrFrom4([4]byte(frame[ether.HeaderLen+12:]))
-	isAllowed := slices.Contains(from.addrs, source)
 	if d, _ := ether.ParseDatagram(frame); d.To != dhcpv4.ServerPort {
-		return isAllowed
+		return from.mayUse(source)
 	}
-	isAllowed = isAllowed || source.IsUnspecified() || slices.Contains(from.dhcpSources, source)
+	isAllowed := from.mayAskFrom(source)
 	if g.isAnswered && isAllowed && port.answered.IsValid() {
 		g.respond(port, dhcpIn(simnet.Frame{Bytes: frame}), answer)
 	}

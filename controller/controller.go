@@ -186,6 +186,10 @@ func New(cfg Config) (*Controller, error) {
 		c.loop.followChassis(c.sb)
 		northbound.Southbound = c.sb
 	}
+	if both, ok := cfg.Database.(databasePair); ok && cfg.SB == "" {
+		c.loop.learning.sb = both
+		both.WatchMACBindings(p.addObserved)
+	}
 	if cfg.Database == nil {
 		if c.nb, err = nbdb.New(northbound); err != nil {
 			return nil, fmt.Errorf("controller: %w", err)

@@ -78,7 +78,7 @@ func newLoop(cfg Config, p *pending) *loop {
 		Zone:                cfg.Zone,
 		Learn:               cfg.Learn,
 		AnnotationKey:       cfg.AnnotationKey,
-		NoSouthbound:        cfg.SB == "",
+		NoSouthbound:        cfg.SB == "" && !hasSouthbound(cfg.Database),
 		PreviousAddresses:   cfg.AnnotatePod != nil,
 		PublishLeases:       publishing.store != nil,
 		ACLLoggingRateLimit: cfg.ACLLoggingRateLimit,

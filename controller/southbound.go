@@ -48,6 +48,18 @@ type southbound interface {
 	ForgetStaleNeighbor(ctx context.Context, routerPort string, ip netip.Addr, before time.Time) error
 }
 
+// databasePair is a Database that brings its southbound database along, as the one in the simulation of a cluster does.
+type databasePair interface {
+	southbound
+	// WatchMACBindings calls observed for each MAC binding, now and after each change.
+	WatchMACBindings(observed func(routerPort, mac string))
+}
+
+func hasSouthbound(db Database) bool {
+	_, has := db.(databasePair)
+	return has
+}
+
 // observedMAC is a MAC address that a learner has heard.
 type observedMAC struct{ routerPort, mac string }
 

@@ -32,6 +32,8 @@ type Habits struct {
 	WantsBroadcast bool
 	// Probes says that the client sends an ARP probe for a new address, and waits for two seconds before it uses that (RFC 5227).
 	Probes bool
+	// ClientID is option 61, or "" if the client sends none.
+	ClientID string
 }
 
 // Lease is what a server has granted.
@@ -239,6 +241,9 @@ func (c *Client) message(kind dhcpv4.MessageType, xid dhcpv4.TransactionID, fiel
 	m := &dhcpv4.DHCPv4{OpCode: dhcpv4.OpcodeBootRequest, HWType: 1, TransactionID: xid, ClientHWAddr: c.MAC, Options: dhcpv4.Options{}}
 	for _, apply := range append(fields, dhcpv4.WithMessageType(kind), dhcpv4.WithBroadcast(c.habits.WantsBroadcast && len(c.addrs) == 0)) {
 		apply(m)
+	}
+	if c.habits.ClientID != "" {
+		m.UpdateOption(dhcpv4.OptClientIdentifier([]byte(c.habits.ClientID)))
 	}
 	return m
 }

@@ -5,7 +5,6 @@ package simnet
 
 import (
 	"bytes"
-	"cmp"
 	"maps"
 	"math/rand/v2"
 	"net"
@@ -34,6 +33,11 @@ type Policy struct {
 	NeedsLease bool
 	// Pings says that the server doesn't offer a free address of its pool if a host answers a ping within a second.
 	Pings bool
+	// MatchesClientID says that a lease belongs to a client identifier. The MAC address then counts only if the lease or the request
+	// has none, as in dnsmasq's lease_find_by_client. Reservations are always for a MAC address.
+	MatchesClientID bool
+	// IsRelayed says that the servers are in another subnet, and that the gateway relays to them.
+	IsRelayed bool
 }
 
 // Condition says which requests a server handles.
@@ -70,9 +74,11 @@ type Exchange struct {
 	// Objects says that the server wouldn't have granted Addr, however the client had asked.
 	Objects      bool
 	IsRecovering bool
+	// IsReserved says that Addr is reserved for the client.
+	IsReserved bool
 }
 
-// Service is a DHCP server or a pair of them, for whose few addresses clients compete. It knows a client by its MAC address.
+// Service is a DHCP server or a pair of them, for whose few addresses clients compete.
 type Service struct {
 	Policy
 	// Addrs are the addresses that it leases.
@@ -87,6 +93,18 @@ type Service struct {
 	declined  map[netip.Addr]bool
 	pinged    map[netip.Addr]pingResult
 	exchanges []Exchange
+	// latest has the identity in each MAC address's latest DISCOVER or REQUEST.
+	latest map[string]identity
+}
+
+// identity is what the servers tell clients apart by. clientID is empty if there is none, or if they ignore it.
+type identity struct{ mac, clientID string }
+
+func (i identity) matches(other identity) bool {
+	if i.clientID != "" && other.clientID != "" {
+		return i.clientID == other.clientID
+	}
+	return i.mac == other.mac
 }
 
 type pingResult struct {
@@ -95,13 +113,15 @@ type pingResult struct {
 }
 
 type server struct {
+	// Host is the gateway if the server is behind a relay.
 	*Host
+	addr      netip.Addr
 	condition Condition
 	since     time.Time
 }
 
 type binding struct {
-	client  string
+	client  identity
 	expires time.Time
 }
 
@@ -111,11 +131,14 @@ func (s *Segment) ReplaceDHCP(policy Policy, addresses int) *Service {
 	d := &Service{
 		Policy: policy, segment: s, gateway: s.Gateway.Addr(), random: rand.New(rand.NewPCG(s.seed, 1)),
 		reserved: map[string]netip.Addr{}, leases: map[netip.Addr]binding{}, declined: map[netip.Addr]bool{},
-		pinged: map[netip.Addr]pingResult{},
+		pinged: map[netip.Addr]pingResult{}, latest: map[string]identity{},
 	}
 	d.addServer()
 	if policy.IsPair {
 		d.addServer()
+	}
+	if policy.IsRelayed {
+		s.locked(func() { s.Gateway.onDHCP = d.relay })
 	}
 	for range addresses {
 		d.Addrs = append(d.Addrs, s.NewAddr())
@@ -124,11 +147,40 @@ func (s *Segment) ReplaceDHCP(policy Policy, addresses int) *Service {
 }
 
 func (d *Service) addServer() {
-	s := &server{Host: d.segment.AddHost(d.segment.NewMAC(), d.segment.NewAddr())}
+	if d.IsRelayed {
+		s := &server{Host: d.segment.Gateway, addr: netip.AddrFrom4([4]byte{192, 0, 2, byte(10 + len(d.servers))})}
+		d.segment.locked(func() {
+			d.servers = append(d.servers, s)
+			s.addrs = append(s.addrs, s.addr)
+		})
+		return
+	}
+	addr := d.segment.NewAddr()
+	s := &server{Host: d.segment.AddHost(d.segment.NewMAC(), addr), addr: addr}
 	d.segment.locked(func() {
 		d.servers = append(d.servers, s)
 		s.listenForDHCP(dhcpv4.ServerPort, func(request *dhcpv4.DHCPv4) { d.handle(s, request) })
 	})
+}
+
+// relay passes a broadcast to all servers, and routes a unicast to the one that it is for.
+func (d *Service) relay(datagram ether.Datagram, frame []byte) {
+	if datagram.To != dhcpv4.ServerPort {
+		return
+	}
+	request, err := dhcpv4.FromBytes(datagram.Payload)
+	if err != nil {
+		return
+	}
+	to := netip.AddrFrom4([4]byte(frame[ether.HeaderLen+16:]))
+	if to == everyone {
+		request.GatewayIPAddr = d.gateway.AsSlice()
+	}
+	for _, s := range d.servers {
+		if to == everyone || to == s.addr {
+			d.handle(s, request)
+		}
+	}
 }
 
 // SetCondition changes the first server, or all of them.
@@ -169,8 +221,37 @@ func (d *Service) ForgetLeases() {
 func (d *Service) Backs(client net.HardwareAddr, addr netip.Addr) bool {
 	d.segment.mu.Lock()
 	defer d.segment.mu.Unlock()
+	i := d.identityOf(client)
+	return d.wouldGrant(i, addr) && (d.reserved[i.mac] == addr || d.holds(i, addr))
+}
+
+// Available returns the addresses that a client would be granted.
+func (d *Service) Available(client net.HardwareAddr) []netip.Addr {
+	d.segment.mu.Lock()
+	defer d.segment.mu.Unlock()
+	i := d.identityOf(client)
+	all := slices.Clone(d.Addrs)
+	if own := d.reserved[i.mac]; own.IsValid() && !slices.Contains(all, own) {
+		all = append(all, own)
+	}
+	return slices.DeleteFunc(all, func(addr netip.Addr) bool { return !d.wouldGrant(i, addr) })
+}
+
+// Confuses reports whether the servers take two clients for one.
+func (d *Service) Confuses(a, b net.HardwareAddr) (does bool) {
+	d.segment.locked(func() { does = d.identityOf(a).matches(d.identityOf(b)) })
+	return does
+}
+
+// IsReserved reports whether an address is reserved for a client.
+func (d *Service) IsReserved(client net.HardwareAddr, addr netip.Addr) (is bool) {
+	d.segment.locked(func() { is = d.reserved[client.String()] == addr })
+	return is
+}
+
+func (d *Service) identityOf(client net.HardwareAddr) identity {
 	mac := client.String()
-	return d.wouldGrant(mac, addr) && (d.reserved[mac] == addr || d.holderOf(addr) == mac)
+	return identity{mac, d.latest[mac].clientID}
 }
 
 // TakeExchanges returns the exchanges since the last call.
@@ -179,19 +260,27 @@ func (d *Service) TakeExchanges() (all []Exchange) {
 	return all
 }
 
-func (d *Service) holderOf(addr netip.Addr) string {
-	if b := d.leases[addr]; time.Now().Before(b.expires) {
-		return b.client
+func (d *Service) holds(client identity, addr netip.Addr) bool {
+	b := d.leases[addr]
+	return time.Now().Before(b.expires) && b.client.matches(client)
+}
+
+func (d *Service) isFreeFor(client identity, addr netip.Addr) bool {
+	return !d.declined[addr] && (d.holds(client, addr) || !time.Now().Before(d.leases[addr].expires))
+}
+
+// leaseOf returns the address of a client's lease, which may have expired, or the zero Addr. A client identifier counts first.
+func (d *Service) leaseOf(client identity) (found netip.Addr) {
+	for _, addr := range slices.SortedFunc(maps.Keys(d.leases), netip.Addr.Compare) {
+		if holder := d.leases[addr].client; holder.matches(client) && (!found.IsValid() || holder.clientID == client.clientID) {
+			found = addr
+		}
 	}
-	return ""
+	return found
 }
 
-func (d *Service) isFreeFor(client string, addr netip.Addr) bool {
-	return !d.declined[addr] && cmp.Or(d.holderOf(addr), client) == client
-}
-
-func (d *Service) wouldGrant(client string, addr netip.Addr) bool {
-	if own := d.reserved[client]; own.IsValid() && (!d.WaitsForHolder || d.isFreeFor(client, own)) {
+func (d *Service) wouldGrant(client identity, addr netip.Addr) bool {
+	if own := d.reserved[client.mac]; own.IsValid() && (!d.WaitsForHolder || d.isFreeFor(client, own)) {
 		return addr == own
 	}
 	isReserved := slices.Contains(slices.Collect(maps.Values(d.reserved)), addr)
@@ -199,9 +288,8 @@ func (d *Service) wouldGrant(client string, addr netip.Addr) bool {
 }
 
 // offerFor returns the address for a client, or the zero Addr.
-func (d *Service) offerFor(client string, asked netip.Addr) netip.Addr {
-	own := slices.DeleteFunc(slices.Clone(d.Addrs), func(addr netip.Addr) bool { return d.leases[addr].client != client })
-	for _, addr := range slices.Concat(own, []netip.Addr{asked, d.reserved[client]}, d.Addrs) {
+func (d *Service) offerFor(client identity, asked netip.Addr) netip.Addr {
+	for _, addr := range slices.Concat([]netip.Addr{d.leaseOf(client), asked, d.reserved[client.mac]}, d.Addrs) {
 		isInUse := d.needsPing(client, addr) && d.pinged[addr].isAnswered && time.Now().Before(d.pinged[addr].expires)
 		if addr.IsValid() && d.wouldGrant(client, addr) && !isInUse {
 			return addr
@@ -210,13 +298,13 @@ func (d *Service) offerFor(client string, asked netip.Addr) netip.Addr {
 	return netip.Addr{}
 }
 
-func (d *Service) needsPing(client string, addr netip.Addr) bool {
-	return d.Pings && addr.IsValid() && d.reserved[client] != addr && d.holderOf(addr) != client
+func (d *Service) needsPing(client identity, addr netip.Addr) bool {
+	return d.Pings && addr.IsValid() && d.reserved[client.mac] != addr && !d.holds(client, addr)
 }
 
 // ping remembers its result for as long as dnsmasq does, and then calls done.
 func (d *Service) ping(s *server, addr netip.Addr, done func()) {
-	number := s.sendPing(s.addrs[0], addr, 0)
+	number := s.sendPing(s.addr, addr, 0)
 	d.segment.after(time.Second, func() {
 		d.pinged[addr] = pingResult{s.pingReplies[number], time.Now().Add(30 * time.Second)}
 		done()
@@ -240,7 +328,7 @@ func (d *Service) handle(s *server, request *dhcpv4.DHCPv4) {
 
 func (d *Service) answer(s *server, request *dhcpv4.DHCPv4) {
 	x := Exchange{
-		At: time.Now(), Server: s.addrs[0], Client: request.ClientHWAddr.String(), Request: request.MessageType(),
+		At: time.Now(), Server: s.addr, Client: request.ClientHWAddr.String(), Request: request.MessageType(),
 		IsByClient: bytes.HasPrefix(request.TransactionID[:], []byte(clientMark)), Addr: addrOf(request.ClientIPAddr), IsRecovering: s.condition == Recovering,
 	}
 	if asked := request.RequestedIPAddress(); asked != nil {
@@ -251,18 +339,26 @@ func (d *Service) answer(s *server, request *dhcpv4.DHCPv4) {
 		return
 	}
 	serves := d.serves(s, request.ClientHWAddr)
-	offer := d.offerFor(x.Client, x.Addr)
-	if serves && x.Request == dhcpv4.MessageTypeDiscover && d.needsPing(x.Client, offer) && !time.Now().Before(d.pinged[offer].expires) {
+	client := identity{mac: x.Client}
+	if d.MatchesClientID {
+		client.clientID = string(request.Options.Get(dhcpv4.OptionClientIdentifier))
+	}
+	if x.Request == dhcpv4.MessageTypeDiscover || x.Request == dhcpv4.MessageTypeRequest {
+		d.latest[x.Client] = client
+	}
+	x.IsReserved = d.reserved[x.Client] == x.Addr
+	offer := d.offerFor(client, x.Addr)
+	if serves && x.Request == dhcpv4.MessageTypeDiscover && d.needsPing(client, offer) && !time.Now().Before(d.pinged[offer].expires) {
 		d.ping(s, offer, func() { d.answer(s, request) })
 		return
 	}
-	x.Objects = !serves || !d.wouldGrant(x.Client, x.Addr)
+	x.Objects = !serves || !d.wouldGrant(client, x.Addr)
 	var given netip.Addr
 	switch {
 	case x.Request == dhcpv4.MessageTypeRequest && !Subnet.Contains(x.Addr):
 		x.Reply = dhcpv4.MessageTypeNak
 	case serves:
-		x.Reply, given = d.decide(x, selected != nil)
+		x.Reply, given = d.decide(x, client, selected != nil)
 	}
 	d.exchanges = append(d.exchanges, x)
 	if x.Reply != dhcpv4.MessageTypeNone {
@@ -271,9 +367,9 @@ func (d *Service) answer(s *server, request *dhcpv4.DHCPv4) {
 }
 
 // decide changes the leases, and returns the type and the address of the reply.
-func (d *Service) decide(x Exchange, isSelected bool) (dhcpv4.MessageType, netip.Addr) {
-	offer := d.offerFor(x.Client, x.Addr)
-	isOwn := d.leases[x.Addr].client == x.Client
+func (d *Service) decide(x Exchange, client identity, isSelected bool) (dhcpv4.MessageType, netip.Addr) {
+	offer := d.offerFor(client, x.Addr)
+	isOwn := d.leases[x.Addr].client.matches(client)
 	switch {
 	case x.Request == dhcpv4.MessageTypeDiscover && offer.IsValid():
 		return dhcpv4.MessageTypeOffer, offer
@@ -284,8 +380,8 @@ func (d *Service) decide(x Exchange, isSelected bool) (dhcpv4.MessageType, netip
 		d.declined[x.Addr] = true
 	case x.Request != dhcpv4.MessageTypeRequest:
 	case !x.Objects && (isOwn || isSelected || !d.NeedsLease):
-		maps.DeleteFunc(d.leases, func(_ netip.Addr, b binding) bool { return b.client == x.Client })
-		d.leases[x.Addr] = binding{x.Client, x.At.Add(d.LeaseTime)}
+		delete(d.leases, d.leaseOf(client))
+		d.leases[x.Addr] = binding{client, x.At.Add(d.LeaseTime)}
 		return dhcpv4.MessageTypeAck, x.Addr
 	case offer.IsValid() || !d.IgnoresUnknown:
 		return dhcpv4.MessageTypeNak, netip.Addr{}
@@ -297,7 +393,8 @@ func (d *Service) decide(x Exchange, isSelected bool) (dhcpv4.MessageType, netip
 func Reply(request *dhcpv4.DHCPv4, kind dhcpv4.MessageType, serverMAC net.HardwareAddr, server, given, gateway netip.Addr, period time.Duration) []byte {
 	m := &dhcpv4.DHCPv4{
 		OpCode: dhcpv4.OpcodeBootReply, HWType: request.HWType, TransactionID: request.TransactionID, Flags: request.Flags, ClientHWAddr: request.ClientHWAddr,
-		Options: dhcpv4.OptionsFromList(dhcpv4.OptMessageType(kind), dhcpv4.OptServerIdentifier(server.AsSlice())),
+		GatewayIPAddr: request.GatewayIPAddr,
+		Options:       dhcpv4.OptionsFromList(dhcpv4.OptMessageType(kind), dhcpv4.OptServerIdentifier(server.AsSlice())),
 	}
 	toMAC, to := ether.Broadcast(), everyone
 	if kind != dhcpv4.MessageTypeNak {
@@ -309,5 +406,9 @@ func Reply(request *dhcpv4.DHCPv4, kind dhcpv4.MessageType, serverMAC net.Hardwa
 	if kind != dhcpv4.MessageTypeNak && !request.IsBroadcast() {
 		toMAC, to = request.ClientHWAddr, given
 	}
-	return ether.UDPFrame(serverMAC, toMAC, netip.AddrPortFrom(server, dhcpv4.ServerPort), netip.AddrPortFrom(to, dhcpv4.ClientPort), m.ToBytes())
+	from := server
+	if relay := addrOf(request.GatewayIPAddr); !relay.IsUnspecified() {
+		from = relay
+	}
+	return ether.UDPFrame(serverMAC, toMAC, netip.AddrPortFrom(from, dhcpv4.ServerPort), netip.AddrPortFrom(to, dhcpv4.ClientPort), m.ToBytes())
 }
