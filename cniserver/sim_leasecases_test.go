@@ -199,6 +199,16 @@ func TestSourceOfMigrationHoldsNoAddress(t *testing.T) {
 	h.passes(t, "guest", 1)
 }
 
+// TestCloneOfCutOffGuestGetsOtherAddress has a server that matches by MAC address, and leases the original's expired address to the clone.
+func TestCloneOfCutOffGuestGetsOtherAddress(t *testing.T) {
+	h := history{
+		policy:  simnet.Policy{LeaseTime: caseLeaseTime, HasPool: true},
+		clients: []actor{{kind: onceGuest, machineID: 1}, {kind: ordinaryGuest, node: 1, machineID: 1}},
+		steps:   []step{{act: startWorkload, wait: 20 * time.Second}, {act: cutUplink, wait: caseLeaseTime}, {act: startWorkload, client: 1}},
+	}
+	h.passes(t, "guest", 1)
+}
+
 // TestNoDeclineAgainstUnusedLease lets the lease of an ADD run out before the guest boots, and while its daemon is down.
 func TestNoDeclineAgainstUnusedLease(t *testing.T) {
 	h := historyOf([]clientKind{ordinaryGuest}, step{act: restartDaemon, lasts: 5 * time.Minute}, step{act: reserve, client: 1, wait: caseLeaseTime})

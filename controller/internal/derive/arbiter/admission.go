@@ -177,7 +177,7 @@ func (arb *Arbiter) rejectionProblems(e input.Entry, network string, ip netip.Ad
 	var unusable UnusableError
 	var stillAllowed stillAllowedError
 	switch {
-	case errors.As(err, &inUse) && arb.sharesLease(e, inUse.Holder, ip):
+	case errors.As(err, &inUse) && arb.sharesLease(e, inUse.Holder, ip) && !arb.hasExpiredLease(inUse.Holder, ip):
 		return []problem.Problem{clientIDInUse(e, network, inUse.Holder)}
 	case errors.As(err, &inUse):
 		// Older node daemons parse this message: see podevent's text.go.

@@ -100,6 +100,14 @@ func (arb *Arbiter) sharesLease(e input.Entry, other rowgroup.Key, ip netip.Addr
 	return ok && hasLease(e) && hasLease(theirs) && theirs.MAC != e.MAC && theirs.EffectiveClientID() == e.EffectiveClientID()
 }
 
+// hasExpiredLease reports whether a port's lease of an address has run out. Any server may then lease the address to a clone, and a
+// DECLINE ends no lease of the port.
+func (arb *Arbiter) hasExpiredLease(k rowgroup.Key, ip netip.Addr) bool {
+	_, nic, _ := arb.objects.EntryOf(k)
+	expires := nic.ClientWithAddr(ip).Expires
+	return nic.IsVM && !expires.IsZero() && arb.derivations.Passed(expires)
+}
+
 // awaitsGuestBesideClone reports whether an ADD has got a guest's lease back, which another guest with the same identifier has too.
 // That the other has booted sooner doesn't show that the server has taken the lease away.
 func (arb *Arbiter) awaitsGuestBesideClone(e input.Entry, ip netip.Addr) bool {
