@@ -177,6 +177,9 @@ func (j *judge) dueTo(c *client) string {
 	if c.kind == stationGuest && len(c.sender().addrs) == 0 {
 		isConfirmed = false // "A nested DHCP client that has been without a lease for a minute has to ask for one itself."
 	}
+	if leased := j.ledgers[c].latest; j.isAnswered && leased != addr && time.Now().Before(j.ledgers[c].grants[leased].Expires) {
+		isConfirmed = false // "With ipam.answer: ovn, a guest can use only the address that its node has leased".
+	}
 	switch keeper := j.keeperOf(addr, c); {
 	case !addr.IsValid():
 		if len(free) > 0 && c.kind != staticGuest {
