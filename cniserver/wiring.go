@@ -129,7 +129,7 @@ func (s *Server) createCore(on datapath) error {
 	cfg := s.cfg
 	s.links = on.links
 	s.prober = probe.New(s.links)
-	releaser := leases.NewReleaser(s.attachments, s.pods.Reader, s.links, s.prober)
+	releaser := leases.NewReleaser(cfg.NodeName, s.attachments, s.pods.Reader, s.links, s.prober)
 	if err := s.openLeaseKeepers(releaser, on.uptime); err != nil {
 		return err
 	}

@@ -208,7 +208,7 @@ func (c *Controller) uplink(ctx context.Context, q evidence.Question) *evidence.
 	if q.Overlay == nil || c.sb == nil {
 		return nil
 	}
-	port := topology.Layer2(q.Overlay.Network).RouterToUplink()
+	port := topology.OverlayOf(q.Overlay.Segment().Topology(), q.Overlay.Network).RouterToUplink()
 	gateways, err := c.sb.Gateways(ctx, port)
 	if err != nil {
 		return &evidence.Uplink{Error: err.Error()}

@@ -18,7 +18,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/sbdb"
 )
 
-// whyLayer2Unsupported says why there can be no layer2 networks; "" if there can.
+// whyLayer2Unsupported says why there can be no layer2 or layer3 networks; "" if there can.
 func whyLayer2Unsupported(zone string, features databaseFeatures) string {
 	if zone != "" && !features.hasSwitchPeers {
 		return "needs OVN 25.03 or later if there are zones: the northbound database can't join two switches"
@@ -129,7 +129,7 @@ func (l *loop) forgetStaleNextHops() {
 		ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 		defer cancel()
 		for hop := range hops {
-			port := topology.Layer2(hop.Network).RouterToUplink()
+			port := topology.OverlayOf(hop.Topology, hop.Network).RouterToUplink()
 			if err := l.learning.sb.ForgetStaleNeighbor(ctx, port, hop.Addr, staleBefore); err != nil {
 				l.log.Debug("can't make a router ask for its next hop again; will retry", "network", hop.Network, "err", err)
 			}

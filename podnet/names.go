@@ -18,6 +18,7 @@ import (
 const (
 	TopologyLocalnet = "localnet"
 	TopologyLayer2   = segment.Layer2
+	TopologyLayer3   = segment.Layer3
 	RoleSecondary    = "secondary"
 	IPAMTypeDHCP     = "dhcp"
 )

@@ -80,7 +80,7 @@ func TestParseNetConfRefuses(t *testing.T) {
 		{"no ipam", strings.Replace(string(config("")), `{"type":"dhcp"}`, `{}`, 1), `ipam.type: Invalid value: ""`},
 		{"subnets", string(config(`"subnets":"10.0.0.0/24"`)), `subnets: Invalid value: "10.0.0.0/24"`},
 		{"excludeSubnets", string(config(`"excludeSubnets":"10.0.0.0/30"`)), `excludeSubnets: Invalid value: "10.0.0.0/30"`},
-		{"topology", string(config(`"topology":"layer3"`)), `topology: Invalid value: "layer3"`},
+		{"topology", string(config(`"topology":"layer4"`)), `topology: Invalid value: "layer4"`},
 		{"learn", string(config(`"learn":"some"`)), `learn: Invalid value: "some"`},
 		{"role", string(config(`"role":"primary"`)), `role: Invalid value: "primary"`},
 		{"persistent", string(config(`"allowPersistentIPs":true`)), "allowPersistentIPs: Invalid value: true"},
@@ -126,7 +126,7 @@ func TestParseNetConfRefuses(t *testing.T) {
 }
 
 func TestAllWrongFieldsAreNamed(t *testing.T) {
-	_, err := ParseNetConf(config(`"topology":"layer3","role":"primary","mtu":1`))
+	_, err := ParseNetConf(config(`"topology":"layer4","role":"primary","mtu":1`))
 	for _, name := range []string{"topology", "role", "mtu"} {
 		if err == nil || !strings.Contains(err.Error(), name) {
 			t.Errorf("error %v does not name %s", err, name)

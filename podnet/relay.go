@@ -15,7 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 )
 
-// DefaultOverlayMTU is the MTU of a layer2 network whose configuration has none. It leaves room for the tunnel.
+// DefaultOverlayMTU is the MTU of a layer2 or layer3 network whose configuration has none. It leaves room for the tunnel.
 const DefaultOverlayMTU = 1400
 
 // maxGatewayNodes limits ipam.relay.nodes. Each gateway node probes all other nodes (BFD).
@@ -30,7 +30,7 @@ const (
 	MaxTunnelKey = 1<<24 - 1<<16 - 1
 )
 
-// Relay says how the router of a layer2 network reaches the site and its DHCP server.
+// Relay says how the router of a layer2 or layer3 network reaches the site and its DHCP server.
 type Relay struct {
 	// Server is the IPv4 address of the DHCP server.
 	Server RelayServer `json:"server"`
@@ -42,6 +42,8 @@ type Relay struct {
 	Nodes []string `json:"nodes"`
 	// TunnelKey identifies the network in the tunnels between zones. If it is 0, it is derived from the network's name.
 	TunnelKey int `json:"tunnelKey,omitempty"`
+	// NodeSubnets maps the names of nodes to their parts of a layer3 network's subnets. Each part is a scope on the server.
+	NodeSubnets map[string]string `json:"nodeSubnets,omitempty"`
 }
 
 // RelayServer is the value of ipam.relay.server.
@@ -59,7 +61,7 @@ func (s *RelayServer) UnmarshalJSON(text []byte) error {
 
 // defaultMTU returns the MTU of a topology's networks.
 func defaultMTU(topology string) int {
-	if topology == TopologyLayer2 {
+	if topology == TopologyLayer2 || topology == TopologyLayer3 {
 		return DefaultOverlayMTU
 	}
 	return DefaultMTU
@@ -71,12 +73,10 @@ func (c *NetConf) validateTopology() field.ErrorList {
 	switch c.Topology {
 	case TopologyLocalnet:
 		return c.validateLocalnet()
-	case TopologyLayer2:
-		return c.validateLayer2()
-	case "layer3":
-		return field.ErrorList{field.Invalid(path, c.Topology, "ipam.type dhcp is for topology localnet or layer2: layer3 would need a scope on the DHCP server for each node")}
+	case TopologyLayer2, TopologyLayer3:
+		return c.validateOverlay()
 	}
-	return field.ErrorList{field.Invalid(path, c.Topology, "ipam.type dhcp is for topology localnet or layer2")}
+	return field.ErrorList{field.Invalid(path, c.Topology, "ipam.type dhcp is for topology localnet, layer2 or layer3")}
 }
 
 func (c *NetConf) validateLocalnet() (errs field.ErrorList) {
@@ -84,42 +84,49 @@ func (c *NetConf) validateLocalnet() (errs field.ErrorList) {
 		errs = append(errs, field.Invalid(field.NewPath("subnets"), c.Subnets, whyNoSubnets))
 	}
 	if c.DHCP.Relay != nil {
-		errs = append(errs, field.Forbidden(field.NewPath("ipam", "relay"), "is for topology layer2: on localnet, pods reach the server or your own DHCP relay by broadcast"))
+		errs = append(errs, field.Forbidden(field.NewPath("ipam", "relay"), "is for topology layer2 or layer3: on localnet, pods reach the server or your own DHCP relay by broadcast"))
 	}
 	return errs
 }
 
-func (c *NetConf) validateLayer2() (errs field.ErrorList) {
+// missingSubnets says for each topology what the field subnets must hold.
+var missingSubnets = map[string]string{
+	TopologyLayer2: `topology layer2 needs the subnet of the server's scope beside "topology", such as "subnets": "10.50.0.0/24"`,
+	TopologyLayer3: `topology layer3 needs a prefix that covers the subnets of all nodes beside "topology", such as "subnets": "10.50.0.0/16"`,
+}
+
+func (c *NetConf) validateOverlay() (errs field.ErrorList) {
 	const onlyIPv4 = "OVN relays only DHCPv4"
 	ipam := field.NewPath("ipam")
 	if c.DHCP.Relay == nil {
-		errs = append(errs, field.Required(ipam.Child("relay"), "topology layer2 needs a relay with server, address, nextHop and nodes; a VLAN that all nodes have is topology localnet"))
+		errs = append(errs, field.Required(ipam.Child("relay"), "topology "+c.Topology+" needs a relay with server, address, nextHop and nodes; a VLAN that all nodes have is topology localnet"))
 	}
 	subnet, err := parseSubnet(c.Subnets)
 	if c.Subnets == "" {
-		errs = append(errs, field.Required(field.NewPath("subnets"), `topology layer2 needs the subnet of the server's scope beside "topology", such as "subnets": "10.50.0.0/24"`))
+		errs = append(errs, field.Required(field.NewPath("subnets"), missingSubnets[c.Topology]))
 	} else if err != nil {
 		errs = append(errs, field.Invalid(field.NewPath("subnets"), c.Subnets, err.Error()))
 	}
 	if c.DHCP.HasIPv6() {
-		errs = append(errs, field.Invalid(ipam.Child("ipv6"), c.DHCP.IPv6, "must be off on topology layer2: "+onlyIPv4))
+		errs = append(errs, field.Invalid(ipam.Child("ipv6"), c.DHCP.IPv6, "must be off on topology "+c.Topology+": "+onlyIPv4))
 	}
 	if c.DHCP.IPv6Only() {
-		errs = append(errs, field.Invalid(ipam.Child("ipv4"), c.DHCP.IPv4, "must be dhcp on topology layer2: "+onlyIPv4))
+		errs = append(errs, field.Invalid(ipam.Child("ipv4"), c.DHCP.IPv4, "must be dhcp on topology "+c.Topology+": "+onlyIPv4))
 	}
 	if c.DHCP.StaticOnly() {
-		errs = append(errs, field.Invalid(ipam.Child("ipv4"), c.DHCP.IPv4, "must be dhcp on topology layer2, whose router always relays to a DHCP server"))
+		errs = append(errs, field.Invalid(ipam.Child("ipv4"), c.DHCP.IPv4, "must be dhcp on topology "+c.Topology+", whose router always relays to a DHCP server"))
 	}
 	if c.DHCP.Answer != "" {
-		errs = append(errs, field.Invalid(ipam.Child("answer"), c.DHCP.Answer, "is for topology localnet: on layer2, the server's replies to the node would be routed to the guest"))
+		errs = append(errs, field.Invalid(ipam.Child("answer"), c.DHCP.Answer, "is for topology localnet: on "+c.Topology+", the server's replies to the node would be routed to the guest"))
 	}
 	if c.DHCP.Relay == nil {
 		return errs
 	}
+	errs = append(errs, validateNodeSubnets(ipam.Child("relay", "nodeSubnets"), c.Topology, c.DHCP.Relay.NodeSubnets, subnet)...)
 	return append(errs, c.DHCP.Relay.validate(ipam.Child("relay"), subnet)...)
 }
 
-// parseSubnet parses the field subnets of a layer2 network.
+// parseSubnet parses the field subnets, or the subnet of a node.
 func parseSubnet(text string) (netip.Prefix, error) {
 	subnet, err := netip.ParsePrefix(strings.TrimSpace(text))
 	switch {
@@ -127,6 +134,8 @@ func parseSubnet(text string) (netip.Prefix, error) {
 		return netip.Prefix{}, errors.New("must be an IPv4 subnet: OVN relays only DHCPv4")
 	case strings.Contains(text, ","):
 		return netip.Prefix{}, errors.New("must be one subnet: the server chooses the scope by the router's one address")
+	case strings.Count(text, "/") == 2:
+		return netip.Prefix{}, errors.New("must have only one prefix length: a layer3 network lists the subnets of its nodes in ipam.relay.nodeSubnets")
 	case err != nil || !isHost(subnet.Addr().Next()) || subnet.Bits() < 8 || subnet.Bits() > maxSubnetBits:
 		return netip.Prefix{}, fmt.Errorf("must be the subnet of the server's scope, such as 10.50.0.0/24, with a prefix length from 8 to %d", maxSubnetBits)
 	case subnet != subnet.Masked():

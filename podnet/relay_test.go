@@ -25,7 +25,7 @@ func TestParseLayer2(t *testing.T) {
 
 func TestParseLayer2Refuses(t *testing.T) {
 	for _, c := range []struct{ from, to, want string }{
-		{`"layer2"`, `"layer3"`, `topology: Invalid value: "layer3": ipam.type dhcp is for topology localnet or layer2: layer3 would`},
+		{`"layer2"`, `"layer4"`, `topology: Invalid value: "layer4": ipam.type dhcp is for topology localnet, layer2 or layer3`},
 		{`"layer2"`, `"localnet"`, `ipam.relay: Forbidden: is for topology layer2`},
 		{`"relay"`, `"other"`, `ipam.relay: Required value`},
 		{`"10.50.0.0/24"`, `""`, `subnets: Required value: topology layer2 needs`},

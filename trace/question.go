@@ -39,7 +39,7 @@ type Question struct {
 	Network *NetworkQuestion `json:"network,omitempty"`
 }
 
-// Overlay is what the daemons need to know about a layer2 network.
+// Overlay is what the daemons need to know about a layer2 or layer3 network.
 type Overlay struct {
 	// Network is its name.
 	Network string `json:"network"`
@@ -48,6 +48,8 @@ type Overlay struct {
 	// Router is the pods' gateway, and NextHop the router's own. Older commands leave them out.
 	Router  netip.Addr `json:"router,omitzero"`
 	NextHop netip.Addr `json:"nextHop,omitzero"`
+	// Topology is empty for layer2. A layer3 network has a router on each node, so its Router is empty.
+	Topology string `json:"topology,omitempty"`
 }
 
 // NetworkQuestion makes a Question one about a whole network. On a gateway node of a layer2 network, the Question has

@@ -39,8 +39,8 @@ const metricsIntroduction = `# Metrics
 The daemons serve these metrics on ~/metrics~, besides the standard ones of Go and the Kubernetes client.
 [Set up Prometheus](../operations/prometheus.md) to collect the metrics.
 
-The label ~physical_network~ is a name from the nodes' ~ovn-bridge-mappings~, or ~topology:layer2~ for all layer2 networks.
-The label ~segment~ [names a VLAN or a layer2 network](../operations/monitoring.md#findings), such as ~physnet VLAN 10~.
+The label ~physical_network~ is a name from the nodes' ~ovn-bridge-mappings~, or ~topology:layer2~ or ~topology:layer3~ for all networks of that topology.
+The label ~segment~ [names a VLAN or an overlay network](../operations/monitoring.md#findings), such as ~physnet VLAN 10~.
 
 | Metric | Labels | Description |
 | --- | --- | --- |

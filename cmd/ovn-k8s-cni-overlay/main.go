@@ -38,7 +38,7 @@ func main() {
 	}
 	err := skel.PluginMainFuncsWithError(skel.CNIFuncs{Add: call, Del: call, Check: call, GC: call, Status: call},
 		version.PluginSupports("0.3.1", "0.4.0", "1.0.0", "1.1.0"),
-		"ovn-k8s-cni-overlay: addresses from your DHCP server for pods on OVN localnet and layer2 networks")
+		"ovn-k8s-cni-overlay: addresses from your DHCP server for pods on OVN localnet, layer2 and layer3 networks")
 	if err == nil {
 		return
 	}

@@ -35,7 +35,7 @@ type Kind string
 // These are the kinds of subjects.
 const (
 	Workload Kind = "workload" // one attachment of a pod or VM
-	Segment  Kind = "segment"  // a VLAN or layer2 network, as one node sees it
+	Segment  Kind = "segment"  // a VLAN or overlay, as one node sees it
 	Node     Kind = "node"
 	Network  Kind = "network"
 	Policy   Kind = "policy"

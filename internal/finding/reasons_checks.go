@@ -32,7 +32,7 @@ var checkFindings = []Row{{
 	Remedy:  "Check the DHCP server and the path to it.",
 }, {
 	Reason: podevent.NoGatewayNode, Subject: Network, Impact: Outage, Place: PlaceGatewayNode, Rechecked: ByController, breaks: theUplink,
-	Meaning: "A layer2 network is cut off from the physical network, because none of its gateway nodes works.",
+	Meaning: "A layer2 or layer3 network is cut off from the physical network, because none of its gateway nodes works.",
 	Remedy:  "Check ovn-controller and `ovn-bridge-mappings` on the gateway nodes, or list other nodes in the NAD's `ipam.relay.nodes`.",
 }, {
 	Reason: podevent.NetworkNotFound, Subject: Network, Impact: AtRisk, Place: PlaceNetwork, breaks: theUpdates,
@@ -173,15 +173,15 @@ var checkFindings = []Row{{
 	Remedy:  "Use another TCP or UDP port in the workload, change the Service's `nodePort`, or map the network to another Open vSwitch bridge.",
 }, {
 	Reason: podevent.DHCPScopeMismatch, Subject: Network, Impact: AtRisk, breaks: theServer,
-	Meaning: "The DHCP server offers a subnet or gateway that differs from that of the layer2 network.",
+	Meaning: "The DHCP server offers a subnet or gateway that differs from that of the layer2 network, or of the node on a layer3 network.",
 	Remedy:  "Make the DHCP server's scope and reservations agree with the NAD's `subnets` and gateway.",
 }, {
 	Reason: podevent.NextHopSilent, Subject: Network, Impact: AtRisk, breaks: theWay, followsFrom: onTheNode,
-	Meaning: "A gateway, or the `nextHop` or DHCP server of a layer2 network, doesn't answer ARP.",
+	Meaning: "A gateway, or the `nextHop` or DHCP server of a layer2 or layer3 network, doesn't answer ARP.",
 	Remedy:  "Check that the gateway or DHCP server is up and has the expected address. Check that the nodes' switch ports have the VLAN.",
 }, {
 	Reason: podevent.ZoneUnreachable, Subject: Network, Impact: Outage, breaks: theUplink,
-	Meaning: "A layer2 network doesn't reach some nodes, because there is no tunnel to their OVN zone.",
+	Meaning: "A layer2 or layer3 network doesn't reach some nodes, because there is no tunnel to their OVN zone.",
 	Remedy:  "[Set up OVN's interconnect](../guides/layer2.md#zones) between the nodes. If your cluster runs OVN-Kubernetes, look for errors in the log of ovnkube-controller.",
 }, {
 	Reason: podevent.PacketNotSent, Subject: Workload, Impact: Advice, followsFrom: anyPart,

@@ -20,7 +20,7 @@ var networkConditions = []Row{{
 }, {
 	Reason: podevent.NetworkNotServed, Status: "False", On: "ClusterUserDefinedNetwork",
 	Meaning: "ovn-dhcp-ipam doesn't support this kind of ClusterUserDefinedNetwork.",
-	Remedy:  "Use the `Localnet` topology with `ipam.mode: DHCP`, or a NAD for a [layer2 network](../guides/layer2.md). Other networks need OVN-Kubernetes.",
+	Remedy:  "Use the `Localnet` topology with `ipam.mode: DHCP`, or a NAD for a [layer2](../guides/layer2.md) or [layer3](../guides/layer3.md) network. Other networks need OVN-Kubernetes.",
 }}
 
 var policyConditions = []Row{{

@@ -46,7 +46,7 @@ func TestInvalidADDs(t *testing.T) {
 			[]string{"physicalNetworkName", "elsewhere", "ovn-bridge-mappings"}},
 		{"another ipam", func(c *site.Call) { c.Config = conf(map[string]any{"ipam": map[string]any{"type": "static"}}) }, 7, []string{"ipam.type", "static"}},
 		{"subnets", func(c *site.Call) { c.Config = conf(map[string]any{"subnets": "10.0.0.0/24"}) }, 7, []string{"subnets", "10.0.0.0/24"}},
-		{"layer3", func(c *site.Call) { c.Config = conf(map[string]any{"topology": "layer3"}) }, 7, []string{"topology", "layer3"}},
+		{"layer4", func(c *site.Call) { c.Config = conf(map[string]any{"topology": "layer4"}) }, 7, []string{"topology", "layer4"}},
 		{"role primary", func(c *site.Call) { c.Config = conf(map[string]any{"role": "primary"}) }, 7, []string{"role", "primary"}},
 		{"VLAN", func(c *site.Call) { c.Config = conf(map[string]any{"vlanID": 5000}) }, 7, []string{"vlanID", "5000"}},
 		{"an option that does not exist", func(c *site.Call) {

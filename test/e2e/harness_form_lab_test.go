@@ -91,5 +91,14 @@ func applyForm(t *testing.T, o *site.Options) {
 	}
 }
 
+// requireInterconnect changes a test's options to the form interconnect with an API server, whatever the run asks for.
+func requireInterconnect(t *testing.T, o *site.Options) {
+	t.Helper()
+	o.Form = string(installation.Interconnect)
+	o.Overlays = "../../deploy/overlays"
+	o.Lab.ZonePerNode = true
+	addAPI(t, o)
+}
+
 // hasZonePerNode reports whether the world is in the form interconnect.
 func (w *world) hasZonePerNode() bool { return w.Form() == string(installation.Interconnect) }

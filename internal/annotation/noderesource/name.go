@@ -37,7 +37,7 @@ func NameOf(on segment.Segment) corev1.ResourceName {
 	var name string
 	switch {
 	case on.Overlay != "":
-		name = on.Overlay + ".layer2"
+		name = on.Overlay + "." + on.Topology()
 	case on.VLAN == 0:
 		name = on.PhysicalNetwork + ".untagged"
 	default:

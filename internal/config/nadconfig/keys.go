@@ -118,10 +118,7 @@ func (c *keyChecker) checkObject(o jsonobject.Object, path string, s *objectSche
 // recordKnown records a key that is correctly spelled and placed, and checks the objects in its value.
 func (c *keyChecker) recordKnown(m jsonobject.Member, path string) {
 	path += m.Key
-	if earlier, ok := c.set[path]; ok && !bytes.Equal(earlier, m.Value) {
-		c.mistakes = append(c.mistakes, Mistake{Key: path, Meant: path})
-	}
-	c.set[path] = m.Value
+	c.recordValue(path, m.Value)
 	switch m.Key {
 	case "ipam":
 		c.checkObject(jsonobject.Parse(m.Value), path+".", ipamScope)
@@ -131,7 +128,19 @@ func (c *keyChecker) recordKnown(m jsonobject.Member, path string) {
 		c.checkElements(m.Value, path, provideScope)
 	case "request":
 		c.checkElements(m.Value, path, requestScope)
+	case "nodeSubnets":
+		for _, node := range jsonobject.Parse(m.Value) {
+			c.recordValue(path+"."+node.Key, node.Value)
+		}
 	}
+}
+
+// recordValue records a mistake if a key has had another value before.
+func (c *keyChecker) recordValue(path string, value json.RawMessage) {
+	if earlier, ok := c.set[path]; ok && !bytes.Equal(earlier, value) {
+		c.mistakes = append(c.mistakes, Mistake{Key: path, Meant: path})
+	}
+	c.set[path] = value
 }
 
 func (c *keyChecker) checkElements(list json.RawMessage, path string, s *objectSchema) {

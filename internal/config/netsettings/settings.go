@@ -38,7 +38,7 @@ func (s Settings) Segment(network string) segment.Segment {
 	return segment.Of(s.Topology, network, s.PhysicalNetworkName, s.VLANID)
 }
 
-// relaySettings are the additional settings of a layer2 network: its subnet and its DHCP relay.
+// relaySettings are the additional settings of a layer2 or layer3 network: its subnet and its DHCP relay.
 type relaySettings struct {
 	Subnet    string `json:"subnet,omitempty"`
 	Server    string `json:"relayServer,omitempty"`
@@ -46,6 +46,8 @@ type relaySettings struct {
 	NextHop   string `json:"relayNextHop,omitempty"`
 	Nodes     string `json:"relayNodes,omitempty"` // separated by commas
 	TunnelKey int    `json:"tunnelKey,omitempty"`
+	// NodeSubnets has an item NODE=SUBNET for each node of a layer3 network. They are sorted by node, and separated by commas.
+	NodeSubnets string `json:"nodeSubnets,omitempty"`
 }
 
 // relay returns the configuration of the DHCP relay, or nil if the network has none.
@@ -53,7 +55,10 @@ func (s relaySettings) relay() *podnet.Relay {
 	if s == (relaySettings{}) {
 		return nil
 	}
-	return &podnet.Relay{Server: podnet.RelayServer(s.Server), Address: s.Address, NextHop: s.NextHop, Nodes: strings.Split(s.Nodes, ","), TunnelKey: s.TunnelKey}
+	return &podnet.Relay{
+		Server: podnet.RelayServer(s.Server), Address: s.Address, NextHop: s.NextHop, Nodes: strings.Split(s.Nodes, ","), TunnelKey: s.TunnelKey,
+		NodeSubnets: splitNodeSubnets(s.NodeSubnets),
+	}
 }
 
 // Of returns the settings in a NAD's configuration.
@@ -70,7 +75,7 @@ func Of(c *podnet.NetConf) Settings {
 	}
 	if r := c.DHCP.Relay; r != nil {
 		s.Topology = c.Topology
-		s.relaySettings = relaySettings{strings.TrimSpace(c.Subnets), string(r.Server), r.Address, r.NextHop, strings.Join(r.Nodes, ","), r.TunnelKey}
+		s.relaySettings = relaySettings{strings.TrimSpace(c.Subnets), string(r.Server), r.Address, r.NextHop, strings.Join(r.Nodes, ","), r.TunnelKey, joinNodeSubnets(r.NodeSubnets)}
 	}
 	return s
 }
@@ -113,7 +118,7 @@ func FirstDifference(here, there Settings) string {
 			return fmt.Sprintf("%s is %#v here and %#v there", s.name, s.here, s.there)
 		}
 	}
-	return ""
+	return firstNodeSubnetDifference(here, there)
 }
 
 // ApplyTo returns a configuration with these settings. The zero settings change nothing.
@@ -163,7 +168,7 @@ func (s Settings) Uplink() uplink.Settings {
 	return out
 }
 
-// RouterAddresses holds the addresses that a layer2 network's router needs on a VLAN, and that no other router there may
+// RouterAddresses holds the addresses that an overlay's router needs on a VLAN, and that no other router there may
 // use.
 type RouterAddresses struct {
 	Network string

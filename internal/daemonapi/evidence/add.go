@@ -109,14 +109,14 @@ type Unanswered struct {
 type Wiring struct {
 	PhysicalNetworkName string `json:"physicalNetwork"`
 	VLANID              int    `json:"vlan,omitempty"`
-	// Router is the zero value unless it relays the requests of a layer2 network.
+	// Router is the zero value unless it relays the requests of a layer2 or layer3 network.
 	Router topology.Router `json:"router,omitzero"`
 	// ProvidesOptions says that the network sets ipam.provide.
 	ProvidesOptions bool `json:"providesOptions,omitempty"`
 }
 
-// WiringOf returns the wiring of a network.
-func WiringOf(conf *podnet.NetConf) Wiring {
-	router, _ := topology.RouterOf(conf)
+// WiringOf returns the wiring of a network for the pods of a node.
+func WiringOf(conf *podnet.NetConf, node string) Wiring {
+	router, _ := topology.RouterOf(conf, node)
 	return Wiring{conf.PhysicalNetworkName, conf.VLANID, router, len(conf.DHCP.Provide) > 0}
 }

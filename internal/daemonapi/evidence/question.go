@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/validate/content"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/segment"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -76,7 +77,7 @@ func DependenciesQuestion() Question {
 	return Question{Namespace: NoPod, Pod: NoPod, NADKey: NoPod + "/" + NoPod, OnlyDependencies: true}
 }
 
-// Overlay is what the daemons need to know about a layer2 network.
+// Overlay is what the daemons need to know about a layer2 or layer3 network.
 type Overlay struct {
 	// Network is its name.
 	Network string `json:"network"`
@@ -85,14 +86,24 @@ type Overlay struct {
 	// Router is the pods' gateway, and NextHop the router's own. Older commands leave them out.
 	Router  netip.Addr `json:"router,omitzero"`
 	NextHop netip.Addr `json:"nextHop,omitzero"`
+	// Topology is empty for layer2. A layer3 network has a router on each node, so its Router is empty.
+	Topology string `json:"topology,omitempty"`
+}
+
+// Segment returns the network's segment.
+func (o *Overlay) Segment() segment.Segment {
+	return segment.Segment{Overlay: o.Network, IsLayer3: o.Topology == podnet.TopologyLayer3}
 }
 
 // Locate sets the fields that say where the network is.
 func (q *Question) Locate(conf *podnet.NetConf) {
 	q.IPv6Only = conf.DHCP.IPv6Only()
 	q.StaticOnly = conf.DHCP.StaticOnly()
-	if router, ok := topology.RouterOf(conf); ok {
+	if router, ok := topology.RouterOf(conf, ""); ok {
 		q.Overlay = &Overlay{Network: conf.Name, Hop: router.FirstHop(), Router: router.Gateway.Addr(), NextHop: router.NextHop}
+		if conf.Topology == podnet.TopologyLayer3 {
+			q.Overlay.Topology = conf.Topology
+		}
 		return
 	}
 	q.PhysicalNetwork, q.VLAN = conf.PhysicalNetworkName, conf.VLANID

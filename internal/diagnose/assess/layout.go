@@ -43,8 +43,16 @@ func layoutOf(e *evidence.Evidence) layout {
 	if conf == nil {
 		return localnet{}
 	}
-	if router, ok := topology.RouterOf(conf); ok {
-		return layer2{conf: conf, names: topology.Layer2(conf.Name), router: router}
+	if e.Subject == nil {
+		return layoutOn(conf, "")
+	}
+	return layoutOn(conf, e.Subject.Spec.NodeName)
+}
+
+// layoutOn returns the layout of a network for the pods of a node, which is "" for the network as a whole.
+func layoutOn(conf *podnet.NetConf, node string) layout {
+	if router, ok := topology.RouterOf(conf, node); ok {
+		return overlay{conf: conf, names: topology.OverlayOf(conf.Topology, conf.Name), router: router}
 	}
 	return localnet{}
 }

@@ -42,8 +42,8 @@ func checkAt(e evidence.Evidence, placeName, node string) Result {
 func CheckGatewayNodes(e evidence.Evidence) tracerow.Row { return checkGatewayNodes(e).Row() }
 
 func checkGatewayNodes(e evidence.Evidence) Result {
-	l, isLayer2 := layoutOf(&e).(layer2)
-	if !isLayer2 {
+	l, isOverlay := layoutOf(&e).(overlay)
+	if !isOverlay {
 		return ok("the network needs none")
 	}
 	return l.checkGatewayNode(&attachment{Evidence: &e})
@@ -51,8 +51,8 @@ func checkGatewayNodes(e evidence.Evidence) Result {
 
 // OfferMismatch says how a server's offer contradicts the subnet or router of a layer2 network; "" if it doesn't.
 func OfferMismatch(e evidence.Evidence, s evidence.Server) string {
-	l, isLayer2 := layoutOf(&e).(layer2)
-	if !isLayer2 {
+	l, isOverlay := layoutOf(&e).(overlay)
+	if !isOverlay {
 		return ""
 	}
 	return l.mismatch(s.Offer, s.Gateway)

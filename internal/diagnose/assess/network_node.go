@@ -16,6 +16,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/siterules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // networkNode is one node in the check of a network.
@@ -36,6 +37,7 @@ func (c *comparedNetwork) on(node CheckedNode) networkNode {
 	pod.Evidence = &e
 	pod.setAsideEmptyAnswer()
 	pod.node = node.Name
+	pod.layout = layoutOn(c.Conf, node.Name)
 	pod.silentNodes = c.silent[node.site().Peer] - 1
 	return networkNode{node, c, &pod}
 }
@@ -51,7 +53,7 @@ func (n networkNode) trace() NodeTrace {
 		for _, column := range n.network.columns() {
 			t.Checks = append(t.Checks, n.pod.placed(column.Place, turnedOff(observer.Trace).showing("")))
 		}
-	case !n.network.isLayer2() && n.ControlPlane && !n.Required && n.Answer.MappingError != "":
+	case !n.network.isOverlay() && n.ControlPlane && !n.Required && n.Answer.MappingError != "":
 		t.Checks = append(t.Checks, n.pod.placed(finding.PlaceMapping, skipped("a control plane node without the bridge mapping").showing("none")))
 		return t
 	default:
@@ -102,7 +104,7 @@ func coversMissingPeer(c NetworkCheck) bool {
 // isStandby reports whether another gateway node is known to have the uplink of a layer2 network.
 func (n networkNode) isStandby() bool {
 	uplink, _ := uplinkOf(n.pod)
-	return n.network.isLayer2() && uplink != nil && uplink.Active() != nil && uplink.Active().Name != n.Name
+	return n.network.isOverlay() && uplink != nil && uplink.Active() != nil && uplink.Active().Name != n.Name
 }
 
 func (n networkNode) checkDaemon() Result {
@@ -183,7 +185,7 @@ func (n networkNode) checkPorts() NetworkCheck {
 }
 
 func (n networkNode) needsNoVLAN() bool {
-	return n.network.isLayer2() && !n.network.isGatewayNode(n.Name)
+	return n.network.isOverlay() && !n.network.isGatewayNode(n.Name)
 }
 
 // onVLAN returns what the node has found on the network's VLAN. If it hasn't looked, it returns nil and a result that says why.
@@ -215,7 +217,7 @@ func (n networkNode) checkUplink() NetworkCheck {
 	}
 	up := slices.DeleteFunc(slices.Clone(found.Uplinks), func(u evidence.Device) bool { return u.Down })
 	// Replies prove that there is a way out, such as a tunnel or a DHCP server on the node itself.
-	hasReplies := len(n.neighbors()) > 0 || !n.network.isLayer2() && len(n.servers()) > 0 || n.pod.siteAnswers()
+	hasReplies := len(n.neighbors()) > 0 || !n.network.isOverlay() && len(n.servers()) > 0 || n.pod.siteAnswers()
 	switch {
 	case found.UplinkError != "":
 		return unknown("can't read the uplinks: %s", found.UplinkError).showing("")
@@ -277,11 +279,13 @@ func (n networkNode) compareMTU(device evidence.Device, overhead int) Result {
 func (n networkNode) checkServers() NetworkCheck {
 	network := n.network
 	switch problem := n.Answer.Servers.Error; {
+	case network.lacksNodePort(n.Name) && network.Conf.Topology == podnet.TopologyLayer3:
+		return n.withoutSubnet().showing("no subnet")
 	case network.lacksNodePort(n.Name):
 		return skipped("not checked: the node has had no pod on the network").showing("")
-	case !network.isLayer2() && n.Answer.MappingError != "":
+	case !network.isOverlay() && n.Answer.MappingError != "":
 		return noMapping()
-	case problem != "" && !network.isLayer2():
+	case problem != "" && !network.isOverlay():
 		return cannotSend(problem)
 	case problem != "" && network.fromController() == nil:
 		return unknown("not checked, perhaps because the node has had no pod on the network: %s", problem).showing("")
@@ -293,14 +297,23 @@ func (n networkNode) checkServers() NetworkCheck {
 		return r.showing(describeHosts(serverAddresses(n.servers())))
 	case len(n.servers()) > 0:
 		return n.checkOffers().showing(describeHosts(serverAddresses(n.servers())))
-	case !network.isLayer2() && n.hasOwnFault():
+	case !network.isOverlay() && n.hasOwnFault():
 		return notReachingSite()
 	}
 	r := n.checkSilence()
-	if r.hasFailed() && !network.isLayer2() && n.pod.cutOff() != nil { // The server's silence is only the first sign of that.
+	if r.hasFailed() && !network.isOverlay() && n.pod.cutOff() != nil { // The server's silence is only the first sign of that.
 		r.Reason = podevent.SiteUnreachable
 	}
 	return r.showing("none")
+}
+
+// withoutSubnet is the result for a node that a layer3 network leaves out. A gateway or control plane node needs to run no pods.
+func (n networkNode) withoutSubnet() Result {
+	const seen = "the node has no subnet in ipam.relay.nodeSubnets, so no pod there can attach to the network"
+	if n.network.isGatewayNode(n.Name) || n.ControlPlane && !n.Required {
+		return skipped(seen)
+	}
+	return warning(podevent.InvalidNetworkConfig, seen).advise("give the node a subnet, or keep the network's pods off it and leave it out with --selector")
 }
 
 func (n networkNode) serverFacts() serverFacts {
@@ -317,7 +330,10 @@ func (n networkNode) serverFacts() serverFacts {
 	if len(n.servers()) == 0 && n.Answer.HasSurveyed() {
 		f.others.unserved--
 	}
-	if n.network.isLayer2() {
+	if n.network.Conf.Topology == podnet.TopologyLayer3 {
+		f.hasLeases = n.found().HasLeases // Leases on other nodes say nothing about this node's scope.
+	}
+	if n.network.isOverlay() {
 		return f
 	}
 	f.siteAnswers = f.siteAnswers || n.Answer.HasNeighbor()
@@ -335,7 +351,7 @@ func (n networkNode) checkOffers() Result {
 	if r.Verdict != OK {
 		return n.network.weigh(r)
 	}
-	if l, isLayer2 := n.pod.layout.(layer2); isLayer2 && l.checkScope(n.pod).hasFailed() {
+	if l, isOverlay := n.pod.layout.(overlay); isOverlay && l.checkScope(n.pod).hasFailed() {
 		return l.checkScope(n.pod)
 	}
 	if offers := offersOf(n.servers()); !sharesServerOrSubnet(offers, n.network.usual) {
@@ -356,10 +372,10 @@ func (n networkNode) checkSilence() Result {
 		return n.network.weigh(r)
 	case !r.hasFailed(), f.others.served > 0, f.lacksNeighbor && !f.siteAnswers && f.others.connected > 0:
 		return r
-	case mayHaveNoServer && n.network.isLayer2(), f.siteAnswers && (mayHaveNoServer || n.network.Gateway.IsValid()):
+	case mayHaveNoServer && n.network.isOverlay(), f.siteAnswers && (mayHaveNoServer || n.network.Gateway.IsValid()):
 		r.Verdict = Warning
 		return r
-	case n.network.isLayer2(), f.lacksNeighbor, f.ignoresHolder:
+	case n.network.isOverlay(), f.lacksNeighbor, f.ignoresHolder:
 		return n.network.weigh(r)
 	case !f.siteAnswers && f.neighbor.IsValid() && n.Answer.Network == nil:
 		return olderDaemon().Result
@@ -422,7 +438,7 @@ func (n networkNode) checkNeighbor() NetworkCheck {
 	switch {
 	case found == nil:
 		return why
-	case network.StaticOnly && !network.isLayer2() && len(n.servers()) > 0: // It has looked for servers, and not for the gateway.
+	case network.StaticOnly && !network.isOverlay() && len(n.servers()) > 0: // It has looked for servers, and not for the gateway.
 		return olderDaemon()
 	case network.IPv6Only && len(found.Neighbors) > 0:
 		return ok("a router or DHCPv6 server answers: %s", describeHosts(found.Neighbors)).showing(describeHosts(found.Neighbors))
@@ -467,7 +483,7 @@ func (n networkNode) explainSilentNeighbor() Result {
 		return r.causedBy(missingVLAN(network.Conf.VLANID), finding.MACFilter)
 	case network.IPv6Only && network.hasStaticRanges():
 		return unknown("no router or DHCPv6 server answers on any checked node, so only static addresses can work")
-	case network.isLayer2() && network.served > 0:
+	case network.isOverlay() && network.served > 0:
 		return unknown("%s answers no ARP probe on any checked node, but the DHCP server is reached through the active gateway node", network.neighbor()).advise(nameAnotherHost)
 	}
 	r := failed(podevent.NextHopSilent, "%s, on any checked node", silence).causedBy(finding.Candidate{Name: finding.HostDown.Name, Text: "that host is down, or has another address", Remedy: checkHost}, noVLAN)

@@ -62,10 +62,10 @@ func (n *NetworkFacts) vlan() string {
 	return evidence.SegmentName(n.Conf.PhysicalNetworkName, n.Conf.VLANID)
 }
 
-func (n *NetworkFacts) isLayer2() bool { return n.Overlay != nil }
+func (n *NetworkFacts) isOverlay() bool { return n.Overlay != nil }
 
 func (n *NetworkFacts) isGatewayNode(node string) bool {
-	return n.isLayer2() && slices.Contains(n.Conf.DHCP.Relay.Nodes, node)
+	return n.isOverlay() && slices.Contains(n.Conf.DHCP.Relay.Nodes, node)
 }
 
 // fromController returns the controller's description of the network; nil if it has given none.
@@ -84,9 +84,12 @@ func (n *NetworkFacts) hasWorkloadsOn(node string) bool {
 	return n.fromController() != nil && slices.Contains(n.fromController().WorkloadNodes, node)
 }
 
-// lacksNodePort reports whether a node is known to have no port of its own on a layer2 network.
+// lacksNodePort reports whether a node is known to have no port of its own on an overlay.
 func (n *NetworkFacts) lacksNodePort(node string) bool {
-	return n.isLayer2() && n.fromController() != nil && !slices.Contains(n.fromController().NodePorts, node)
+	if n.Conf.Topology == podnet.TopologyLayer3 {
+		return n.Conf.DHCP.Relay.NodeSubnets[node] == ""
+	}
+	return n.isOverlay() && n.fromController() != nil && !slices.Contains(n.fromController().NodePorts, node)
 }
 
 // neighbor returns the host on the VLAN that nodes send an ARP probe to; the zero Addr for none.
@@ -94,7 +97,7 @@ func (n *NetworkFacts) neighbor() netip.Addr {
 	switch {
 	case n.Gateway.IsValid():
 		return n.Gateway
-	case n.isLayer2():
+	case n.isOverlay():
 		return n.Overlay.Hop
 	case n.fromController() != nil:
 		return n.fromController().Gateway
@@ -153,11 +156,11 @@ func (n *NetworkFacts) LeftOut(nodes []CheckedNode) (out []*CheckedNode) {
 		}
 		onVLAN := node.Answer.Bridge != ""
 		hasSurveyed := onVLAN
-		if n.isLayer2() {
+		if n.isOverlay() {
 			hasSurveyed = !n.lacksNodePort(node.Name)
 		}
 		lacksServer := hasSurveyed && len(node.servers()) == 0
-		lacksNeighbor := onVLAN && len(node.neighbors()) == 0 && (n.isLayer2() || lacksServer)
+		lacksNeighbor := onVLAN && len(node.neighbors()) == 0 && (n.isOverlay() || lacksServer)
 		lacksOffer := hasSurveyed && !node.hasOffer()
 		if serverReplies && lacksServer || serverOffers && lacksOffer || neighborReplies && lacksNeighbor {
 			out = append(out, &nodes[i])
@@ -223,7 +226,7 @@ func (n *NetworkFacts) columns() []NetworkColumn {
 	site := NetworkColumn{finding.PlaceUnicast, "UNICAST MTU", networkNode.checkSite}
 	ports := NetworkColumn{finding.PlacePortLimit, "PORTS", networkNode.checkPorts}
 	switch {
-	case n.isLayer2():
+	case n.isOverlay():
 		return []NetworkColumn{mapping, {finding.PlaceHop, "NEXT HOP", networkNode.checkNeighbor}, uplink, server, {finding.PlaceTunnel, "TUNNEL MTU", networkNode.checkTunnel}, ports}
 	case n.IPv6Only:
 		return []NetworkColumn{mapping, {finding.PlaceRouter, "IPV6 ROUTER", networkNode.checkNeighbor}, uplink, ports, site}
@@ -261,8 +264,8 @@ type comparedNetwork struct {
 func TraceNetwork(now time.Time, network *NetworkFacts, nodes []CheckedNode) NetworkTrace {
 	c := compareNodes(now, network, nodes)
 	t := NetworkTrace{Location: network.vlan(), Whole: c.checkWhole(nodes), Columns: network.columns()}
-	if network.isLayer2() {
-		t.Location = "layer2, with its uplink on " + t.Location
+	if network.isOverlay() {
+		t.Location = network.Conf.Topology + ", with its uplink on " + t.Location
 	}
 	for _, node := range nodes {
 		t.Nodes = append(t.Nodes, c.on(node).trace())
@@ -328,11 +331,11 @@ func (c *comparedNetwork) checkWhole(nodes []CheckedNode) []NetworkCheck {
 	if c.Controller != nil && len(c.Controller.NADProblems) > 0 && disturbs(failed, finding.PlaceNetwork) {
 		checks[0].setUnknown("the controller can't judge it now")
 	}
-	if !c.isLayer2() || c.Rejected() || disturbs(failed, finding.PlaceGatewayNode) {
+	if !c.isOverlay() || c.Rejected() || disturbs(failed, finding.PlaceGatewayNode) {
 		return checks
 	}
 	checks = append(checks, a.placed(finding.PlaceGatewayNode, checkGatewayNodes(c.Evidence).showing("")))
-	if !slices.ContainsFunc(nodes, func(node CheckedNode) bool { return !c.lacksNodePort(node.Name) }) {
+	if c.Conf.Topology == podnet.TopologyLayer2 && !slices.ContainsFunc(nodes, func(node CheckedNode) bool { return !c.lacksNodePort(node.Name) }) {
 		r := unknown("not checked: a node can only ask the server once it has had a pod on the network").advise("start a pod on the network, and run this check again")
 		checks = append(checks, a.placed(finding.PlaceServer, r.showing("")))
 	}

@@ -75,6 +75,10 @@ func checkNetwork(a *attachment) Result {
 		return failed(podevent.InvalidNetworkConfig, "NetworkAttachmentDefinition %s is rejected: %s", nad, list(c.NADProblems)).
 			advise(finding.RowOf(a.worstReason(c.NADProblems)).Step())
 	}
+	if l, isOverlay := a.layout.(overlay); isOverlay && a.node != "" && !l.router.Gateway.IsValid() {
+		return failed(podevent.InvalidNetworkConfig, "node %s has no subnet on this layer3 network", a.node).
+			advise("run the pod on another node, or " + a.changeNetwork("ipam.relay.nodeSubnets"))
+	}
 	if a.Node != nil && !a.siteAnswers() { // the site may have moved together with the network
 		moved := a.layout.moved(conf, a.Node)
 		if moved != "" && a.Node.FollowsEdit {

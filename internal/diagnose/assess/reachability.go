@@ -236,9 +236,9 @@ func (a *attachment) gatewayOfOlderNode() Result {
 // silentSite is the finding about a site that hasn't answered the node's test.
 func (a *attachment) silentSite() Result {
 	remedy := a.layout.hints().silentSite
-	_, overlay := a.layout.(layer2)
+	_, isOverlay := a.layout.(overlay)
 	switch {
-	case overlay && (a.Controller == nil || len(a.Controller.Policies) > 0):
+	case isOverlay && (a.Controller == nil || len(a.Controller.Policies) > 0):
 		return warning(podevent.CheckWarned, "%s, but a policy may be dropping them", a.Node.Site.Error).advise(remedy)
 	case a.isIPv6Only() && a.entry.Static.IPv6().IsValid():
 		return warning(podevent.CheckWarned, "%s, but a static address needs no router", a.Node.Site.Error).advise(remedy)

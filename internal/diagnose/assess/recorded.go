@@ -153,7 +153,7 @@ func (a *attachment) subject(kind finding.Kind) finding.Subject {
 	s := finding.Subject{Kind: kind, Node: a.node, Network: plaintext.Shorten(a.NADKey, maxKey)}
 	switch {
 	case a.Overlay != nil:
-		s.Segment = "layer2 network " + a.Overlay.Network
+		s.Segment = a.Overlay.Segment().Topology() + " network " + a.Overlay.Network
 	case a.PhysicalNetwork != "":
 		s.Segment = evidence.SegmentName(a.PhysicalNetwork, a.VLAN)
 	}

@@ -138,6 +138,8 @@ func (f serverFacts) judgeMissingOffer() Result {
 	_, isRelayed := f.relay()
 	const harmless = "nothing if it serves only known clients; otherwise "
 	switch c := f.client; {
+	case f.mayLackScope() && f.others.offered.IsValid() && (c.need == needsLease || c.need == willNeedLease):
+		return failed(podevent.NoDHCPOffer, "%s, although other nodes get offers", seen).causedBy(causes...)
 	case c.need == needsLease && (c.isAskedFor || !c.wasServed):
 		return failed(podevent.NoDHCPOffer, "%s", seen).causedBy(causes...)
 	case isRelayed:
@@ -197,7 +199,11 @@ func (f serverFacts) explainMissingOffer() (seen string, causes []finding.Candid
 	if router, isRelayed := f.relay(); isRelayed {
 		// OVN drops an offer with another server identifier, which looks the same as none.
 		scope := finding.Candidate{Name: "wrong-scope", Text: "the DHCP server has no fitting scope for the network", Remedy: f.checkScope()}
-		return fmt.Sprintf("DHCP server %s answers through the relay, but no offer arrives", router.Server), []finding.Candidate{f.noAddress(), scope}
+		causes = []finding.Candidate{f.noAddress(), scope}
+		if f.mayLackScope() {
+			causes = []finding.Candidate{f.missingScope(), f.noAddress()}
+		}
+		return fmt.Sprintf("DHCP server %s answers through the relay, but no offer arrives", router.Server), causes
 	}
 	if len(f.answers) > 0 {
 		servers := describeHosts(serverAddresses(f.answers))
@@ -250,10 +256,26 @@ func (f serverFacts) explainSilence() Result {
 	return f.withHistory(f.silent(f.causesWithoutHistory()...))
 }
 
+// mayLackScope reports whether the node has a subnet of its own, in which no lease is known. A server that works for the other
+// nodes of a layer3 network may have no scope for this one.
+func (f serverFacts) mayLackScope() bool {
+	hasLeaseHere := f.hasLeases || f.holdersServer.IsValid() || f.client.wasServed && !f.client.isStarting
+	return f.conf.Router.Layer3.IsValid() && !hasLeaseHere
+}
+
+func (f serverFacts) missingScope() finding.Candidate {
+	text := fmt.Sprintf("the DHCP server has no scope for the node's subnet, %s", f.conf.Router.Subnet())
+	return finding.Candidate{Name: "wrong-scope", Text: text, Remedy: f.checkScope()}
+}
+
 func (f serverFacts) explainSilentRelay() Result {
 	router, _ := f.relay()
 	server := finding.Candidate{Name: finding.ServerDown.Name, Text: "the DHCP server is down, or its replies don't reach the relay", Remedy: checkRelayedServer(router)}
 	switch {
+	case f.mayLackScope() && f.others.served > 0:
+		return f.silentAlthough(f.servedElsewhere(), f.missingScope(), finding.Tunnel)
+	case f.mayLackScope():
+		return f.withHistory(f.silent(f.missingScope(), server, wayToRelayedServer))
 	case f.others.served > 0:
 		return f.silentAlthough(f.servedElsewhere(), finding.Tunnel)
 	case f.siteAnswers && (f.client.wasServed || f.leaseNode != ""):

@@ -22,8 +22,8 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/vswitch"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/uplink"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/vfio"
 )
@@ -74,6 +74,9 @@ func Plan(in Input) (a *state.Add, ignored []string, err error) {
 	ignored, err = applySelection(a, in)
 	if err != nil {
 		return nil, nil, err
+	}
+	if err := checkLayer3(a, in); err != nil {
+		return nil, ignored, err
 	}
 	a.IPv6, err = planIPv6(a, in.node)
 	if err != nil {
@@ -141,6 +144,7 @@ func newAdd(in Input, kind state.AddressKind, static *podnet.Static) *state.Add 
 		CNIArgs:    in.Call.RawArgs,
 		Args:       in.Call.Args,
 		Conf:       in.Conf,
+		Node:       in.node.name,
 		HWAddr:     in.MAC,
 		HostName:   leases.HostName(in.Pod, in.Guest.VM),
 		Guest:      in.Guest,
@@ -179,6 +183,7 @@ func hasNetAdmin(pod *corev1.Pod) bool {
 // newAttachment returns the part of an attachment's record that is the same for all kinds of attachment.
 func newAttachment(in Input) state.Attachment {
 	conf := in.Conf
+	router, _ := topology.RouterOf(conf, in.node.name)
 	return state.Attachment{
 		State:       state.Adding,
 		ContainerID: in.Call.ContainerID,
@@ -190,8 +195,8 @@ func newAttachment(in Input) state.Attachment {
 		SandboxKey:  vswitch.SandboxKeyFor(in.Pod, in.Request.bandwidth),
 		OnNetwork: state.OnNetwork{
 			Network: conf.Name, NADKey: in.Request.NADKey, MAC: in.MAC.String(), IPAM: leases.ResolveIPAM(conf.DHCP, in.Call.Args),
-			RelayNextHop: uplink.Of(conf).NextHop,
-			Topology:     conf.Link().Topology, PhysicalNetwork: conf.PhysicalNetworkName, VLAN: conf.VLANID, MTU: conf.MTU,
+			RelayNextHop: router.NextHop, Layer3: state.Layer3Of(router),
+			Topology: conf.Link().Topology, PhysicalNetwork: conf.PhysicalNetworkName, VLAN: conf.VLANID, MTU: conf.MTU,
 		},
 		Endpoint: state.Endpoint{VM: in.Guest.VM, SourceVM: in.Guest.SourceVM, NetAdmin: in.Guest.VM == "" && hasNetAdmin(in.Pod)},
 		Addressing: state.Addressing{

@@ -30,6 +30,7 @@ import (
 // Releaser finds out whether another pod or guest uses the lease of an attachment that is being removed. It also sends
 // the RELEASE if the attachment's interface can't be used for that.
 type Releaser struct {
+	node        string
 	attachments *state.Store
 	pods        *podapi.Reader
 	links       links.Opener
@@ -37,8 +38,8 @@ type Releaser struct {
 }
 
 // NewReleaser returns a Releaser, whose methods are callbacks for a dhcp.Keeper.
-func NewReleaser(attachments *state.Store, pods *podapi.Reader, opener links.Opener, prober *probe.Prober) *Releaser {
-	return &Releaser{attachments: attachments, pods: pods, links: opener, prober: prober}
+func NewReleaser(node string, attachments *state.Store, pods *podapi.Reader, opener links.Opener, prober *probe.Prober) *Releaser {
+	return &Releaser{node: node, attachments: attachments, pods: pods, links: opener, prober: prober}
 }
 
 // Successors reports to the keeper which other pods or guests may use a lease, before the keeper releases it.
@@ -87,6 +88,7 @@ func (r *Releaser) SuccessorsOf(ctx context.Context, a state.Attachment, lease d
 			by.Client = true
 			return by, nil
 		case !ok:
+		case a.Segment().IsLayer3 && p.Spec.NodeName != r.node: // that pod gets an address of another subnet
 		case unused && e.Leased().IsValid() && e.Leased() == by.Instead.Addr: // the VM's other pod doesn't use this lease either
 		case !v6 || slices.ContainsFunc(e.Addrs, func(addr netip.Prefix) bool { return addr.Addr() == lease.Addr.Addr() }):
 			by.Client = true

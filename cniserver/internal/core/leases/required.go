@@ -111,7 +111,7 @@ func lostLeaseAdvice(a state.Attachment) string {
 
 // checkRelayedOffer returns an error for an offer of the relay's own address, which OVN wouldn't let the pod use.
 func checkRelayedOffer(a *state.Add, offer dhcp.Lease) error {
-	router, ok := topology.RouterOf(a.Conf)
+	router, ok := topology.RouterOf(a.Conf, a.Node)
 	if !ok || offer.Addr.Addr() != router.Gateway.Addr() {
 		return nil
 	}

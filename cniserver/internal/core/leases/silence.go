@@ -93,7 +93,7 @@ func (m *Manager) explainSilence(a *state.Add, err error) error {
 
 // describeUnanswered returns what the node knows about an ADD to which no server has replied so far.
 func (m *Manager) describeUnanswered(a *state.Add) evidence.Add {
-	facts := &evidence.Unanswered{Wiring: evidence.WiringOf(a.Conf)}
+	facts := &evidence.Unanswered{Wiring: evidence.WiringOf(a.Conf, a.Node)}
 	m.addServerFacts(facts, a)
 	for _, other := range m.attachments.All() {
 		if !other.IsLive() || other.Segment() != a.Segment() {

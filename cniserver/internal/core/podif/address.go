@@ -102,10 +102,22 @@ func isRoutable(dest netip.Prefix) bool {
 // RoutesFor returns the routes of an attachment's lease to install in the pod, and those that are omitted.
 func (p *Netns) RoutesFor(a state.Attachment, lease dhcp.Lease) (routes []dhcp.Route, omitted []string, err error) {
 	kept, err := p.otherRoutes(a.IfName)
-	if err == nil {
-		routes, omitted = podRoutes(&lease, a.DefaultRoute, kept)
+	if err != nil {
+		return nil, nil, err
 	}
-	return routes, omitted, err
+	routes, omitted = podRoutes(&lease, a.DefaultRoute, kept)
+	return withRouteToOtherNodes(routes, a.Layer3, lease.Addr, kept), omitted, nil
+}
+
+// withRouteToOtherNodes adds the route to the other nodes' subnets of a layer3 network, so that no scope needs option 121 for it.
+// It adds none that the pod has already, and none through a router that the leased address doesn't reach.
+func withRouteToOtherNodes(routes []dhcp.Route, network state.Layer3, leased netip.Prefix, kept map[netip.Prefix]bool) []dhcp.Route {
+	isSame := func(r dhcp.Route) bool { return r.Dst == network.Subnets }
+	isRouted := kept[network.Subnets] || leased.Bits() <= network.Subnets.Bits() || slices.ContainsFunc(routes, isSame)
+	if isRouted || !leased.Contains(network.Router) {
+		return routes
+	}
+	return append(routes, dhcp.Route{Dst: network.Subnets, Gateway: network.Router})
 }
 
 // RoutesInPod is like RoutesFor, but opens the pod's network namespace itself. It returns no routes for a guest.

@@ -5,11 +5,13 @@ package podif
 
 import (
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/testonly/cnitest"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 )
@@ -90,5 +92,30 @@ func TestPodRoutes(t *testing.T) {
 				t.Errorf("omitted %v, want %q", omitted, test.omitted)
 			}
 		})
+	}
+}
+
+func TestRouteToOtherNodes(t *testing.T) {
+	layer3 := state.Layer3{Subnets: prefix("10.50.0.0/16"), Router: addr("10.50.1.1")}
+	own := dhcp.Route{Dst: layer3.Subnets, Gateway: layer3.Router}
+	site := dhcp.Route{Dst: prefix("10.0.0.0/8"), Gateway: layer3.Router}
+	servers := dhcp.Route{Dst: layer3.Subnets, Gateway: addr("10.50.1.2")}
+	for name, test := range map[string]struct {
+		network      state.Layer3
+		leased       string
+		kept         map[netip.Prefix]bool
+		routes, want []dhcp.Route
+	}{
+		"no routes":                {network: layer3, leased: "10.50.1.7/24", want: []dhcp.Route{own}},
+		"other routes":             {network: layer3, leased: "10.50.1.7/24", routes: []dhcp.Route{site}, want: []dhcp.Route{site, own}},
+		"the server sends it":      {network: layer3, leased: "10.50.1.7/24", routes: []dhcp.Route{servers}, want: []dhcp.Route{servers}},
+		"another interface has it": {network: layer3, leased: "10.50.1.7/24", kept: map[netip.Prefix]bool{layer3.Subnets: true}},
+		"the mask covers it":       {network: layer3, leased: "10.50.1.7/16"},
+		"another node's scope":     {network: layer3, leased: "10.50.2.7/24"},
+		"another topology":         {leased: "10.50.1.7/24", routes: []dhcp.Route{site}, want: []dhcp.Route{site}},
+	} {
+		if got := withRouteToOtherNodes(test.routes, test.network, prefix(test.leased), test.kept); !slices.Equal(got, test.want) {
+			t.Errorf("%s: got %v, want %v", name, got, test.want)
+		}
 	}
 }

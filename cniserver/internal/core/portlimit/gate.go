@@ -137,7 +137,10 @@ func (g *Gate) networks(inventory vswitch.Inventory, segments map[string]state.S
 }
 
 func segmentOf(inventory vswitch.Inventory, on state.Segment) segment {
-	return segment{bridge: inventory.Bridge(on.PhysicalNetwork), vlan: on.VLAN, overlay: on.Overlay}
+	if on.IsRouted() {
+		return segment{overlay: on.String()}
+	}
+	return segment{bridge: inventory.Bridge(on.PhysicalNetwork), vlan: on.VLAN}
 }
 
 func (g *Gate) currentNetworks(inventory vswitch.Inventory) map[string]network {

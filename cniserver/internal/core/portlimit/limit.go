@@ -58,13 +58,13 @@ const (
 type segment struct {
 	bridge string
 	vlan   int
-	// overlay is the name of a layer2 network, which has no bridge.
+	// overlay describes a layer2 or layer3 network, which has no bridge.
 	overlay string
 }
 
 func (s segment) String() string {
 	if s.overlay != "" {
-		return fmt.Sprintf("layer2 network %q", s.overlay)
+		return s.overlay
 	}
 	if s.vlan == 0 {
 		return fmt.Sprintf("bridge %s (untagged)", s.bridge)

@@ -72,7 +72,7 @@ func TestAdmit(t *testing.T) {
 func TestAdmitOnOverlay(t *testing.T) {
 	overlay := func(name string, ports int) network {
 		n := networkOf("", 0, ports)
-		n.overlay = name
+		n.overlay = `layer2 network "` + name + `"`
 		return n
 	}
 	gateway := networkOf("br-ex", 0, 200)

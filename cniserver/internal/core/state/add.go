@@ -35,6 +35,8 @@ type Add struct {
 	Args map[string]string
 	// Conf is CNIConfig, parsed.
 	Conf *podnet.NetConf
+	// Node is the name of this node, which chooses the subnet on a layer3 network.
+	Node string
 	// HWAddr is Attachment.MAC, parsed.
 	HWAddr net.HardwareAddr
 	// HostName is the host name that is sent to the DHCP server.

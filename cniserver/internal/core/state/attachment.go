@@ -94,6 +94,8 @@ type OnNetwork struct {
 	MTU             int    `json:"mtu"`
 	// RelayNextHop is the site's router on an overlay's uplink. The records of v0.5.0 and earlier lack it.
 	RelayNextHop netip.Addr `json:"relay_next_hop,omitzero"`
+	// Layer3 is the zero value on the other topologies.
+	Layer3 Layer3 `json:"layer3,omitzero"`
 	// FirstUplink has PhysicalNetwork, VLAN and RelayNextHop as they were at the ADD, if they have followed an edit of the network since.
 	FirstUplink *uplink.Settings `json:"first_uplink,omitempty"`
 	// MovedFrom has them as they were before the last edit of the physical network or VLAN.

@@ -6,9 +6,11 @@ package state
 import (
 	"cmp"
 	"context"
+	"net/netip"
 	"slices"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/uplink"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/trunk"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/segment"
@@ -25,6 +27,21 @@ func SegmentOf(link podnet.NIC) Segment {
 
 // Segment returns the segment that the attachment is on.
 func (a Attachment) Segment() Segment { return SegmentOf(a.Link()) }
+
+// Layer3 says how a pod on a layer3 network reaches the pods of other nodes. Neither field can change while the pod runs.
+type Layer3 struct {
+	// Subnets covers the subnets of all nodes, and Router is the router of the pod's node.
+	Subnets netip.Prefix `json:"subnets"`
+	Router  netip.Addr   `json:"router"`
+}
+
+// Layer3Of returns the zero value unless a router is that of a layer3 network.
+func Layer3Of(r topology.Router) Layer3 {
+	if !r.Layer3.IsValid() {
+		return Layer3{}
+	}
+	return Layer3{Subnets: r.Layer3, Router: r.Gateway.Addr()}
+}
 
 // WithFrameBudget returns a context whose frames count toward the frame rate limit of the attachment's physical network.
 // Once the ADD has succeeded, they go before those of workloads that are still starting.

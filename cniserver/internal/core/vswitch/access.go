@@ -35,7 +35,7 @@ func (v *Switch) NodeAccessTo(on state.Segment) NodeAccess {
 	if on.Overlay == "" {
 		return localnetAccess{v: v, on: on}
 	}
-	network := topology.Layer2(on.Overlay)
+	network := topology.OverlayOf(on.Topology(), on.Overlay)
 	return overlayAccess{v: v, logical: network.NodePort(v.node), mac: network.NodePortMAC(v.node)}
 }
 

@@ -14,7 +14,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ovsdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/models/ovs"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // Inventory reads the daemon's current copy of the Open vSwitch database. Its methods never wait for the server.
@@ -61,9 +60,8 @@ func (in Inventory) HasBridge(name string) bool {
 // Uplinks returns how many uplinks of overlays each physical bridge has. A gateway node has an uplink even without a pod
 // on the overlay.
 func (in Inventory) Uplinks() map[string]int {
-	suffix := strings.TrimPrefix(topology.Layer2("").LocalnetPort(), podnet.Prefix("")) + "-to-" + integrationBridge
 	uplinks := map[string]int{}
-	for _, port := range ovsdb.Select(in.session, ovs.PortTable, func(p *ovs.Port) bool { return strings.HasSuffix(p.Name, suffix) }) {
+	for _, port := range ovsdb.Select(in.session, ovs.PortTable, func(p *ovs.Port) bool { return topology.IsUplinkPatchPort(p.Name) }) {
 		for _, bridge := range ovsdb.Select(in.session, ovs.BridgeTable, func(b *ovs.Bridge) bool { return slices.Contains(b.Ports, port.UUID) }) {
 			uplinks[bridge.Name]++
 		}

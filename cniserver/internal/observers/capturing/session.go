@@ -140,7 +140,7 @@ func (s *session) addPort(a state.Attachment) {
 		s.note("port %s is a virtual function: frames that the NIC forwards in hardware are not seen", a.NADKey)
 	}
 	if p.segment.IsRouted() {
-		s.note("port %s is on a layer2 network: its tunnels and its gateway's uplink are not captured", a.NADKey)
+		s.note("port %s is on a %s network: its tunnels and its gateway's uplink are not captured", a.NADKey, p.segment.Topology())
 	}
 }
 

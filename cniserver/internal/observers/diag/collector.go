@@ -235,7 +235,7 @@ func (c *Collector) AnswerOnlyAudit(ctx context.Context, q evidence.Question) ev
 func segmentOf(q evidence.Question, a state.Attachment) state.Segment {
 	switch {
 	case q.Overlay != nil:
-		return state.Segment{Overlay: q.Overlay.Network}
+		return q.Overlay.Segment()
 	case q.PhysicalNetwork != "":
 		return state.Segment{PhysicalNetwork: q.PhysicalNetwork, VLAN: q.VLAN}
 	}

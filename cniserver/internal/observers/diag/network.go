@@ -106,7 +106,7 @@ func (c *Collector) checkLayer2(ctx context.Context, q evidence.Question, n *evi
 	if q.Network.NoNodePort {
 		return
 	}
-	n.Servers = c.surveyor.survey(ctx, state.Segment{Overlay: q.Overlay.Network}, clientOf(q.Network))
+	n.Servers = c.surveyor.survey(ctx, q.Overlay.Segment(), clientOf(q.Network))
 }
 
 // checkVLAN finds the bridge and uplinks of a physical network, and the hosts that answer on one of its VLANs.

@@ -18,6 +18,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/panics"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/segment"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // namespaceShare is how many segments of each namespace come before the further ones of any other.
@@ -31,14 +32,15 @@ type request struct {
 	on              state.Segment
 }
 
-// requestOf returns false unless a NAD is valid, is ours, and names the resource of its own segment.
-func requestOf(nad *unstructured.Unstructured, pluginType string) (request, bool) {
+// requestOf returns false unless a NAD is valid, is ours, and names the resource of its own segment. A layer3 network also
+// needs a subnet for the node.
+func requestOf(nad *unstructured.Unstructured, pluginType, node string) (request, bool) {
 	if nad == nil {
 		return request{}, false
 	}
 	config, _, _ := unstructured.NestedString(nad.Object, "spec", "config")
 	conf := nadconfig.Read(nad.GetNamespace()+"/"+nad.GetName(), config, pluginType).Conf
-	if conf == nil {
+	if conf == nil || conf.Topology == podnet.TopologyLayer3 && conf.DHCP.Relay.NodeSubnets[node] == "" {
 		return request{}, false
 	}
 	on := segment.Of(conf.Topology, conf.Name, conf.PhysicalNetworkName, conf.VLANID)
@@ -105,7 +107,7 @@ func (s *nadSet) follow(ctx context.Context) error {
 }
 
 func (s *nadSet) put(key string, nad *unstructured.Unstructured) {
-	r, isRequest := requestOf(nad, s.cfg.PluginType)
+	r, isRequest := requestOf(nad, s.cfg.PluginType, s.cfg.Node)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.requests, key)

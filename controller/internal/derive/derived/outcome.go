@@ -85,8 +85,8 @@ type RouterLocation struct {
 
 // Neighbor is a host on the uplink of a layer2 network's router.
 type Neighbor struct {
-	Network string
-	Addr    netip.Addr
+	Network, Topology string
+	Addr              netip.Addr
 }
 
 // AdoptionStep is what to do next about the adopted addresses of a port. It doesn't wait for the port's rows.

@@ -105,7 +105,7 @@ func (row leaseRow) rows(k rowgroup.Key) nbdb.Rows {
 }
 
 func leaseScopeOf(conf *podnet.NetConf) storedlease.Scope {
-	if router, ok := topology.RouterOf(conf); ok {
+	if router, ok := topology.RouterOf(conf, ""); ok {
 		return storedlease.Scope{Subnet: router.Subnet().String()}
 	}
 	return storedlease.Scope{PhysicalNetwork: conf.PhysicalNetworkName, VLAN: conf.VLANID}

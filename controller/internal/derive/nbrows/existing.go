@@ -112,7 +112,7 @@ func (rows *Existing) indexPortOnNetwork(k rowgroup.Key, network string, n int) 
 // the name decides where ports are created.
 func (rows *Existing) StoreTopology(network string, switches []nbdb.Switch) {
 	found := ""
-	for _, name := range []string{podnet.TopologyLocalnet, podnet.TopologyLayer2} {
+	for _, name := range []string{podnet.TopologyLocalnet, podnet.TopologyLayer2, podnet.TopologyLayer3} {
 		wanted := topology.Of(name, network).Switch
 		if slices.ContainsFunc(switches, func(s nbdb.Switch) bool { return s.Name == wanted }) {
 			found = name
@@ -129,18 +129,20 @@ func (rows *Existing) HasOtherTopology(conf *podnet.NetConf) bool {
 
 // DisruptiveChange describes how conf would change its network in a way that running pods can't follow, or returns "" if
 // it wouldn't. The nodes have set the pods up for the current topology, and their leases depend on the subnet and its
-// router. A subnet may grow.
+// router. The subnet of a layer2 network may grow. That of a layer3 network may not, since each pod has a route to it.
 func (rows *Existing) DisruptiveChange(conf *podnet.NetConf) string {
 	known := rows.LastKnownSettings(conf.Name)
 	if rows.HasOtherTopology(conf) || known != (netsettings.Settings{}) && known.Topology != netsettings.Of(conf).Topology {
 		return fmt.Sprintf("its topology to %q", conf.Topology)
 	}
-	router, routed := topology.RouterOf(conf)
+	router, routed := topology.RouterOf(conf, "")
 	old, err := netip.ParsePrefix(known.Subnet)
 	if !routed || err != nil {
 		return ""
 	}
-	if subnet := router.Subnet(); subnet.Addr() != old.Addr() || subnet.Bits() > old.Bits() {
+	subnet := router.Routed()
+	hasGrown := conf.Topology == podnet.TopologyLayer2 && subnet.Addr() == old.Addr() && subnet.Bits() < old.Bits()
+	if subnet != old && !hasGrown {
 		return fmt.Sprintf("subnets from %s to %s", old, subnet)
 	}
 	return ""
@@ -175,13 +177,10 @@ func (rows *Existing) LastKnownSettings(network string) netsettings.Settings {
 	if h := rows.Get(rowgroup.Network(network)); h.Present {
 		return h.Settings()
 	}
-	var first netsettings.Settings
-	for s := range rows.recordedSettings.Get(network) { // they differ only while a change is being recorded
-		if first == (netsettings.Settings{}) || s.String() < first.String() {
-			first = s
-		}
-	}
-	return first
+	// Apart from the subnets of their nodes, the copies differ only while a change is being recorded.
+	return netsettings.Merge(slices.SortedFunc(rows.recordedSettings.Get(network), func(a, b netsettings.Settings) int {
+		return strings.Compare(a.String(), b.String())
+	}))
 }
 
 // HasPorts reports whether the database has ports of pods or nodes on a network.

@@ -102,9 +102,10 @@ func (g *Gateways) SetPhysicalNetworks(byChassis map[string][]string) {
 
 // Remember stores what a network's northbound rows say about its router's uplink.
 func (g *Gateways) Remember(network string, rows nbdb.Rows) {
+	uplinks := []string{topology.Layer2(network).RouterToUplink(), topology.OverlayOf(podnet.TopologyLayer3, network).RouterToUplink()}
 	written := writtenGateways{chassis: map[string][]string{}}
 	for _, port := range rows.RouterPorts {
-		if port.Name == topology.Layer2(network).RouterToUplink() {
+		if slices.Contains(uplinks, port.Name) {
 			written.uplinkMAC = port.MAC
 		}
 	}
@@ -335,7 +336,7 @@ func (g *Gateways) hasReturningNode(conf *podnet.NetConf) bool {
 // for the shared one, so a router gets that unless another zone may be using it. It keeps its address until it moves, because
 // OVN 25.03 doesn't announce a change.
 func (g *Gateways) UplinkMAC(conf *podnet.NetConf) string {
-	router, _ := topology.RouterOf(conf)
+	router, _ := topology.RouterOf(conf, "")
 	shared := router.UplinkMAC().String()
 	if !g.objects.HasZones() {
 		return shared

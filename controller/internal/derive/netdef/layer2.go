@@ -21,7 +21,7 @@ import (
 type layer2Layout struct {
 	nets   *Networks
 	conf   *podnet.NetConf
-	names  topology.Layer2
+	names  topology.Overlay
 	router topology.Router
 }
 
@@ -71,57 +71,86 @@ func (l layer2Layout) CheckAddress(a netip.Addr) error {
 }
 
 func (l layer2Layout) SiteRows(pods nbdb.Switch) derived.Outcome {
-	names := l.names
-	ids := func() map[string]string {
-		return map[string]string{l.nets.IDPrefix + "network": l.conf.Name, nbrows.PluginKey: pods.ExternalIDs[nbrows.PluginKey]}
-	}
-	peerIDs := map[string]string{l.nets.IDPrefix + "network": l.conf.Name} // with nbrows.PluginKey, these ports would be taken for pods' ports
-	pods.OtherConfig = map[string]string{"dhcp_relay_port": names.SwitchToRouter()}
-	chassis, problems := l.nets.gateways.chassisRows(l.conf, names.RouterToUplink())
+	out := l.routerRows(pods)
+	l.addRelay(&out.Rows)
+	l.addUplink(&out.Rows)
+	return out
+}
+
+// externalIDs returns those of the network's router, its ports, and the uplink switch.
+func (l layer2Layout) externalIDs(pods nbdb.Switch) map[string]string {
+	return map[string]string{l.nets.IDPrefix + "network": l.conf.Name, nbrows.PluginKey: pods.ExternalIDs[nbrows.PluginKey]}
+}
+
+// peerPort returns the port of a switch towards the router. With nbrows.PluginKey, it would be taken for a pod's port.
+func (l layer2Layout) peerPort(name, switchName, routerPort string) nbdb.Port {
+	return RouterPeerPort(name, switchName, routerPort, map[string]string{l.nets.IDPrefix + "network": l.conf.Name})
+}
+
+// routerRows returns the pods' switch and a router without ports, and the problems of the gateway nodes.
+func (l layer2Layout) routerRows(pods nbdb.Switch) derived.Outcome {
 	rows := nbdb.Rows{
-		Switches: []nbdb.Switch{pods, {Name: names.Uplink(), ExternalIDs: ids()}},
-		Ports: []nbdb.Port{
-			RouterPeerPort(names.SwitchToRouter(), pods.Name, names.RouterToSwitch(), peerIDs),
-			RouterPeerPort(names.UplinkToRouter(), names.Uplink(), names.RouterToUplink(), peerIDs),
-			localnetPort(names.LocalnetPort(), names.Uplink(), l.conf),
-		},
+		Switches: []nbdb.Switch{pods},
 		Routers: []nbdb.Router{{
-			Name: names.Router(),
+			Name: l.names.Router(),
 			Options: map[string]string{
 				"always_learn_from_arp_request": "false", // otherwise the southbound database would list every host on the VLAN
 				"mac_binding_age_threshold":     neighborThresholds(l.nets.gateways.hasReturningNode(l.conf)),
 			},
-			ExternalIDs: ids(),
+			ExternalIDs: l.externalIDs(pods),
 		}},
-		RouterPorts: []nbdb.RouterPort{{
-			Name:        names.RouterToSwitch(),
-			Router:      names.Router(),
-			MAC:         l.router.GatewayMAC().String(),
-			Networks:    []string{l.router.Gateway.String()},
-			Options:     map[string]string{"gateway_mtu": strconv.Itoa(l.conf.MTU)}, // a larger packet causes an ICMP error
-			DHCPRelay:   nbdb.DHCPRelayUUID(names.Router()),
-			ExternalIDs: ids(),
-		}, {
-			Name:        names.RouterToUplink(),
-			Router:      names.Router(),
-			MAC:         l.nets.gateways.UplinkMAC(l.conf),
-			Networks:    []string{l.router.Uplink.String()},
-			ExternalIDs: ids(),
-		}},
-		StaticRoutes: []nbdb.StaticRoute{{
-			Router:      names.Router(),
-			Prefix:      "0.0.0.0/0",
-			NextHop:     l.router.NextHop.String(),
-			ExternalIDs: map[string]string{nbdb.OwnIDKey: names.Router() + ":default", nbdb.OwnTopologyKey: nbdb.OwnTopology},
-		}},
-		DHCPRelays:     []nbdb.DHCPRelay{{Name: names.Router(), Server: l.router.Server.String()}},
-		GatewayChassis: chassis,
 	}
+	protectControlPlane(&rows, &rows.Routers[0])
+	_, problems := l.nets.gateways.chassisRows(l.conf, l.names.RouterToUplink())
+	return derived.Outcome{Rows: rows, Problems: problems, Outage: l.nets.gateways.outageReason(l.conf)}
+}
+
+// addRelay joins the router of routerRows to the pods' switch, and makes it relay their DHCP messages.
+func (l layer2Layout) addRelay(rows *nbdb.Rows) {
+	names, pods := l.names, &rows.Switches[0]
+	pods.OtherConfig = map[string]string{"dhcp_relay_port": names.SwitchToRouter()}
+	rows.Ports = append(rows.Ports, l.peerPort(names.SwitchToRouter(), pods.Name, names.RouterToSwitch()))
+	rows.RouterPorts = append(rows.RouterPorts, nbdb.RouterPort{
+		Name:        names.RouterToSwitch(),
+		Router:      names.Router(),
+		MAC:         l.router.GatewayMAC().String(),
+		Networks:    []string{l.router.Gateway.String()},
+		Options:     map[string]string{"gateway_mtu": strconv.Itoa(l.conf.MTU)}, // a larger packet causes an ICMP error
+		DHCPRelay:   nbdb.DHCPRelayUUID(names.Router()),
+		ExternalIDs: l.externalIDs(*pods),
+	})
+	rows.DHCPRelays = []nbdb.DHCPRelay{{Name: names.Router(), Server: l.router.Server.String()}}
+}
+
+// addUplink joins the router of routerRows to the physical network.
+func (l layer2Layout) addUplink(rows *nbdb.Rows) {
+	names, pods := l.names, rows.Switches[0]
+	rows.Switches = append(rows.Switches, nbdb.Switch{Name: names.Uplink(), ExternalIDs: l.externalIDs(pods)})
+	rows.Ports = append(rows.Ports,
+		l.peerPort(names.UplinkToRouter(), names.Uplink(), names.RouterToUplink()),
+		localnetPort(names.LocalnetPort(), names.Uplink(), l.conf))
+	rows.RouterPorts = append(rows.RouterPorts, nbdb.RouterPort{
+		Name:        names.RouterToUplink(),
+		Router:      names.Router(),
+		MAC:         l.nets.gateways.UplinkMAC(l.conf),
+		Networks:    []string{l.router.Uplink.String()},
+		ExternalIDs: l.externalIDs(pods),
+	})
+	rows.StaticRoutes = append(rows.StaticRoutes, l.route("default", "0.0.0.0/0", l.router.NextHop.String()))
+	rows.GatewayChassis, _ = l.nets.gateways.chassisRows(l.conf, names.RouterToUplink())
 	if !l.nets.objects.HasZones() {
 		rows.ACLs = []nbdb.ACL{l.standbyProbeGuard()}
 	}
-	protectControlPlane(&rows, &rows.Routers[0])
-	return derived.Outcome{Rows: rows, Problems: problems, Outage: l.nets.gateways.outageReason(l.conf)}
+}
+
+// route returns a static route of the router. id tells it from the router's other routes.
+func (l layer2Layout) route(id, prefix, nextHop string) nbdb.StaticRoute {
+	return nbdb.StaticRoute{
+		Router:      l.names.Router(),
+		Prefix:      prefix,
+		NextHop:     nextHop,
+		ExternalIDs: map[string]string{nbdb.OwnIDKey: l.names.Router() + ":" + id, nbdb.OwnTopologyKey: nbdb.OwnTopology},
+	}
 }
 
 // zonedLayer2Layout is layer2Layout with a zone on each node. The rows of its transit switch come from Transits.

@@ -14,7 +14,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// Layout abstracts the differences between the localnet and layer2 topologies, except for the names of their
+// Layout abstracts the differences between the topologies, except for the names of their
 // rows, which are in package topology.
 type Layout interface {
 	// whyUnsupported says why this installation can't have the network; "" if it can.
@@ -104,9 +104,12 @@ func RouterPeerPort(name, switchName, routerPort string, ids map[string]string) 
 	}
 }
 
-// LayoutOf returns the topology-specific rules, localnet or layer2, of a network with a valid configuration.
+// LayoutOf returns the topology-specific rules of a network with a valid configuration, for this zone.
 func (nets *Networks) LayoutOf(conf *podnet.NetConf) Layout {
-	router, ok := topology.RouterOf(conf)
+	if conf.Topology == podnet.TopologyLayer3 {
+		return nets.layer3Layout(conf, nets.objects.OwnNode())
+	}
+	router, ok := topology.RouterOf(conf, "")
 	if !ok {
 		return localnetLayout{nets, conf}
 	}
@@ -117,11 +120,18 @@ func (nets *Networks) LayoutOf(conf *podnet.NetConf) Layout {
 	return layout
 }
 
-// LayoutOfPort returns the topology-specific rules, localnet or layer2, of a port's network. If the port's NAD is not
+// LayoutOfPort returns the topology-specific rules of a port's network, for the node of its pod. If the port's NAD is not
 // served, the result imposes no restrictions.
 func (nets *Networks) LayoutOfPort(k rowgroup.Key) Layout {
-	if conf := nets.NADStatusOfPort(k).Conf; conf != nil {
+	conf := nets.NADStatusOfPort(k).Conf
+	if conf == nil {
+		return localnetLayout{}
+	}
+	if conf.Topology != podnet.TopologyLayer3 {
 		return nets.LayoutOf(conf)
 	}
-	return localnetLayout{}
+	if p := nets.objects.Pods.Get(k.PodName()); p != nil {
+		return nets.layer3Layout(conf, p.Node)
+	}
+	return nets.LayoutOf(conf)
 }

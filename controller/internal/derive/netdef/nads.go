@@ -51,7 +51,7 @@ type nadCandidate struct {
 	inUse           bool
 	// switchHolder is the network, and portNamesHolder the NAD, whose rows have names that this NAD needs; "" for none.
 	switchHolder, portNamesHolder string
-	// disruptive describes how the NAD would change the network in a way that disconnects its pods. It is "" if it
+	// disruptive describes how the NAD would change the network in a way that disconnects its pods, and until when. It is "" if it
 	// wouldn't.
 	disruptive string
 	rank       int // in a conflict, the NAD with the higher rank wins
@@ -86,7 +86,7 @@ func (d *nadDecisions) add(n nadCandidate) (out NADStatus, winner string) {
 		winner = d.recorded[switchName]
 	case n.inUse && n.disruptive != "":
 		out.Reason = podevent.ConflictingNetworkConfig
-		out.Message = fmt.Sprintf("network %q is in use, and can't change %s until no pod is left", name, n.disruptive)
+		out.Message = fmt.Sprintf("network %q is in use, and can't change %s", name, n.disruptive)
 	case n.inUse && n.Settings() != n.networkSettings && n.networkSettings != netsettings.Settings{}:
 		out.Reason = podevent.ConflictingNetworkConfig
 		out.Message = fmt.Sprintf("network %q is in use with other settings: %s; it keeps them until the NetworkAttachmentDefinitions of its pods agree on others, or no pod is left", name, netsettings.FirstDifference(n.Settings(), n.networkSettings))
@@ -135,6 +135,9 @@ func (nets *Networks) UpdateNADStatus() {
 		if nads := now.networks[network]; len(nads) > 0 && nets.tunnelKeyOf(network, nads[0].Settings()) != 0 {
 			nets.derivations.Begin(rowgroup.Transit(network))
 		}
+		if nads := now.networks[network]; len(nads) > 0 && nads[0].Conf.Topology == podnet.TopologyLayer3 {
+			nets.derivations.Begin(rowgroup.NodePort(network, nets.objects.OwnNode()))
+		}
 	}
 }
 
@@ -181,7 +184,7 @@ func (nets *Networks) evaluateNADs() nadDecisions {
 		}
 		s, inUse := nets.agreedSettings(name, nads)
 		for _, n := range nads {
-			c := nadCandidate{NAD: n, networkSettings: s, inUse: inUse, disruptive: nets.rows.DisruptiveChange(n.Conf)}
+			c := nadCandidate{NAD: n, networkSettings: s, inUse: inUse, disruptive: nets.disruptiveChange(n.Conf)}
 			c.switchHolder = nets.switchHolder(name, foreign)
 			c.portNamesHolder = nets.portNamesHolder(n)
 			c.rank = nets.rankNAD(n, s, names[podnet.Prefix(n.Name)] > 1)
@@ -256,7 +259,7 @@ func (nets *Networks) rankNAD(n *input.NAD, wanted netsettings.Settings, namesCo
 // ports here, and so no influence. Because rows can be lost, attached pods count as ports, unless their NAD differs from the
 // network's known settings.
 func (nets *Networks) agreedSettings(network string, nads []*input.NAD) (s netsettings.Settings, inUse bool) {
-	s = nets.rows.LastKnownSettings(network)
+	s = nets.knownSettings(network, nads)
 	if !slices.ContainsFunc(nads, func(n *input.NAD) bool { return n.Settings() != s }) {
 		return s, false // no NAD wants other settings
 	}
@@ -273,11 +276,19 @@ func (nets *Networks) agreedSettings(network string, nads []*input.NAD) (s netse
 			continue
 		}
 		agreed = cmp.Or(agreed, n.Settings())
-		if agreed != n.Settings() || nets.rows.DisruptiveChange(n.Conf) != "" {
+		if agreed != n.Settings() || nets.disruptiveChange(n.Conf) != "" {
 			return s, inUse
 		}
 	}
 	return cmp.Or(agreed, s), inUse
+}
+
+// disruptiveChange returns the field disruptive of a nadCandidate.
+func (nets *Networks) disruptiveChange(conf *podnet.NetConf) string {
+	if change := nets.rows.DisruptiveChange(conf); change != "" {
+		return change + " until no pod is left"
+	}
+	return nets.takenNodeSubnet(conf)
 }
 
 func (nets *Networks) nadHasPorts(n *input.NAD) bool { return nets.rows.NetworksByNAD.Has(n.Name) }

@@ -158,7 +158,7 @@ func (nets *Networks) PortHasIPv4(e input.Entry, network string) bool {
 func (nets *Networks) Topology(network string) topology.Topology {
 	if nads := nets.Served.Get(network); len(nads) > 0 {
 		names := topology.Of(nads[0].Conf.Topology, network)
-		if nets.Transits.ConfOf(network) != nil {
+		if names.Name == podnet.TopologyLayer2 && nets.Transits.ConfOf(network) != nil {
 			names.ZonesPort = topology.Layer2(network).SwitchToTransit()
 		}
 		return names
@@ -215,7 +215,7 @@ func (nets *Networks) SetOtherOwner(network, holder string) {
 	nets.otherOwners.Set(network, holder, holder != "")
 }
 
-// SetWhyLayer2Unsupported records why this installation can't have layer2 networks. "" means that it can.
+// SetWhyLayer2Unsupported records why this installation can't have layer2 or layer3 networks. "" means that it can.
 func (nets *Networks) SetWhyLayer2Unsupported(why string) {
 	nets.unsupported.Set(podnet.TopologyLayer2, why, why != "")
 }
@@ -246,7 +246,8 @@ func (nets *Networks) ShareSegment(network, other string) bool {
 func (nets *Networks) segmentOf(network string) (on segment.Segment, ok bool) {
 	s := nets.rows.LastKnownSettings(network)
 	if nads := nets.Served.Get(network); len(nads) > 0 {
-		s = nads[0].Settings()
+		conf := nads[0].Conf
+		return segment.Of(conf.Topology, network, conf.PhysicalNetworkName, conf.VLANID), true
 	}
 	return s.Segment(network), s != netsettings.Settings{}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/facts"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/segment"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -25,6 +26,8 @@ import (
 // learns which MAC addresses are behind it. So a pod needs no row in other zones, and nobody has to allocate tunnel keys.
 //
 //	pods ── switch ── transit switch ══ tunnel ══ transit switch ── switch ── pods, router
+//
+// On a layer3 network it joins the zones' routers instead (layer3.go). Their addresses follow from the nodes' IDs, so it learns nothing.
 
 // Keys of external_ids.
 const (
@@ -96,7 +99,7 @@ func (t *Transits) orphans(served map[string]ServedNADs) (networks []string) {
 	return networks
 }
 
-// UsedBy returns the nodes that have had a pod on a network.
+// UsedBy returns the nodes that have had a pod on a layer2 network, or that have a subnet on a layer3 network.
 func (t *Transits) UsedBy(network string) []string { return t.written.Get(network).usedBy }
 
 // nadsOf returns the NADs whose pods may be on a network.
@@ -112,12 +115,21 @@ func (t *Transits) nadsOf(network string) []string {
 	return sets.List(nads)
 }
 
-// nodesOf returns the nodes that need a port, and those among them that have had a pod.
-func (t *Transits) nodesOf(conf *podnet.NetConf) (all []string, used sets.Set[string]) {
-	used = sets.New(t.UsedBy(conf.Name)...)
-	for _, nad := range t.nadsOf(conf.Name) {
-		used.Insert(slices.Collect(t.nets.ports.NodesByNAD.Get(nad))...)
+// usersOf returns the nodes that have had a pod on a layer2 network, or that have a subnet on a layer3 network.
+func (t *Transits) usersOf(conf *podnet.NetConf) sets.Set[string] {
+	if conf.Topology == podnet.TopologyLayer3 {
+		return sets.KeySet(conf.DHCP.Relay.NodeSubnets)
 	}
+	users := sets.New(t.UsedBy(conf.Name)...)
+	for _, nad := range t.nadsOf(conf.Name) {
+		users.Insert(slices.Collect(t.nets.ports.NodesByNAD.Get(nad))...)
+	}
+	return users
+}
+
+// nodesOf returns the nodes that need a port, and the usersOf the network.
+func (t *Transits) nodesOf(conf *podnet.NetConf) (all []string, used sets.Set[string]) {
+	used = t.usersOf(conf)
 	all = sets.List(used.Clone().Insert(conf.DHCP.Relay.Nodes...).Insert(t.nets.objects.OwnNode()))
 	return slices.DeleteFunc(all, t.nets.objects.IsNodeMissing), used
 }
@@ -126,9 +138,9 @@ func (t *Transits) nodesOf(conf *podnet.NetConf) (all []string, used sets.Set[st
 func (t *Transits) Desired(network string) derived.Outcome {
 	conf := t.ConfOf(network)
 	if conf == nil {
-		return derived.Outcome{Keep: t.nets.objects.HasZones() && t.nets.rows.Topologies.Get(network) == podnet.TopologyLayer2}
+		return derived.Outcome{Keep: t.nets.objects.HasZones() && segment.Of(t.nets.rows.Topologies.Get(network), network, "", 0).IsRouted()}
 	}
-	names := topology.Layer2(network)
+	names := topology.OverlayOf(conf.Topology, network)
 	key := names.TunnelKey(conf.DHCP.Relay.TunnelKey)
 	rows := nbdb.Rows{Switches: []nbdb.Switch{{
 		Name:        names.Transit(),
@@ -138,10 +150,13 @@ func (t *Transits) Desired(network string) derived.Outcome {
 	nodes, used := t.nodesOf(conf)
 	for _, node := range nodes {
 		if !t.nets.gateways.lacksID(node) {
-			rows.Ports = append(rows.Ports, t.portOf(network, node, used.Has(node)))
+			rows.Ports = append(rows.Ports, t.portOf(conf, node, used.Has(node)))
 		}
 	}
-	router, _ := topology.RouterOf(conf)
+	if conf.Topology == podnet.TopologyLayer3 {
+		return derived.Outcome{Rows: rows}
+	}
+	router, _ := topology.RouterOf(conf, "")
 	active := t.nets.gateways.activeGateway(conf).node
 	return derived.Outcome{Rows: rows, Router: &derived.RouterLocation{
 		MAC:         router.GatewayMAC().String(),
@@ -151,25 +166,36 @@ func (t *Transits) Desired(network string) derived.Outcome {
 	}}
 }
 
-func (t *Transits) portOf(network, node string, isUsed bool) nbdb.Port {
-	names := topology.Layer2(network)
+func (t *Transits) portOf(conf *podnet.NetConf, node string, isUsed bool) nbdb.Port {
+	names := topology.OverlayOf(conf.Topology, conf.Name)
 	port := nbdb.Port{
 		Name:        names.TransitPort(node),
 		Switch:      names.Transit(),
 		Addresses:   []string{nbrows.UnknownAddress},
 		Options:     map[string]string{optionTunnelKey: strconv.Itoa(t.nets.objects.IDOfNode(node))},
-		ExternalIDs: map[string]string{nbrows.OwnNetworkKey: network, nbdb.OwnTopologyKey: nbdb.OwnTopology},
+		ExternalIDs: map[string]string{nbrows.OwnNetworkKey: conf.Name, nbdb.OwnTopologyKey: nbdb.OwnTopology},
 	}
 	if isUsed {
 		port.ExternalIDs[usedByKey] = node
 	}
-	if node == t.nets.objects.OwnNode() {
+	isOwn, isLayer3 := node == t.nets.objects.OwnNode(), conf.Topology == podnet.TopologyLayer3
+	if isOwn && isLayer3 {
+		port.Type = "router"
+		port.Addresses = []string{"router"}
+		port.Options["router-port"] = names.RouterToTransit()
+		return port
+	}
+	if isOwn {
 		port.Type = "switch"
 		port.Peer = names.SwitchToTransit()
 		return port
 	}
 	port.Type = "remote"
 	port.Options["requested-chassis"] = t.nets.objects.ChassisOfNode(node)
+	if isLayer3 {
+		address := topology.TransitAddress(t.nets.objects.IDOfNode(node)).Addr()
+		port.Addresses = []string{topology.MACOf(address).String() + " " + address.String()}
+	}
 	return port
 }
 

@@ -117,6 +117,7 @@ func (pr *Records) recordFor(k rowgroup.Key, p *input.Pod, e input.Entry, row nb
 	if nads := pr.networks.Served.Get(row.Network); len(nads) > 0 {
 		s = nads[0].Settings()
 	}
+	s = s.OnlyFor(p.Node)
 	if s.NetConf(row.Network, k.NAD()) == nil {
 		return nil
 	}

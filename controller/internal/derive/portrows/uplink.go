@@ -42,5 +42,5 @@ func (pp *Ports) silentNextHop(port admittedPort) *derived.Neighbor {
 	if !port.uplink.NextHop.IsValid() || !port.pod.HasNodeProblem(port.key.NADKey(), podevent.SiteUnreachable) || pp.objects.OnDeadNode(port.pod) {
 		return nil
 	}
-	return &derived.Neighbor{Network: port.network, Addr: port.uplink.NextHop}
+	return &derived.Neighbor{Network: port.network, Topology: pp.networks.Topology(port.network).Name, Addr: port.uplink.NextHop}
 }

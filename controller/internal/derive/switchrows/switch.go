@@ -13,6 +13,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/netdef"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/segment"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -51,7 +52,7 @@ func (sw *Switches) DesiredNetwork(k rowgroup.Key) derived.Outcome {
 	return sw.networkRows(nads[0])
 }
 
-// DesiredTransit returns the rows that join the zones of a layer2 network.
+// DesiredTransit returns the rows that join the zones of a layer2 or layer3 network.
 func (sw *Switches) DesiredTransit(k rowgroup.Key) derived.Outcome {
 	out := sw.networks.Transits.Desired(k.Network())
 	protectFromNodeCleanup(out.Rows, k.Network())
@@ -101,7 +102,7 @@ func protectFromNodeCleanup(rows nbdb.Rows, network string) {
 		if strings.HasPrefix(s.Name, "ext_") {
 			s.ExternalIDs[nbdb.NetworkKey] = network
 		}
-		mayHaveOtherConfig := len(s.OtherConfig) > 0 || s.ExternalIDs[nbrows.TopologyKey] == podnet.TopologyLayer2
+		mayHaveOtherConfig := len(s.OtherConfig) > 0 || segment.Of(s.ExternalIDs[nbrows.TopologyKey], network, "", 0).IsRouted()
 		if mayHaveOtherConfig && s.ExternalIDs[nbrows.OwnNetworkKey] != "" {
 			s.ExternalIDs[nbdb.NetworkKey] = "ovn-dhcp-ipam/" + network
 			delete(s.ExternalIDs, nbrows.TopologyKey)

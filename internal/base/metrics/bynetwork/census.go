@@ -39,7 +39,7 @@ func SegmentName(s segment.Segment) string {
 	case s == segment.Segment{}:
 		return ""
 	case s.Overlay != "":
-		return "layer2 " + s.Overlay
+		return s.Topology() + " " + s.Overlay
 	case s.VLAN == 0:
 		return s.PhysicalNetwork + " untagged"
 	}

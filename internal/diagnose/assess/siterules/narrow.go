@@ -171,7 +171,7 @@ func (views Views) segmentOf(nadKey string) (on string, nextHop netip.Addr) {
 	if conf == nil {
 		return podnet.NADName(nadKey), netip.Addr{}
 	}
-	if router, isRouted := topology.RouterOf(conf); isRouted {
+	if router, isRouted := topology.RouterOf(conf, ""); isRouted {
 		return conf.Name, router.NextHop
 	}
 	return evidence.SegmentName(conf.PhysicalNetworkName, conf.VLANID), netip.Addr{}

@@ -137,7 +137,7 @@ func newPlugin(source *sourceFlags) *cobra.Command {
 	root := newStatus(pluginCommand, source)
 	root.Use = Plugin
 	root.Annotations = map[string]string{cobra.CommandDisplayNameAnnotation: pluginCommand}
-	root.Long = `Show the DHCP addresses of pods and virtual machines on OVN localnet and layer2 networks, and trace
+	root.Long = `Show the DHCP addresses of pods and virtual machines on OVN localnet, layer2 and layer3 networks, and trace
 why an address is missing. If you don't specify a command, the plugin runs status.`
 	root.Example = examples(pluginCommand, `
 # Check the whole cluster

@@ -236,7 +236,7 @@ func (s Screen) networkRow(n healthrules.NetworkHealth) []string {
 	if n.VLAN != 0 {
 		segment += fmt.Sprint("/", n.VLAN)
 	}
-	if n.Topology == podnet.TopologyLayer2 {
+	if n.Topology == podnet.TopologyLayer2 || n.Topology == podnet.TopologyLayer3 {
 		segment = n.Topology
 	}
 	servers := strings.Join(n.Servers, ",")

@@ -29,6 +29,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // Network is the network to check.
@@ -64,6 +65,7 @@ func Ask(ctx context.Context, network *Network, nodes []Node, with Asker) {
 		}
 	}
 	r := &run{Asker: with, network: network, total: len(waiting), reported: time.Now(), clients: map[int]bool{}}
+	r.separate = network.Conf.Topology == podnet.TopologyLayer3 // an address fits only one node's scope
 	if r.total > r.Parallel {
 		r.Progress(fmt.Sprintf("checking %d nodes, %d at a time", r.total, r.Parallel))
 	}

@@ -113,16 +113,20 @@ func (a *analysis) networksOfOVNKubernetes(nads []string) {
 		names, installation.BesidePluginType)
 }
 
-// overlay reports what a layer2 network needs beyond a valid configuration.
+// overlay reports what a layer2 or layer3 network needs beyond a valid configuration.
 func (a *analysis) overlay(nad string, conf *podnet.NetConf) {
 	if a.cluster.OVNKubernetes.Zones == installation.MultiNodeZones {
-		a.todo("Change NetworkAttachmentDefinition %s to topology localnet: layer2 doesn't work with zones of several nodes (docs/guides/layer2.md).", nad)
+		a.todo("Change NetworkAttachmentDefinition %s to topology localnet: %s doesn't work with zones of several nodes (docs/guides/layer2.md).", nad, conf.Topology)
+		return
+	}
+	if conf.Topology == podnet.TopologyLayer3 && a.Form != installation.Interconnect {
+		a.todo("Change NetworkAttachmentDefinition %s to topology layer2: layer3 needs OVN databases on each node (docs/guides/layer3.md).", nad)
 		return
 	}
 	version := "24.09"
 	if a.Form == installation.Interconnect {
 		version = "25.03"
 	}
-	a.unknown("layer2 network", "%s needs OVN %s or later, and physical network %s on %s (docs/guides/layer2.md)",
+	a.unknown(conf.Topology+" network", "%s needs OVN %s or later, and physical network %s on %s (docs/guides/layer2.md)",
 		nad, version, conf.PhysicalNetworkName, strings.Join(conf.DHCP.Relay.Nodes, ", "))
 }

@@ -16,32 +16,34 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// layer2 is the layout of an overlay, whose router relays DHCP through a gateway node.
-type layer2 struct {
+// overlay is the layout of a layer2 or layer3 network, whose router relays DHCP through a gateway node.
+type overlay struct {
 	conf   *podnet.NetConf
-	names  topology.Layer2
+	names  topology.Overlay
 	router topology.Router
 }
 
-func (l layer2) uplink() string {
+func (l overlay) isLayer3() bool { return l.conf.Topology == podnet.TopologyLayer3 }
+
+func (l overlay) uplink() string {
 	return evidence.SegmentName(l.conf.PhysicalNetworkName, l.conf.VLANID)
 }
 
-func (l layer2) describe(*podnet.NetConf) string {
-	return fmt.Sprintf("layer2 overlay %s, with its uplink on %s", l.router.Subnet(), l.uplink())
+func (l overlay) describe(*podnet.NetConf) string {
+	return fmt.Sprintf("%s overlay %s, with its uplink on %s", l.conf.Topology, l.router.Routed(), l.uplink())
 }
 
 // moved ignores the uplink, since a change of that leaves the pods where they are.
-func (l layer2) moved(conf *podnet.NetConf, n *evidence.Node) string {
+func (l overlay) moved(conf *podnet.NetConf, n *evidence.Node) string {
 	if n.Topology != "" || n.PhysicalNetwork == "" {
 		return ""
 	}
 	return describeMove(n, l.describe(conf))
 }
 
-func (layer2) onNode() []place { return nil }
+func (overlay) onNode() []place { return nil }
 
-func (l layer2) toServer() []place {
+func (l overlay) toServer() []place {
 	return []place{
 		{finding.PlaceGatewayNode, l.checkGatewayNode},
 		{finding.PlaceMapping, l.checkMapping},
@@ -51,21 +53,27 @@ func (l layer2) toServer() []place {
 	}
 }
 
-func (l layer2) hints() hints {
+func (l overlay) hints() hints {
 	return hints{
 		slowLease:     "ovn-controller, which relays DHCP on the pod's node and on the gateway node, may be overloaded or restarting",
 		silentGateway: fmt.Sprintf("OVN answers for the router, %s: check that the lease names no other, and see the logs of the controller and of ovn-controller", l.router.Gateway.Addr()),
 		silentSite: fmt.Sprintf("check the active gateway node's uplink and switch port, the tunnels to that node, and your router's route to %s through %s; if %s never answers ICMP, only the DHCP server may be at fault",
-			l.router.Subnet(), l.router.Uplink.Addr(), l.router.NextHop),
+			l.router.Routed(), l.router.Uplink.Addr(), l.router.NextHop),
 	}
 }
 
-func (l layer2) needs() []string {
+func (l overlay) needs() []string {
 	r := l.router
+	scope := fmt.Sprintf("a scope for %s on DHCP server %s, whose pool leaves out %s; requests come with that relay address (giaddr)", r.Subnet(), r.Server, r.Gateway.Addr())
+	option := fmt.Sprintf("the router option %s in that scope", r.Gateway.Addr())
+	if !r.Gateway.IsValid() {
+		scope = fmt.Sprintf("a scope on DHCP server %s for each subnet in ipam.relay.nodeSubnets, whose pool leaves out the subnet's first address; requests come with that relay address (giaddr)", r.Server)
+		option = "that first address as the router option of each scope"
+	}
 	return []string{
-		fmt.Sprintf("a scope for %s on DHCP server %s, whose pool leaves out %s; requests come with that relay address (giaddr)", r.Subnet(), r.Server, r.Gateway.Addr()),
-		fmt.Sprintf("the router option %s in that scope", r.Gateway.Addr()),
-		fmt.Sprintf("a route to %s through %s, from the server and from all that pods talk to", r.Subnet(), r.Uplink.Addr()),
+		scope,
+		option,
+		fmt.Sprintf("a route to %s through %s, from the server and from all that pods talk to", r.Routed(), r.Uplink.Addr()),
 		fmt.Sprintf("replies with %s as source address and as server identifier", r.Server),
 		fmt.Sprintf("%s on %s, with %s free and %s as its gateway", l.uplink(), strings.Join(l.conf.DHCP.Relay.Nodes, ", "), r.Uplink, r.NextHop),
 	}
@@ -84,7 +92,7 @@ func uplinkOf(a *attachment) (*evidence.Uplink, Result) {
 	return a.Controller.Uplink, Result{}
 }
 
-func (l layer2) checkGatewayNode(a *attachment) Result {
+func (l overlay) checkGatewayNode(a *attachment) Result {
 	uplink, why := uplinkOf(a)
 	if uplink == nil {
 		return why
@@ -92,7 +100,7 @@ func (l layer2) checkGatewayNode(a *attachment) Result {
 	return withZoneFaults(l.gatewayNode(a, uplink), a.Controller.Zones)
 }
 
-func (l layer2) gatewayNode(a *attachment, uplink *evidence.Uplink) Result {
+func (l overlay) gatewayNode(a *attachment, uplink *evidence.Uplink) Result {
 	nodes := l.conf.DHCP.Relay.Nodes
 	unknownChassis := fmt.Sprintf("check that ovn-controller is running on %s. If a name is wrong, %s", strings.Join(nodes, ", "), a.changeNetwork("ipam.relay.nodes"))
 	standby := uplink.GatewayNodes(func(g evidence.GatewayNode) bool { return !g.Active })
@@ -118,7 +126,7 @@ func (l layer2) gatewayNode(a *attachment, uplink *evidence.Uplink) Result {
 }
 
 // checkMapping covers only the gateway nodes. OVN lets one become active even if it lacks the mapping.
-func (l layer2) checkMapping(a *attachment) Result {
+func (l overlay) checkMapping(a *attachment) Result {
 	uplink, why := uplinkOf(a)
 	if uplink == nil {
 		return why
@@ -144,7 +152,7 @@ func (l layer2) checkMapping(a *attachment) Result {
 }
 
 // checkNextHop goes by the router's ARP cache. An entry may be old, and a missing one counts only after a request.
-func (l layer2) checkNextHop(a *attachment) Result {
+func (l overlay) checkNextHop(a *attachment) Result {
 	uplink, why := uplinkOf(a)
 	hop := l.router.FirstHop()
 	switch {
@@ -179,7 +187,7 @@ func (a *attachment) surveyed() bool {
 }
 
 // answer returns how the relay's server has answered the node's survey. OVN relays no other server's replies.
-func (l layer2) answer(a *attachment) (s evidence.Server, answers bool) {
+func (l overlay) answer(a *attachment) (s evidence.Server, answers bool) {
 	if a.Node == nil {
 		return evidence.Server{}, false
 	}
@@ -192,9 +200,12 @@ func (l layer2) answer(a *attachment) (s evidence.Server, answers bool) {
 }
 
 // checkScope compares the pod's lease and the offer to the node with the network's subnet and router.
-func (l layer2) checkScope(a *attachment) Result {
+func (l overlay) checkScope(a *attachment) Result {
 	if a.isStatic() || a.isAdopted() {
 		return ok("none is needed")
+	}
+	if !l.router.Gateway.IsValid() {
+		return skipped("the node has no subnet in ipam.relay.nodeSubnets")
 	}
 	subnet, router := l.router.Subnet(), l.router.Gateway.Addr()
 	remedy := fmt.Sprintf("give the server's scope the subnet %s and the router %s; if it sends classless static routes (option 121), these must have the default route too", subnet, router)
@@ -224,10 +235,10 @@ func (l layer2) checkScope(a *attachment) Result {
 }
 
 // mismatch says what is wrong with an address and its gateway; "" for nothing, or if there is no address.
-func (l layer2) mismatch(address netip.Prefix, gateway netip.Addr) string {
+func (l overlay) mismatch(address netip.Prefix, gateway netip.Addr) string {
 	subnet, router := l.router.Subnet(), l.router.Gateway.Addr()
 	switch {
-	case !address.IsValid():
+	case !address.IsValid(), !subnet.IsValid():
 		return ""
 	case !subnet.Contains(address.Addr()):
 		return fmt.Sprintf("has %s, which is outside %s", address, subnet)
@@ -256,7 +267,7 @@ func withZoneFaults(f Result, zones *evidence.Zones) Result {
 	return warning(podevent.ZoneUnreachable, "%s; but %s", f.Observations[0].Text, faults).advise(remedy).withImpact(finding.AtRisk)
 }
 
-// isRouterElsewhere reports whether the network's router is in another zone than the pod.
+// isRouterElsewhere reports whether the router with the network's uplink is in another zone than the pod.
 func (a *attachment) isRouterElsewhere() bool {
 	if a.Controller == nil || a.Controller.Zones == nil {
 		return false
@@ -266,7 +277,7 @@ func (a *attachment) isRouterElsewhere() bool {
 }
 
 // uplinkMAC returns the MAC address on the physical network of the router in the pod's zone.
-func (l layer2) uplinkMAC(a *attachment) string {
+func (l overlay) uplinkMAC(a *attachment) string {
 	if c := a.Controller; c != nil && c.Zones != nil && c.Zones.RouterMAC != "" {
 		return c.Zones.RouterMAC
 	}
@@ -275,8 +286,11 @@ func (l layer2) uplinkMAC(a *attachment) string {
 
 // packets returns those that the router answers, and those that pass it to and from the DHCP server. The latter are
 // only followed, since a DHCP exchange in the pod's name could change its lease.
-func (l layer2) packets(a *attachment) []Packet {
+func (l overlay) packets(a *attachment) []Packet {
 	r, names := l.router, l.names
+	if !r.Gateway.IsValid() {
+		return nil
+	}
 	own, router := a.ipv4().Addr(), r.Gateway.Addr()
 	pod, routerMAC := a.portName(), r.GatewayMAC().String()
 	var arp, echo *evidence.Reply
@@ -288,7 +302,10 @@ func (l layer2) packets(a *attachment) []Packet {
 	andBack := course{ports: []string{pod}, does: "is answered by OVN", would: "would be answered by OVN", beyond: silent}
 	toSite := leaving(names.SwitchToRouter(), names.RouterToUplink(), names.LocalnetPort())
 	toPod := course{ports: []string{names.UplinkToRouter(), names.RouterToSwitch(), pod}, would: "would reach the pod through the relay"}
-	if a.isRouterElsewhere() { // ovn-trace sees only one zone
+	switch { // ovn-trace sees only one zone
+	case a.isRouterElsewhere() && l.isLayer3():
+		toSite = course{ports: []string{names.SwitchToRouter(), names.RouterToTransit()}, would: "would leave the zone for the gateway node"}
+	case a.isRouterElsewhere():
 		toRouter = course{ports: []string{names.SwitchToTransit()}, does: "leaves the zone for the router", would: "would leave the zone for the router", beyond: l.hints().silentSite}
 		toRouter.endsAtSwitch = true
 		andBack = toRouter

@@ -1,0 +1,52 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package addplan
+
+import (
+	"net/netip"
+	"strings"
+	"testing"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+func layer3Input(annotation, value string) Input {
+	in := plainInput()
+	in.node.name = "n1"
+	in.Conf.Topology = podnet.TopologyLayer3
+	in.Conf.Subnets = "10.50.0.0/16"
+	in.Conf.DHCP.Relay = &podnet.Relay{NodeSubnets: map[string]string{"n1": "10.50.1.0/24"}}
+	in.Request.selections = selection.Parse(map[string]string{podnet.SelectionAnnotation: "lan", annotation: value}, "ns")
+	in.Request.NADKey = "ns/lan"
+	return in
+}
+
+func TestPlanOnLayer3(t *testing.T) {
+	a, _, err := Plan(layer3Input("", ""))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if want := (state.Layer3{Subnets: netip.MustParsePrefix("10.50.0.0/16"), Router: netip.MustParseAddr("10.50.1.1")}); a.Layer3 != want {
+		t.Errorf("got %v, want %v", a.Layer3, want)
+	}
+}
+
+func TestPlanOnLayer3Rejects(t *testing.T) {
+	vm, elsewhere := layer3Input("", ""), layer3Input("", "")
+	vm.Guest.VM = "vm1"
+	elsewhere.node.name = "n2"
+	for want, in := range map[string]Input{
+		"doesn't support virtual machines": vm,
+		"node n2 has no subnet":            elsewhere,
+		"doesn't support static addresses": layer3Input(selection.StaticAnnotation, `{"lan": ["10.50.1.7"]}`),
+		"doesn't support virtual IPs":      layer3Input(selection.VirtualAnnotation, `{"lan": ["10.50.1.7"]}`),
+		"doesn't support routed prefixes":  layer3Input(selection.ApplianceAnnotation, `{"lan": {"routedPrefixes": ["10.9.0.0/24"]}}`),
+	} {
+		if _, _, err := Plan(in); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want an error with %q", err, want)
+		}
+	}
+}

@@ -1,0 +1,135 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package netdef
+
+import (
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strconv"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derived"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/input"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/netsettings"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// layer3Layout holds what is specific to the layer3 topology. Each zone has a router, which relays DHCP for the subnet of its
+// node. The transit switch joins the routers, so no broadcast leaves a node.
+//
+//	pods ── switch ── router ── transit switch ══ tunnel ══ transit switch ── router of the active gateway node ── site
+//
+// The rows follow from the NAD and the Nodes alone, so a pod's start changes none of them in any zone.
+type layer3Layout struct {
+	zonedLayer2Layout
+	// node is the one whose subnet the layout's router has.
+	node string
+}
+
+func (nets *Networks) layer3Layout(conf *podnet.NetConf, node string) layer3Layout {
+	router, _ := topology.RouterOf(conf, node)
+	shared := layer2Layout{nets: nets, conf: conf, names: topology.OverlayOf(conf.Topology, conf.Name), router: router}
+	return layer3Layout{zonedLayer2Layout{shared}, node}
+}
+
+func (l layer3Layout) whyUnsupported() string {
+	if !l.nets.objects.HasZones() {
+		return "needs OVN databases on each node, but this cluster has central ones: use topology layer2"
+	}
+	return l.zonedLayer2Layout.whyUnsupported()
+}
+
+func (l layer3Layout) CheckAddress(a netip.Addr) error {
+	switch subnet := l.router.Subnet(); {
+	case !subnet.IsValid():
+		return fmt.Errorf("node %s has no subnet in ipam.relay.nodeSubnets", l.node)
+	case !subnet.Contains(a):
+		return fmt.Errorf("it is outside the subnet of node %s, %s", l.node, subnet)
+	}
+	return l.layer2Layout.CheckAddress(a)
+}
+
+// HasNodePorts is false for a node without a subnet, whose switch has no way to the DHCP server.
+func (l layer3Layout) HasNodePorts() bool { return l.router.Gateway.IsValid() }
+
+func (l layer3Layout) SiteRows(pods nbdb.Switch) derived.Outcome {
+	out := l.routerRows(pods)
+	rows := &out.Rows
+	if l.router.Gateway.IsValid() {
+		l.addRelay(rows)
+	}
+	address := topology.TransitAddress(l.nets.objects.IDOfNode(l.node))
+	rows.RouterPorts = append(rows.RouterPorts, nbdb.RouterPort{
+		Name:        l.names.RouterToTransit(),
+		Router:      l.names.Router(),
+		MAC:         topology.MACOf(address.Addr()).String(),
+		Networks:    []string{address.String()},
+		Options:     map[string]string{"gateway_mtu": strconv.Itoa(l.conf.MTU)}, // the site's larger packets wouldn't fit into the tunnel
+		ExternalIDs: l.externalIDs(pods),
+	})
+	// The site would send a packet for an unused part of the subnets back, again and again.
+	rows.StaticRoutes = append(rows.StaticRoutes, l.route("unused", l.router.Routed().String(), "discard"))
+	for _, node := range slices.Sorted(maps.Keys(l.conf.DHCP.Relay.NodeSubnets)) {
+		l.addRouteThrough(rows, node, "node:"+node, topology.NodeSubnet(l.conf, node).String())
+	}
+	active := l.nets.gateways.activeGateway(l.conf).node
+	if active == l.node {
+		l.addUplink(rows)
+		return out
+	}
+	l.addRouteThrough(rows, active, "default", "0.0.0.0/0")
+	return out
+}
+
+// addRouteThrough adds a route through the router of another node, if that node has a port on the transit switch.
+func (l layer3Layout) addRouteThrough(rows *nbdb.Rows, node, id, prefix string) {
+	nodeID := l.nets.objects.IDOfNode(node)
+	if node == l.node || nodeID == 0 {
+		return
+	}
+	rows.StaticRoutes = append(rows.StaticRoutes, l.route(id, prefix, topology.TransitAddress(nodeID).Addr().String()))
+}
+
+// takenNodeSubnet describes how conf would take addresses from the pods of a node, or returns "" if it wouldn't. A node's subnet
+// may grow.
+func (nets *Networks) takenNodeSubnet(conf *podnet.NetConf) string {
+	for node, old := range nets.rows.LastKnownSettings(conf.Name).SubnetsByNode() {
+		subnet := topology.NodeSubnet(conf, node)
+		if subnet.Addr() == old.Addr() && subnet.Bits() <= old.Bits() || !nets.hasPodsOn(conf, node) {
+			continue
+		}
+		if !subnet.IsValid() {
+			return fmt.Sprintf("ipam.relay.nodeSubnets to leave out node %s (%s) until no pod is left on that node", node, old)
+		}
+		return fmt.Sprintf("ipam.relay.nodeSubnets[%s] from %s to %s until no pod is left on that node", node, old, subnet)
+	}
+	return ""
+}
+
+// hasPodsOn reports whether a node, in any zone, has pods on a network.
+func (nets *Networks) hasPodsOn(conf *podnet.NetConf, node string) bool {
+	nads := slices.AppendSeq(nets.Transits.nadsWithPods(conf.Name), nets.rows.NADsByNetwork.Get(conf.Name))
+	return slices.ContainsFunc(nads, func(nad string) bool {
+		return slices.Contains(slices.Collect(nets.ports.NodesByNAD.Get(nad)), node)
+	})
+}
+
+// knownSettings returns a network's last known settings. After a loss of the rows, the pods' records lack the subnets of nodes
+// without such a record. The oldest NAD that agrees with the records supplies these, so that it isn't rejected for them.
+func (nets *Networks) knownSettings(network string, nads []*input.NAD) netsettings.Settings {
+	known := nets.rows.LastKnownSettings(network)
+	if known.NodeSubnets == "" || nets.rows.Get(rowgroup.Network(network)).Present {
+		return known
+	}
+	for _, n := range slices.SortedFunc(slices.Values(nads), (*input.NAD).CompareAge) {
+		if netsettings.Merge([]netsettings.Settings{known, n.Settings()}) == n.Settings() {
+			return n.Settings()
+		}
+	}
+	return known
+}
