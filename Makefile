@@ -331,7 +331,7 @@ cycles: root packages-lab ovn26 ## attach and detach pods a thousand times (CYCL
 	CYCLES=$(or $(CYCLES),1000) $(STATIC) go test -vet off -tags lab,$(TEST_TAGS) -timeout 60m -count 1 -v -run 'TestCycles$$' ./test/e2e
 
 .PHONY: chaos
-chaos: root packages-lab $(if $(KUBE),kube-tools) ovn25 ovn26 ## have pods come and go while daemons, servers and networks fail (SEED, N operations, SITES side by side, KUBE=1 with the Kubernetes API, RELAY=1 behind a DHCP relay, SB southbound servers, TOPOLOGY=layer2)
+chaos: root packages-lab $(if $(KUBE),kube-tools) ovn25 ovn26 ## have pods come and go while daemons, servers and networks fail (SEED, N operations, SITES side by side, KUBE=1 with the Kubernetes API, RELAY=1 behind a DHCP relay, SB southbound servers, TOPOLOGY=layer2 or layer3)
 	SEED=$(or $(SEED),random) N=$(or $(N),1000) SITES=$(SITES) KUBE=$(KUBE) RELAY=$(RELAY) SB=$(SB) TOPOLOGY=$(TOPOLOGY) $(STATIC) go test -vet off -tags lab,$(TEST_TAGS) -timeout 0 -parallel $(or $(SITES),1) -count 1 -v -run 'TestChaos$$' ./test/e2e
 
 .PHONY: chaos-site

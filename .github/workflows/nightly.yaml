@@ -31,6 +31,7 @@ jobs:
         - {target: chaos}
         - {target: chaos, variables: KUBE=1}
         - {target: chaos, variables: TOPOLOGY=layer2}
+        - {target: chaos, variables: TOPOLOGY=layer3}
         - {target: chaos-site}
         - {target: test-system, variables: PKG=./test/e2e RUN=Test} # all scenarios with the race detector
         - {target: e2e, variables: OVN=25.03}

@@ -287,7 +287,7 @@ func (c *chaosRun) checkReachability(ctx context.Context) error {
 			for ifname := range p.now.results {
 				to := c.Lab.Phys.Gateway
 				if ifname != p.firstInterface() {
-					to = c.topology.gateway // only one interface of a pod gets the lease's routes
+					to = c.topology.gateway(p.now.node) // only one interface of a pod gets the lease's routes
 				}
 				ping(p.now.netns, ifname, to)
 				if router := c.topology.router6; router.IsValid() {

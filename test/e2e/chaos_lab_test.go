@@ -61,10 +61,10 @@ func (s chaosSetup) chosen() chaosTopology {
 // check returns an error for a setup that can't be made.
 func (s chaosSetup) check() error {
 	if s.chosen().prepare == nil {
-		return fmt.Errorf("TOPOLOGY=%s is neither localnet nor layer2", s.topology)
+		return fmt.Errorf("TOPOLOGY=%s is not localnet, layer2 or layer3", s.topology)
 	}
-	if s.relay && s.topology == podnet.TopologyLayer2 {
-		return errors.New("RELAY=1 is for localnet: on layer2 OVN is the relay")
+	if s.relay && s.chosen().server == chaos.RelayedServer {
+		return fmt.Errorf("RELAY=1 is for localnet: on %s OVN is the relay", s.topology)
 	}
 	return nil
 }
@@ -125,12 +125,12 @@ func chaosFaults(setup chaosSetup) chaos.Faults {
 // The environment variables SEED, N and SITES set the seed (see package
 // seed), the number of operations, and the number of sites that run side by side, each with the next seed. With KUBE
 // set, the pods are in the Kubernetes API. RELAY=1 puts the DHCPv4 server behind a relay, and SB is the number of
-// southbound servers. TOPOLOGY=layer2 makes the network an overlay. Without any of these but SEED and KUBE, there is
+// southbound servers. TOPOLOGY=layer2 or layer3 makes the network an overlay. Without any of these but SEED and KUBE, there is
 // one site with a directory and one with the API.
 //
 // A failure prints the differences, and the seed that reproduces them. TOPOLOGY=layer2 has no IPv6, and no VM with a
 // static or adopted address. There the userspace datapath may lose a RELEASE in a tunnel, which maxTunnelLosses allows
-// for.
+// for. TOPOLOGY=layer3 also has a zone on each node, and only plain pods with leases.
 func TestChaos(t *testing.T) {
 	testenv.Declare(t, testenv.Race, testenv.StartsFirst, testenv.MoreCases)
 	t.Parallel()
@@ -238,7 +238,7 @@ func newChaos(t *testing.T, setup chaosSetup) *chaosRun {
 		c.must(err)
 	}
 	for i := range chaosPods {
-		c.pods = append(c.pods, &workload{run: c, number: i, name: fmt.Sprintf("pod%d", i), network: c.lan, machine: i >= chaosPods-chaosMachines})
+		c.pods = append(c.pods, &workload{run: c, number: i, name: fmt.Sprintf("pod%d", i), network: c.lan, machine: i >= chaosPods-topology.machines})
 	}
 	c.addAdopters()
 	c.startResidents()
@@ -259,7 +259,7 @@ func newChaos(t *testing.T, setup chaosSetup) *chaosRun {
 // run carries out n operations of a seed, and then deletes all pods.
 func (c *chaosRun) run(seed uint64, n int) {
 	c.t.Helper()
-	s := chaos.New(seed, chaosNodes, chaosPods, chaosMachines, c.faults)
+	s := chaos.New(seed, chaosNodes, chaosPods, c.topology.machines, c.faults)
 	s.AddAdopters(c.topology.adopters)
 	if c.api != nil {
 		s.First = apiServer

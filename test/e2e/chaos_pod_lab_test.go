@@ -127,7 +127,8 @@ func (p *workload) put(ctx context.Context, node int) (*corev1.Pod, error) {
 	if p.machine {
 		pod = kubevirt.New("default", p.name, "default/"+p.network.Name).Start(pod.Spec.NodeName)
 	} else {
-		pod.Annotations = map[string]string{podnet.SelectionAnnotation: p.run.topology.selection}
+		networks := strings.ReplaceAll(p.run.topology.selection, "GATEWAY", p.run.topology.gateway(node).String())
+		pod.Annotations = map[string]string{podnet.SelectionAnnotation: networks}
 	}
 	requestStaticAddresses(pod.Annotations, strings.Fields(p.static), p.virtual)
 	if p.privileges != nil {

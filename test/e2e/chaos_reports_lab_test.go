@@ -134,10 +134,10 @@ func (c *chaosRun) pingAndTrace(ctx context.Context, a pingSource) (chaos.Report
 
 // ping pings the physical network from an attachment.
 func (c *chaosRun) ping(ctx context.Context, a pingSource) error {
-	if a.device == "net2" && c.topology.gateway != a.target {
+	if a.device == "net2" && c.topology.gateway(a.node) != a.target {
 		// Only the first interface gets the lease's routes. The rule lets this route apply to nothing but the ping.
 		script := fmt.Sprintf("ip route replace %s via %s dev net2 table 77; ip rule del pref 77; ip rule add pref 77 oif net2 table 77",
-			a.target, c.topology.gateway)
+			a.target, c.topology.gateway(a.node))
 		err := runCommand(c.Lab.InNetns(ctx, a.netns, "sh", "-c", script))
 		if err != nil {
 			return err

@@ -60,6 +60,9 @@ func (w *world) joinOverlay() {
 		}
 	}
 	w.lan = w.Overlay("lan")
+	if w.Lab.Overlay.Layer3.IsValid() {
+		w.lan = w.Layer3("lan")
+	}
 	w.must(w.PutNetwork(w.lan))
 	w.waitForGatewayNode(w.Lab.Overlay.Gateways[0])
 }

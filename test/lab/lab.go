@@ -36,6 +36,8 @@ type Options struct {
 	FixedConntrack bool
 	// Nodes is the number of nodes, 1 to 100. 0 means 1.
 	Nodes int
+	// Layer3 adds the scopes and the route of a layer3 network to an overlay; see Overlay.Layer3.
+	Layer3 bool
 	// ZonePerNode gives each node its own databases and ovn-northd, as OVN-Kubernetes does.
 	ZonePerNode bool
 	// NodeNetns is the path of an existing network namespace, with its devices, for the only

@@ -35,6 +35,9 @@ type Overlay struct {
 	MTU int
 	// Uplink is the logical router's address on the physical network. The gateway routes Subnet to it.
 	Uplink netip.Prefix
+	// Layer3 covers the NodeSubnet of each node, for which the server has a scope too. The gateway routes it to Layer3Uplink.
+	// Both are invalid without Options.Layer3.
+	Layer3, Layer3Uplink netip.Prefix
 	// Server is the address of the DHCP server's machine, whose device is eth0.
 	Server netip.Addr
 	// Gateways are the nodes that have the uplink and a bridge mapping.
@@ -47,6 +50,26 @@ type Overlay struct {
 
 // Host returns the n-th address of the overlay's subnet.
 func (o *Overlay) Host(n byte) netip.Addr { return Phys{Subnet: o.Subnet}.Host(n) }
+
+// NodeSubnet returns the subnet of the i-th node on a layer3 network.
+func NodeSubnet(i int) netip.Prefix {
+	return netip.PrefixFrom(netip.AddrFrom4([4]byte{10, 60, byte(i + 1), 0}), 24)
+}
+
+// addLayer3 returns the server's arguments for the scopes of the nodes, which are like that of Subnet.
+func (o *Overlay) addLayer3(options Options) (args []string) {
+	site := o.lab.Phys
+	o.Layer3 = netip.MustParsePrefix("10.60.0.0/16")
+	o.Layer3Uplink = netip.PrefixFrom(site.Host(51), site.Subnet.Bits())
+	for i := range max(options.Nodes, 1) {
+		host := Phys{Subnet: NodeSubnet(i)}.Host
+		args = append(args,
+			fmt.Sprintf("--dhcp-range=set:scope%d,%v,%v,255.255.255.0,%.0f", i, host(100), host(200), options.LeaseTime.Seconds()),
+			fmt.Sprintf("--dhcp-option=tag:scope%d,option:router,%v", i, host(1)),
+			fmt.Sprintf("--dhcp-option-force=tag:scope%d,option:classless-static-route,0.0.0.0/0,%[2]v,%[3]v,%[2]v", i, host(1), site.Subnet))
+	}
+	return args
+}
 
 // newOverlay makes the underlay, and replaces Lab.DHCP by a server for the overlay.
 func (l *Lab) newOverlay(ctx context.Context, options Options) error {
@@ -67,6 +90,9 @@ func (l *Lab) newOverlay(ctx context.Context, options Options) error {
 		fmt.Sprintf("--dhcp-range=%v,%v,255.255.255.0,%.0f", o.Host(100), o.Host(200), options.LeaseTime.Seconds()),
 		fmt.Sprintf("--dhcp-option=option:router,%v", o.Router),
 		fmt.Sprintf("--dhcp-option-force=option:classless-static-route,0.0.0.0/0,%[1]v,%[2]v,%[1]v", o.Router, l.Phys.Subnet),
+	}
+	if options.Layer3 {
+		scope = append(scope, o.addLayer3(options)...)
 	}
 	l.DHCP = l.newDnsmasq(o.serverDir(), serverDevice, append(scope, options.DNSMasqArgs...))
 	l.DHCP.command = o.InServer
@@ -101,7 +127,10 @@ func (o *Overlay) route(ctx context.Context) error {
 			return fmt.Errorf("route to the DHCP server: %w", err)
 		}
 	}
-	return nil
+	if !o.Layer3.IsValid() {
+		return nil
+	}
+	return run(l.InPhys(ctx, "ip", "route", "add", o.Layer3.String(), "via", o.Layer3Uplink.Addr().String()))
 }
 
 // GatewayNames returns the names of the gateway nodes.

@@ -12,6 +12,8 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 )
 
 // objects stores a site's pods and NADs.
@@ -88,6 +90,21 @@ func (s *Site) Overlay(name string) Network {
 	n.Config["ipam"] = map[string]any{"type": "dhcp", "relay": map[string]any{
 		"server": o.Server.String(), "address": o.Uplink.String(), "nextHop": s.Lab.Phys.Gateway.String(), "nodes": o.GatewayNames(),
 	}}
+	return n
+}
+
+// Layer3 is like Overlay, but returns a layer3 network with a subnet for each node. It needs lab.Options.Layer3.
+func (s *Site) Layer3(name string) Network {
+	n := s.Overlay(name)
+	n.Config["topology"] = "layer3"
+	n.Config["subnets"] = s.Lab.Overlay.Layer3.String()
+	subnets := map[string]string{}
+	for i, node := range s.Lab.Nodes {
+		subnets[node.Name] = lab.NodeSubnet(i).String()
+	}
+	relay := n.Config["ipam"].(map[string]any)["relay"].(map[string]any)
+	relay["address"] = s.Lab.Overlay.Layer3Uplink.String()
+	relay["nodeSubnets"] = subnets
 	return n
 }
 
