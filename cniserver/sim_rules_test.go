@@ -54,6 +54,12 @@ func isListedFor(c *client, addr netip.Addr) bool {
 	})
 }
 
+// hasMACIn reports whether a pod's port may send from the client's MAC address.
+func (c *client) hasMACIn(l *launcher) bool {
+	_, has := l.node.zone.portOf(l.name).senders[c.mac.String()]
+	return has
+}
+
 // checkOneOwner checks that running controllers give an address or a MAC address to the ports of only one workload.
 func (j *judge) checkOneOwner(c *client) {
 	const rule, macRule = "no two ports may use one address", "no two ports may use one MAC address"
@@ -63,11 +69,7 @@ func (j *judge) checkOneOwner(c *client) {
 	if j.lastsBetweenZones(rule, c, i >= 0 && j.haveControllers()) {
 		j.fail(rule, "%s shares %s", c.name, j.nameOf(j.dhcp.Addrs[i]))
 	}
-	hasMAC := func(l *launcher) bool {
-		_, has := l.node.zone.portOf(l.name).senders[c.mac.String()]
-		return has
-	}
-	if j.lastsBetweenZones(macRule, c, slices.ContainsFunc(j.twins, hasMAC) && slices.ContainsFunc(c.pods, hasMAC) && j.haveControllers()) {
+	if j.lastsBetweenZones(macRule, c, slices.ContainsFunc(j.twins, c.hasMACIn) && slices.ContainsFunc(c.pods, c.hasMACIn) && j.haveControllers()) {
 		j.fail(macRule, "%s shares its MAC address", c.name)
 	}
 }
@@ -145,8 +147,9 @@ func (j *judge) checkKeeps(c *client) {
 func (j *judge) checkGets(c *client) {
 	const rule = "a client gets a working address"
 	isAsking := c.runs() && !c.isPaused && !c.isBooting && !c.home.node.isCutOff
+	isDisplaced := slices.ContainsFunc(j.twins, c.hasMACIn) // A pod has taken the MAC address while the VM was stopped.
 	var due string
-	if isAsking && j.isUndisturbed() && !c.works() {
+	if isAsking && !isDisplaced && j.isUndisturbed() && !c.works() {
 		due = j.dueTo(c)
 	}
 	if j.lasts(repairTime, rule, c, due != "") {
@@ -202,7 +205,9 @@ func (j *judge) dueTo(c *client) string {
 // keeperOf returns the client other than c that uses an address and may go on with it, or nil.
 func (j *judge) keeperOf(addr netip.Addr, c *client) *client {
 	return j.other(c, func(other *client) bool {
-		return other.runs() && other.Addr() == addr && other.works() && (j.hasLease(other, addr, time.Now()) || j.isTolerated(other, addr))
+		// With ipam.answer: ovn, "the VM holds that address even if its guest doesn't take it".
+		uses := other.Addr() == addr || j.isAnswered && j.ledgers[other].latest == addr
+		return other.runs() && uses && other.mayUse(addr) && (j.hasLease(other, addr, time.Now()) || j.isTolerated(other, addr))
 	})
 }
 
