@@ -84,7 +84,7 @@ func TestServices(t *testing.T) {
 	rival.Annotations = map[string]string{podnet.OwnAnnotation: `{"default/lan":{"mac_address":"0a:00:00:00:00:01","ip_addresses":["10.1.192.77/24"],"ipam_mode":"dhcp"}}`}
 	w.must(w.PutPod(rival))
 	w.waitForWarning("Pod", "rival", "AddressInUse", "10.1.192.77")
-	w.waitForEndpoints()
+	w.waitForEndpoints(changed) // the rival's controller has rejected its claim
 	w.must(w.Delete("pod", "default", "rival"))
 	w.waitForEndpoints(changed)
 
