@@ -120,11 +120,27 @@ func (c hardenedCluster) testMissingNamespace() {
 		c.Error("the dry run has created something")
 	}
 	c.install(report)
-	c.await("the API server accepts our pods in namespace missing", "installed, in-place")
+	if report := c.await("the API server accepts our pods in namespace missing", "installed, in-place"); report.UpgradeCommand != "" {
+		c.Errorf("a command for an installation that needs none: %s", report.UpgradeCommand)
+	}
 	c.awaitWarnings()
 	c.shell("kubectl label --overwrite namespace missing " + podSecurityLabel + "=baseline")
 	c.apply(`{apiVersion: v1, kind: ResourceQuota, metadata: {name: later}, spec: {hard: {limits.memory: 10Gi}}}`)
 	c.awaitWarnings("level baseline rejects new pods", "no memory limit")
+	c.shell(c.await("level baseline forbids", "to fit ResourceQuota later", "helm upgrade").UpgradeCommand)
+	c.shell("kubectl delete pods --all --force --namespace missing")
+	poll.Eventually(c.T, func() error {
+		if pods := c.pods("missing"); len(pods) < 3 { // The second controller waits until the first is ready.
+			return fmt.Errorf("%d pods were created after the upgrade, want two node daemons and a controller", len(pods))
+		}
+		return nil
+	})
+	c.awaitWarnings()
+	c.shell("kubectl annotate --overwrite --namespace missing daemonset " + nodeDaemonSet + " meta.helm.sh/release-name=parent")
+	if report := c.await("to fit ResourceQuota later"); report.UpgradeCommand != "" {
+		c.Errorf("a command for another release: %s", report.UpgradeCommand)
+	}
+	c.shell("kubectl annotate --overwrite --namespace missing daemonset " + nodeDaemonSet + " meta.helm.sh/release-name=" + releaseName)
 	c.uninstall()
 }
 

@@ -297,7 +297,12 @@ func (a *analysis) installed() {
 		a.todo("Replace the installation: its form %s is wrong for this cluster (docs/installation/ovn-kubernetes.md).", form)
 		return
 	}
-	a.todo("The command is for a new installation. To upgrade the one that is there, see docs/operations/upgrade.md.")
+	a.todo("The install command is for a new installation. To upgrade the one that is there, see docs/operations/upgrade.md.")
+	// The command would replace a parent chart, or miss a release that has another name or namespace.
+	isOwnRelease := ds.Annotations["meta.helm.sh/release-name"] == releaseName && ds.Annotations["meta.helm.sh/release-namespace"] == a.options.Namespace
+	if isOwnRelease {
+		a.UpgradeCommand = a.helm.upgrade()
+	}
 }
 
 // crds reports what the cluster's CRDs lack, with the command that helps.

@@ -12,6 +12,9 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plaintext"
 )
 
+// releaseName is the name under which the command installs the chart.
+const releaseName = "ovn-dhcp-ipam"
+
 // helmCommand is the command that installs the chart from the checkout. Values are set by --set-literal, for
 // which neither a comma nor a number means anything.
 type helmCommand struct {
@@ -19,7 +22,7 @@ type helmCommand struct {
 	valuesFile string   // in the chart's folder; "" for none
 	values     []string // words of the shell
 	enabled    []string // names of values that are true, which --set-literal would make strings
-	objects    []string // words of the shell with values in JSON
+	objects    []string // words of the shell with values in JSON, all of which are for admission
 	steps      []string // commands that must succeed first
 	// hasNamespace says that the namespace exists after the steps.
 	hasNamespace bool
@@ -54,10 +57,24 @@ func (h *helmCommand) setFromShell(name, expression string) {
 }
 
 func (h *helmCommand) String() string {
-	lines := []string{"helm install ovn-dhcp-ipam deploy/chart --namespace " + shellWord(h.options.Namespace)}
-	if !h.hasNamespace {
-		lines[0] += " --create-namespace"
+	if h.hasNamespace {
+		return h.text("install", "")
 	}
+	return h.text("install", " --create-namespace")
+}
+
+// upgrade returns the command that gives an existing release only what gets its pods past admission, or "" if they need nothing.
+func (h *helmCommand) upgrade() string {
+	if len(h.objects) == 0 {
+		return strings.Join(h.steps, " &&\n")
+	}
+	changes := helmCommand{options: h.options, objects: h.objects, steps: h.steps}
+	return changes.text("upgrade", " --reuse-values")
+}
+
+// text returns the steps, and then one of Helm's commands. flags go on its first line.
+func (h *helmCommand) text(verb, flags string) string {
+	lines := []string{"helm " + verb + " " + releaseName + " deploy/chart --namespace " + shellWord(h.options.Namespace) + flags}
 	if h.options.Kubeconfig != "" {
 		lines = append(lines, "--kubeconfig "+shellWord(h.options.Kubeconfig))
 	}

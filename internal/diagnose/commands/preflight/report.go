@@ -22,6 +22,8 @@ type Report struct {
 	Command string            `json:"command,omitempty"`
 	// BlockedCommand takes the place of Command if the cluster is known to keep the daemons from working. ToDo says why.
 	BlockedCommand string `json:"blockedCommand,omitempty"`
+	// UpgradeCommand gives an existing Helm release those settings of Command that the cluster's quotas and policies call for.
+	UpgradeCommand string `json:"upgradeCommand,omitempty"`
 }
 
 // Item is what is known about one subject, or why nothing is.
@@ -57,6 +59,10 @@ func (r Report) Text() string {
 	}
 	if r.BlockedCommand != "" {
 		fmt.Fprintf(&b, "\nThe form %s fits, but this command won't work until you have done the above:\n\n%s\n", r.Form, r.BlockedCommand)
+	}
+	if r.UpgradeCommand != "" {
+		fmt.Fprintf(&b, "\nIf the existing installation's pods are rejected or can't reach the API server, run this instead, in the checkout\n"+
+			"that you installed from. If you have set one of these values before, merge the two first:\n\n%s\n", r.UpgradeCommand)
 	}
 	return b.String()
 }
