@@ -14,6 +14,7 @@ import (
 	"net"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/backoff"
@@ -116,7 +117,7 @@ func (p appctlProxy) serve(ctx context.Context, conn net.Conn) {
 	}
 	reply, err := p.ask(ctx, request.Method)
 	if err != nil {
-		reply.Error = err.Error()
+		reply.Error = strings.ReplaceAll(err.Error(), "\n", "; ") // The node daemon quotes it on one line.
 	}
 	reply.ID = request.ID
 	_ = json.NewEncoder(conn).Encode(reply) // The client may have stopped waiting.
@@ -129,9 +130,9 @@ func (p appctlProxy) ask(ctx context.Context, command string) (appctlMessage, er
 	}
 	sockets, err := filepath.Glob(filepath.Join(p.dir, "ovn-controller.*ctl"))
 	if len(sockets) == 0 {
-		err = errors.Join(err, errNoControlSocket)
+		return appctlMessage{}, fmt.Errorf("no ovn-controller answers in %s: %w", p.dir, errors.Join(errNoControlSocket, err))
 	}
-	errs := []error{fmt.Errorf("no ovn-controller answers in %s", p.dir), err}
+	var errs []error
 	for _, socket := range sockets {
 		reply, err := sendAppctl(ctx, socket, command)
 		if err == nil {
@@ -139,7 +140,7 @@ func (p appctlProxy) ask(ctx context.Context, command string) (appctlMessage, er
 		}
 		errs = append(errs, err)
 	}
-	return appctlMessage{}, errors.Join(errs...)
+	return appctlMessage{}, fmt.Errorf("no ovn-controller answers: %w", errors.Join(errs...))
 }
 
 func sendAppctl(ctx context.Context, socket, command string) (reply appctlMessage, err error) {

@@ -37,5 +37,9 @@ func TestProxyOfKilledOVN(t *testing.T) {
 		if err := await(); err != nil {
 			t.Errorf("with a stale socket, the wait has ended with %v", err)
 		}
+		want := "no ovn-controller answers: dial unix " + stale.Addr().String() + ": connect: connection refused"
+		if _, err := p.ask(t.Context(), "version"); err == nil || err.Error() != want {
+			t.Errorf("with a stale socket, the error is %q, want %q", err, want)
+		}
 	})
 }

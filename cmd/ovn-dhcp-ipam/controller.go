@@ -23,6 +23,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/commands/cli"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/grants/staticrange"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ovsdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/source/kube"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/networks"
@@ -47,6 +48,9 @@ func runController(ctx context.Context, args []string) error {
 	flags.set.DurationVar(&o.election.Duration, "leader-elect-lease-duration", 15*time.Second, "how long to wait before replacing an unresponsive leader")
 	log, err := flags.parse(args)
 	if err != nil {
+		return err
+	}
+	if err := checkControllerFlags(cfg); err != nil {
 		return err
 	}
 	limitGarbage(controllerGCPercent)
@@ -177,6 +181,19 @@ func addControllerFlags(flags *common) *controller.Config {
 	flags.set.StringVar(&cfg.Certificate, "nb-client-cert", "", "PEM `file` with the certificate for ssl endpoints of the northbound and southbound databases")
 	flags.set.StringVar(&cfg.CACert, "nb-client-cacert", "", "PEM `file` with the CA certificate that verifies the servers of the northbound and southbound databases")
 	return cfg
+}
+
+// checkControllerFlags rejects wrong values before the controller waits for anything.
+func checkControllerFlags(cfg *controller.Config) error {
+	return cmp.Or(checkEndpoints("--nb or $OVN_NB_DB", cfg.NB), checkEndpoints("--sb or $OVN_SB_DB", cfg.SB))
+}
+
+// checkEndpoints names the flag in the error about a list of OVSDB endpoints. An empty list is left to the daemon.
+func checkEndpoints(flag, list string) error {
+	if _, err := ovsdb.ParseEndpoints(list); list != "" && err != nil {
+		return fmt.Errorf("flag %s: %w", flag, err)
+	}
+	return nil
 }
 
 func (c *common) addStaticRanges(ranges *string) {

@@ -92,3 +92,14 @@ func TestOneDashIsAccepted(t *testing.T) {
 		t.Errorf("format %q and error %v, want json", flags.format, err)
 	}
 }
+
+// TestWrongEndpointNamesItsFlag matters because health quotes only this error of a container that has exited.
+func TestWrongEndpointNamesItsFlag(t *testing.T) {
+	for _, flag := range []string{"--ovs-db", "--nb", "--sb"} {
+		dir := t.TempDir()
+		_, _, err := newStandalone([]string{"--objects", dir, "--state-dir", dir + "/state", "--cluster-id=test", flag + "=192.0.2.1"})
+		if err == nil || !strings.HasPrefix(err.Error(), "flag "+flag) || !strings.Contains(err.Error(), `"192.0.2.1"`) {
+			t.Errorf("%s: the error is %v, want one with the flag and its value", flag, err)
+		}
+	}
+}

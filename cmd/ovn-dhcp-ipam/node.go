@@ -147,7 +147,7 @@ func completeNodeFlags(cfg *cniserver.Config, flags *common) error {
 	if cfg.Probe && cfg.ExternalDHCP != "" {
 		return errors.New("flag --probe needs --dhcp internal: the CNI dhcp plugin does not probe")
 	}
-	return nil
+	return checkEndpoints("--ovs-db", cfg.OVSDB)
 }
 
 // newServer returns the node daemon's server. It finds out what the flags leave open.

@@ -39,6 +39,9 @@ func newStandalone(args []string) (run func(context.Context) error, metrics *met
 	if err := completeNodeFlags(nodeConfig, flags); err != nil {
 		return nil, nil, err
 	}
+	if err := checkControllerFlags(controllerConfig); err != nil {
+		return nil, nil, err
+	}
 	flags.listUncheckedOnNode(nodeConfig, metrics.dependencies)
 	metrics.log = log
 	server, err := newServer(nodeConfig, flags, from, metrics.registry, log)

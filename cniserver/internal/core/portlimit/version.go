@@ -4,7 +4,6 @@
 package portlimit
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -108,7 +107,10 @@ func (g *Gate) AskOVNController(ctx context.Context, command string) (string, er
 			failures = errors.Join(failures, err)
 		}
 	}
-	return "", fmt.Errorf("no ovn-controller answers in the directories %q: %w", dirs, cmp.Or(failures, ErrNoSocket))
+	if failures != nil {
+		return "", failures // Each names its socket, so the other directories don't matter.
+	}
+	return "", fmt.Errorf("no ovn-controller answers in the directories %q: %w", dirs, ErrNoSocket)
 }
 
 // measuredLimits holds the limits of the releases that TestSitePortLimit has measured. Other patch releases may differ:
