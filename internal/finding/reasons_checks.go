@@ -102,7 +102,7 @@ var checkFindings = []Row{{
 }, {
 	Reason: podevent.PluginNotInstalled, Subject: Node, Impact: AtRisk, breaks: theADD,
 	Meaning: "The container runtime can't find the CNI plugin on the node.",
-	Remedy:  "Restart the node daemon's pod, which installs the plugin. Check that the chart value `paths.cniBin` is the runtime's plugin directory.",
+	Remedy:  "Set the chart value `paths.cniBin` to the runtime's plugin directory. If it is right, restart the node daemon's pod, which installs the plugin.",
 }, {
 	Reason: podevent.PortOutOfDate, Subject: Workload, Impact: Outage, breaks: thePort, followsFrom: theUpdates | thePort | theAddress,
 	Meaning: "The pod's OVN port is missing, or lacks one of the pod's addresses.",

@@ -143,7 +143,7 @@ func (d *Daemons) problemOf(pods []DaemonPod, obstacle *kuberules.Obstacle, reas
 	}
 	var r Result
 	var answer DaemonAnswer
-	remedy := finding.RowOf(reason).Step()
+	remedy := "if the pod is just starting, wait; otherwise read its log and its Events"
 	switch i := slices.IndexFunc(pods, func(p DaemonPod) bool { return p.IsFailing }); {
 	case len(pods) == 0 && isOfController:
 		r = failed(reason, "no pod of %s serves %s, so %s", app, nodeOrAll(node), risk)

@@ -51,7 +51,7 @@ type dependencyRule struct {
 
 // dependencyRules has causes before their consequences, also across the two daemons.
 var dependencyRules = []dependencyRule{
-	{dependency.APIRead, "", placesOfEntry, "restore the daemon's access to the Kubernetes API"},
+	{dependency.APIRead, "", placesOfEntry, "restore the daemon's access to the Kubernetes API; for a proxy, preflight prints the chart value to set"},
 	{dependency.Node, "", placesOfNode, "if the Node was deleted, restart its kubelet to register it again; otherwise correct the daemon's --node-name or --zone"},
 	{dependency.APIWrite, "", placesOfEntry, "correct what keeps the Kubernetes API from accepting the write"},
 	{dependency.Northbound, finding.PlaceNorthbound, placesInOVN, "check the database's ovsdb-server, and the controller's --nb"},

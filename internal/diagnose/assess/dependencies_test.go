@@ -113,9 +113,9 @@ func TestMissingDaemon(t *testing.T) {
 		seen, remedy string
 	}{
 		"no node daemon":      {Daemons{Controllers: ready}, "and no new workload can start there", "check the nodeSelector"},
-		"unready node daemon": {Daemons{Nodes: unready, Controllers: ready}, "leases may not be renewed", "read the log"},
+		"unready node daemon": {Daemons{Nodes: unready, Controllers: ready}, "leases may not be renewed", "if the pod is just starting, wait; otherwise read its log"},
 		"no controller":       {Daemons{Nodes: ready, IsDeployed: true}, "may be out of date", "check the replicas"},
-		"unready controller":  {Daemons{Nodes: ready, Controllers: unready}, "may be out of date", "read the log"},
+		"unready controller":  {Daemons{Nodes: ready, Controllers: unready}, "may be out of date", "if the pod is just starting, wait; otherwise read its log"},
 	} {
 		got := test.daemons.Risks("n1")
 		if len(got) != 1 || !strings.HasSuffix(got[0].Message(), test.seen) || !strings.HasPrefix(got[0].Remedies[0].Text, test.remedy) {

@@ -167,7 +167,7 @@ func checkMapping(a *attachment) Result {
 	return ok("physical network %s is on bridge %s", a.conf.PhysicalNetworkName, a.Node.Bridge)
 }
 
-const installPlugin = "restart the node daemon's pod, which installs the plugin; check that the chart's paths.cniBin is where the container runtime looks for plugins. Without Kubernetes, run ovn-dhcp-ipam install, with the daemon's --cni-bin-dir"
+const installPlugin = "set the chart value paths.cniBin to where the container runtime looks for plugins; if it is right, restart the node daemon's pod, which installs the plugin. Without Kubernetes, run ovn-dhcp-ipam install, with the daemon's --cni-bin-dir"
 
 func checkCall(a *attachment) Result {
 	missing := slices.IndexFunc(a.Events, func(e string) bool { return podevent.ParseProblem(e).SaysPluginIsMissing(a.PluginType) })

@@ -34,16 +34,20 @@ func (h *Health) addPrerequisites(c Cluster) {
 	for _, a := range c.Attachments {
 		hasFailedPod[a.Node] = hasFailedPod[a.Node] || slices.ContainsFunc(a.Findings, isFailureBeforeADD)
 	}
+	isFinding := map[string]bool{} // by the warning that would repeat it
 	for _, node := range slices.Sorted(maps.Keys(p.MisplacedPlugins)) {
 		switch m := p.MisplacedPlugins[node]; {
 		case m.Lookup != assess.LookupSucceeds && hasFailedPod[node]:
 			h.Findings = append(h.Findings, m.Finding(node, finding.Outage))
+			isFinding[m.Warning()] = true
 		case m.Lookup == assess.LookupFails, m.Lookup == assess.LookupMayFail && !hasWorkingPod:
 			h.Findings = append(h.Findings, m.Finding(node, finding.AtRisk))
+			isFinding[m.Warning()] = true
 		case !slices.Contains(h.Warnings, m.Warning()):
 			h.Warnings = append(h.Warnings, m.Warning())
 		}
 	}
+	h.Warnings = slices.DeleteFunc(h.Warnings, func(warning string) bool { return isFinding[warning] })
 	h.Warnings = append(h.Warnings, p.Warnings...)
 }
 

@@ -27,7 +27,7 @@ func TestMisplacedPluginIsFaultOrWarning(t *testing.T) {
 		"an earlier copy serves the pod": {assess.LookupFails, []ListedAttachment{working}, finding.AtRisk},
 		"a pod fails for another reason": {assess.LookupSucceeds, []ListedAttachment{failing}, finding.Advice},
 	} {
-		misplaced := map[string]*assess.MisplacedPlugin{"n1": {Dir: "/opt/cni/bin", Lookup: c.lookup}}
+		misplaced := map[string]*assess.MisplacedPlugin{"n1": {Dir: "/opt/cni/bin", Lookup: c.lookup}, "n2": {Dir: "/opt/cni/bin", Lookup: c.lookup}}
 		h := OfCluster(Cluster{Attachments: c.attachments, Prerequisites: &assess.Prerequisites{MisplacedPlugins: misplaced}})
 		got := finding.Advice
 		if len(h.Findings) > 0 && h.Findings[0].Reason == podevent.PluginNotInstalled {

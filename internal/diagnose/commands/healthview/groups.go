@@ -124,7 +124,11 @@ func (g group) heading() string {
 	}
 	first := g.findings[0].Subject
 	whom := first.String()
-	if len(subjects) > 1 {
+	switch {
+	case len(subjects) == 1:
+	case g.isOfCentralController():
+		whom = finding.Subject{Kind: finding.Daemon, Name: podevent.ControllerComponent}.String()
+	default:
 		whom = fmt.Sprintf("%d cases, such as %s", len(subjects), whom)
 	}
 	heading := fmt.Sprintf("%s: %s (%s)", g.impact.Heading(), g.reason, whom)
@@ -132,6 +136,12 @@ func (g group) heading() string {
 		return heading
 	}
 	return heading + " on network " + g.network.Name
+}
+
+// isOfCentralController reports whether several nodes only repeat the fault of one controller, which may run on none of them.
+func (g group) isOfCentralController() bool {
+	differs := func(f finding.Finding) bool { return f.Message() != g.findings[0].Message() }
+	return g.kind == finding.Node && g.reason == podevent.ControllerNotReady && !slices.ContainsFunc(g.findings, differs)
 }
 
 // reasonsOf returns the distinct reasons of some groups.

@@ -30,6 +30,8 @@ func TestWaitingDaemonsShowTheCauseFirst(t *testing.T) {
 		"none":           {nil, "State:      healthy\n", ""},
 		"all":            {map[string]assess.DaemonAnswer{node: behindProxy, controller: behindProxy, services: behindProxy}, "AT RISK: NodeDaemonNotReady", proxy},
 		"an optional":    {map[string]assess.DaemonAnswer{services: behindProxy}, "AT RISK: DaemonNotReady", proxy},
+		"starting":       {map[string]assess.DaemonAnswer{node: {}}, "AT RISK: NodeDaemonNotReady", "if the pod is just starting, wait"},
+		"the remedy":     {map[string]assess.DaemonAnswer{node: behindProxy}, "AT RISK: NodeDaemonNotReady", "for a proxy, preflight prints the chart value to set"},
 		"for controller": {map[string]assess.DaemonAnswer{node: waitsFor(dependency.AnnotationKey, "no controller"), controller: {}}, "AT RISK: ControllerNotReady", "annotation's key"},
 	} {
 		pod := func(name string) []assess.DaemonPod {
@@ -43,6 +45,21 @@ func TestWaitingDaemonsShowTheCauseFirst(t *testing.T) {
 		text := Screen{Health: h, Width: 80}.Text()
 		if !strings.HasPrefix(text, test.first) || !strings.Contains(strings.Join(strings.Fields(text), " "), test.says) {
 			t.Errorf("%s: want %q first, and %q:\n%s", name, test.first, test.says, text)
+		}
+	}
+}
+
+func TestCentralControllerIsOneCase(t *testing.T) {
+	ready := []assess.DaemonPod{{Name: "ovn-dhcp-ipam/node", IsReady: true}}
+	failing := func(name string) []assess.DaemonPod { return []assess.DaemonPod{{Name: name, IsFailing: true}} }
+	for heading, daemons := range map[string]*assess.Daemons{
+		"(daemon ovn-dhcp-ipam-controller)": {Controllers: map[string][]assess.DaemonPod{"": failing("central")}},
+		"(2 cases, such as node node1)":     {Controllers: map[string][]assess.DaemonPod{"node1": failing("a"), "node2": failing("b")}, HasZones: true},
+	} {
+		daemons.Nodes = map[string][]assess.DaemonPod{"node1": ready, "node2": ready}
+		text := Screen{Health: healthrules.OfCluster(healthrules.Cluster{Daemons: daemons}), Width: 80}.Text()
+		if !strings.HasPrefix(text, "AT RISK: ControllerNotReady "+heading) {
+			t.Errorf("want the heading %s:\n%s", heading, text)
 		}
 	}
 }
