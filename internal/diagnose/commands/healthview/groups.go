@@ -73,7 +73,9 @@ func groupFindings(h healthrules.Health) (groups []group) {
 	for _, f := range h.Findings {
 		own := faultOf(f)
 		network := networks[podnet.NADName(f.Subject.Network)]
-		i := slices.IndexFunc(groups, func(g group) bool { return g.network == network && g.fault == own })
+		i := slices.IndexFunc(groups, func(g group) bool {
+			return g.network == network && g.fault == own || repeatsController(g.findings[0], f)
+		})
 		if i < 0 {
 			i = len(groups)
 			groups = append(groups, group{fault: own, network: network, repeats: counts[own]})
@@ -126,7 +128,7 @@ func (g group) heading() string {
 	whom := first.String()
 	switch {
 	case len(subjects) == 1:
-	case g.isOfCentralController():
+	case repeatsController(g.findings[0], g.findings[1]):
 		whom = finding.Subject{Kind: finding.Daemon, Name: podevent.ControllerComponent}.String()
 	default:
 		whom = fmt.Sprintf("%d cases, such as %s", len(subjects), whom)
@@ -138,10 +140,10 @@ func (g group) heading() string {
 	return heading + " on network " + g.network.Name
 }
 
-// isOfCentralController reports whether several nodes only repeat the fault of one controller, which may run on none of them.
-func (g group) isOfCentralController() bool {
-	differs := func(f finding.Finding) bool { return f.Message() != g.findings[0].Message() }
-	return g.kind == finding.Node && g.reason == podevent.ControllerNotReady && !slices.ContainsFunc(g.findings, differs)
+// repeatsController reports whether two nodes have the same finding about one central controller, whatever its impact on each.
+func repeatsController(a, b finding.Finding) bool {
+	isOfNode := a.Subject.Kind == finding.Node && b.Subject.Kind == finding.Node
+	return isOfNode && a.Reason == podevent.ControllerNotReady && b.Reason == a.Reason && a.Message() == b.Message()
 }
 
 // reasonsOf returns the distinct reasons of some groups.

@@ -10,6 +10,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/dependency"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/healthrules"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 )
 
 func TestWaitingDaemonsShowTheCauseFirst(t *testing.T) {
@@ -57,9 +58,13 @@ func TestCentralControllerIsOneCase(t *testing.T) {
 		"(2 cases, such as node node1)":     {Controllers: map[string][]assess.DaemonPod{"node1": failing("a"), "node2": failing("b")}, HasZones: true},
 	} {
 		daemons.Nodes = map[string][]assess.DaemonPod{"node1": ready, "node2": ready}
-		text := Screen{Health: healthrules.OfCluster(healthrules.Cluster{Daemons: daemons}), Width: 80}.Text()
-		if !strings.HasPrefix(text, "AT RISK: ControllerNotReady "+heading) {
+		h := healthrules.OfCluster(healthrules.Cluster{Daemons: daemons})
+		if text := (Screen{Health: h, Width: 80}).Text(); !strings.HasPrefix(text, "AT RISK: ControllerNotReady "+heading) {
 			t.Errorf("want the heading %s:\n%s", heading, text)
+		}
+		h.Findings[0].Impact = finding.Outage // A pod waits on that node.
+		if text := (Screen{Health: h, Width: 80}).Text(); strings.Contains(text, "AT RISK") != daemons.HasZones {
+			t.Errorf("want a second finding only for a second controller:\n%s", text)
 		}
 	}
 }
