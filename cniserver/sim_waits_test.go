@@ -130,17 +130,53 @@ func TestWaitForDaemonOfRefusedGuestEnds(t *testing.T) {
 
 // TestWaitEndsAfterMigration has a newcomer whose new node has not got the lease itself.
 func TestWaitEndsAfterMigration(t *testing.T) {
+	for name, silence := range map[string]time.Duration{"server answers": 0, "server is silent at first": 2 * time.Minute} {
+		t.Run(name, func(t *testing.T) {
+			contest(staticGuest, simnet.Policy{LeaseTime: 12 * time.Hour, HasPool: true}).then(t, func(j *judge, holder *client) {
+				held, newcomer := holder.Addr(), j.clients[1]
+				j.api.Update(holder.home.name, func(pod *corev1.Pod) { pod.DeletionTimestamp = new(metav1.Now()) })
+				j.dhcp.ForgetLeases()
+				j.start(newcomer, j.nodes[1])
+				j.elapse(20 * time.Second)
+				if silence > 0 {
+					j.dhcp.SetCondition(simnet.Silent, true)
+				}
+				j.migrate(newcomer, migration{copying: time.Second, reporting: time.Second})
+				j.elapse(silence)
+				j.dhcp.SetCondition(simnet.Healthy, true)
+				j.elapse(4*time.Minute + 30*time.Second)
+				newcomer.Renew()
+				j.elapse(30 * time.Second)
+				j.assertHas(newcomer, held, false)
+			})
+		})
+	}
+}
+
+// TestWaitThatEndsDuringRestartIsForgotten checks that the beginning of an old wait can't cut a later one short.
+func TestWaitThatEndsDuringRestartIsForgotten(t *testing.T) {
 	contest(staticGuest, simnet.Policy{LeaseTime: 12 * time.Hour, HasPool: true}).then(t, func(j *judge, holder *client) {
 		held, newcomer := holder.Addr(), j.clients[1]
+		waitsSince := func() time.Time {
+			a, _ := j.nodes[1].daemon.attachments.Get(newcomer.home.key)
+			return a.HandoverSince
+		}
 		j.api.Update(holder.home.name, func(pod *corev1.Pod) { pod.DeletionTimestamp = new(metav1.Now()) })
 		j.dhcp.ForgetLeases()
 		j.start(newcomer, j.nodes[1])
-		j.elapse(20 * time.Second)
-		j.migrate(newcomer, migration{copying: time.Second, reporting: time.Second})
-		j.elapse(4 * time.Minute)
-		newcomer.Renew()
-		j.elapse(30 * time.Second)
-		j.assertHas(newcomer, held, false)
+		j.elapse(time.Minute)
+		if waitsSince().IsZero() {
+			j.t.Fatal("the newcomer's record has no wait")
+		}
+		j.setDaemon(j.nodes[1], false)
+		j.api.Update(holder.home.name, func(pod *corev1.Pod) { pod.Status.Phase = corev1.PodSucceeded })
+		j.elapse(10 * time.Second)
+		j.setDaemon(j.nodes[1], true)
+		j.elapse(time.Minute)
+		j.assertHas(newcomer, held, true)
+		if since := waitsSince(); !since.IsZero() {
+			j.t.Errorf("the newcomer's record still has the wait that began at %s", since)
+		}
 	})
 }
 

@@ -104,11 +104,14 @@ const (
 	replacementWait = 5 * time.Second
 	// nextRejectionTime is about how long the controller takes to reject that lease too.
 	nextRejectionTime = 200 * time.Millisecond
+	// renewalPause is the time between two unanswered renewals of a rejected lease that has migrated here.
+	renewalPause = time.Minute
 )
 
+// hasRejectedLease is also true while the record has a wait, whose rejection may have ended while the daemon was down.
 func (s *Attacher) hasRejectedLease(pod *corev1.Pod, a state.Attachment) bool {
 	isInUse := func(p entryproblem.Problem) bool { return p.Reason == podevent.AddressInUse || p.Fact.Address.Is4() }
-	return leases.MayDeclineAfterAdd(a) && slices.ContainsFunc(s.pods.ProblemsIn(pod, a.NADKey), isInUse)
+	return !a.HandoverSince.IsZero() || leases.MayDeclineAfterAdd(a) && slices.ContainsFunc(s.pods.ProblemsIn(pod, a.NADKey), isInUse)
 }
 
 // checkRejectedLease declines a lease after the ADD if the controller has rejected its address, and the holder keeps that.
@@ -121,11 +124,15 @@ func (s *Attacher) checkRejectedLease(ctx context.Context, a state.Attachment) (
 	}
 	defer unlock()
 	a, _ = s.attachments.Get(a.Key())
-	if !a.IsLive() || a.IsVM() && a.Watched == nil || a.AwaitsMigration() || s.attachments.IsReplaced(a) {
+	if !a.IsLive() || a.IsVM() && a.Watched == nil || s.attachments.IsReplaced(a) {
 		return reconcile.Done, nil
 	}
-	lease, ok := s.guests.DeclinableLease(ctx, a)
-	if !ok || !s.ovn.declines.Allows(a, lease) {
+	if a.AwaitsMigration() { // The pod may have no further update once the guest has arrived.
+		return reconcile.Done, reconcile.ErrNotYet
+	}
+	lease, ok, isUnanswered := s.guests.DeclinableLease(ctx, a)
+	if !ok && !isUnanswered || !s.ovn.declines.Allows(a, lease) {
+		s.setHandoverSince(a, time.Time{})
 		return reconcile.Done, nil
 	}
 	rejection, err := s.pods.RejectionInEntry(ctx, a, lease.Addr.Addr())
@@ -135,6 +142,9 @@ func (s *Attacher) checkRejectedLease(ctx context.Context, a state.Attachment) (
 	if rejection == nil {
 		s.setHandoverSince(a, time.Time{})
 		return reconcile.Done, nil
+	}
+	if isUnanswered {
+		return renewalPause, nil
 	}
 	holder := s.ovn.checkHolder(ctx, rejection.Fact, lease.Server)
 	if holder == holderUndecided {

@@ -5,6 +5,7 @@ package guest
 
 import (
 	"context"
+	"errors"
 	"net/netip"
 	"time"
 
@@ -28,7 +29,8 @@ type nodeDecline struct {
 
 // DeclinableLease returns an attachment's lease if a server has granted it on this node, and it is still in force. The server may have
 // given any other address to its present holder, whose lease a DECLINE could end. So it first renews a lease that has migrated here.
-func (g *Tracker) DeclinableLease(ctx context.Context, a state.Attachment) (lease dhcp.Lease, ok bool) {
+// isUnanswered says that no server has answered that renewal, so a later call may succeed.
+func (g *Tracker) DeclinableLease(ctx context.Context, a state.Attachment) (lease dhcp.Lease, ok, isUnanswered bool) {
 	read := func(p *guestPort, now time.Time) {
 		lease = p.state.Lease
 		ok = !p.standing(now).IsVoid() && !p.state.Renewal.Why.IsByServer() && lease.GuestIdentity != ""
@@ -39,10 +41,13 @@ func (g *Tracker) DeclinableLease(ctx context.Context, a state.Attachment) (leas
 	} else {
 		g.ports.update(a.Key(), read)
 	}
-	if ok && lease.Acquired.IsZero() && g.ports.renewEarly(ctx, a.Key(), ownClient, g.RenewLease) == nil {
+	if ok && lease.Acquired.IsZero() {
+		if err := g.ports.renewEarly(ctx, a.Key(), ownClient, g.RenewLease); err != nil {
+			return lease, false, !errors.Is(err, errNotRenewable) && !errors.Is(err, dhcp.ErrRefused)
+		}
 		g.ports.update(a.Key(), read)
 	}
-	return lease, ok && !lease.Acquired.IsZero() && lease.Server.IsValid() && !duetime.IsDue(g.keeper.Now(), lease.Expires)
+	return lease, ok && !lease.Acquired.IsZero() && lease.Server.IsValid() && !duetime.IsDue(g.keeper.Now(), lease.Expires), false
 }
 
 // Decline sends the DECLINE for a DeclinableLease. isBound says that the guest has taken the lease, and so has to ask for the
