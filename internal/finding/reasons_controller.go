@@ -40,8 +40,8 @@ var portEvents = []Row{{
 }, {
 	Reason: podevent.AddressHeldInOtherZone, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
 	Place: PlaceAddress, Rechecked: ByController, breaks: theAddress | theIdentity,
-	Meaning: "The pod waits for its leased address, because another OVN zone still lets a VM send from it. This lasts only while that zone has no working controller.",
-	Remedy:  "Start the controller for the node in the message, or stop the VM that had the address.",
+	Meaning: "The pod waits for its leased address, because another OVN zone still lets a VM send from it. This lasts only while the controller of that zone is down or has been rolled back.",
+	Remedy:  "Start or upgrade the controller for the node in the message, or stop the VM that had the address.",
 }, {
 	Reason: podevent.AddressContested, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod",
 	Meaning: "Two pods claim the same IP address. The pod with this Event keeps the address, and [the other pod](#addressinuse) can't use it.",
