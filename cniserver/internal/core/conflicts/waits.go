@@ -50,9 +50,15 @@ func (h GuestHolder) IsAboutToYield(now time.Time, server netip.Addr, waited fun
 		return left <= longestLeaseWait && -left <= LongestDaemonWait
 	case stands == standing.Overdue && h.reports(podevent.DHCPLeaseOverdue):
 		// Its node keeps the address until the lease's server answers.
-		return h.DHCP.Server == server && !h.reports(podevent.SiteUnreachable) && waited() <= DecisionTime
+		return h.DHCP.Server == server && !h.isCutOff() && waited() <= DecisionTime
 	}
 	return (stands == standing.Void || left <= 0) && -left <= LongestDaemonWait
+}
+
+// isCutOff reports whether the holder's node can't ask the server. The node finds the server's return sooner than the gateway's.
+func (h GuestHolder) isCutOff() bool {
+	hasReachedServer := func(p entryproblem.Problem) bool { return p.DHCP.ServerTest == entryproblem.ServerAnswers }
+	return h.reports(podevent.SiteUnreachable) && !slices.ContainsFunc(h.Problems, hasReachedServer)
 }
 
 func (h GuestHolder) reports(reason string) bool {
