@@ -255,7 +255,7 @@ func (j *judge) checkPinned(c *client) {
 	const rule = "the port of a guest that uses its lease is pinned"
 	l := j.ledgers[c]
 	isDue := l.keeps && !c.isPaused && c.home.node.canAdd() && !c.home.node.isCutOff && j.dhcp.AreAll(simnet.Healthy)
-	if j.history.learnsAll && (l.hasReleased || !j.hasLease(c, l.held, time.Now())) {
+	if j.history.learnsAll && (l.hasReleased || l.isObjectedTo || !j.hasLease(c, l.held, time.Now())) {
 		isDue = false // The guest may choose any address then.
 	}
 	if j.lasts(90*time.Second, rule, c, isDue && c.sender().isOpen) {
