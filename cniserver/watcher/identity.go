@@ -33,8 +33,8 @@ func (n *stateTransition) reportClientIDMismatch(lease dhcp.Lease) {
 // mismatchAdvice names only the settings that can have kept a server from giving a guest the ADD's lease.
 func mismatchAdvice(ofAdd, ofGuest dhcp.Lease) string {
 	advice := matchByMAC
-	if len(ofAdd.ClientID) == 0 { // Kea and dnsmasq find such a lease by its MAC address, whatever their settings.
-		advice = `check for ISC dhcpd without "ignore-client-uids true;"`
+	if len(ofAdd.ClientID) == 0 { // Kea and dnsmasq find such a lease by its MAC address, unless the guest's identifier has a lease already.
+		advice = `check for ISC dhcpd without "ignore-client-uids true;", or for a cloned guest that sends its original's client identifier`
 	}
 	if maps.EqualFunc(dhcpidentity.Classes(ofAdd.GuestIdentity), dhcpidentity.Classes(ofGuest.GuestIdentity), bytes.Equal) {
 		return advice

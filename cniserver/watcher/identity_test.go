@@ -46,5 +46,8 @@ func TestMismatchAdvice(t *testing.T) {
 		if strings.Contains(got, "match-client-id") != test.wantKea || strings.Contains(got, "class") != test.wantClass {
 			t.Errorf("%s: the advice is %q", name, got)
 		}
+		if !test.wantKea && !strings.Contains(got, "cloned guest") {
+			t.Errorf("%s: the advice %q lacks the only cause that applies to Kea and dnsmasq", name, got)
+		}
 	}
 }

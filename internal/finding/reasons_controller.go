@@ -30,7 +30,7 @@ var portEvents = []Row{{
 	Place: PlacePort, Rechecked: ByController, breaks: thePort | theIdentity,
 	Meaning:     "Another workload on the network has the same DHCP client identifier. A pod then can't start, and a VM can't use the other's leased address.",
 	Remedy:      "Use `fromArg` in the NAD's `ipam.provide` to give each pod its own DHCP client identifier. If a rolling update duplicated the client identifier, set the Deployment's `strategy.type` to `Recreate`.",
-	GuestRemedy: "Give a [cloned VM's guest](../guides/virtual-machines.md#clone-a-vm) a new machine-id or DUID, or make the DHCP server [match clients by MAC address](dhcp-servers.md#match-clients-by-mac-address). Then restart the guest.",
+	GuestRemedy: "Give a [cloned VM's guest](../guides/virtual-machines.md#clone-a-vm) a new machine-id or DUID, and restart the guest.",
 }, {
 	Reason: podevent.AddressInUse, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
 	Place: PlaceAddress, Rechecked: ByController, breaks: theAddress,
@@ -45,7 +45,7 @@ var portEvents = []Row{{
 }, {
 	Reason: podevent.AddressContested, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod",
 	Meaning: "Two pods claim the same IP address. The pod with this Event keeps the address, and [the other pod](#addressinuse) can't use it.",
-	Remedy:  "Check the DHCP server, keep the nodes' addresses out of its pool, and look for a guest with a static address.",
+	Remedy:  "Check whether the other pod runs a [cloned VM](../guides/virtual-machines.md#clone-a-vm) or a guest with a static address, and keep the nodes' addresses out of the DHCP pool.",
 }, {
 	Reason: podevent.AddressRefused, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
 	Place: PlaceAddress, Rechecked: ByController, breaks: theAddress,
