@@ -12,6 +12,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/leaserules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/observer"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/dropreason"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
@@ -74,7 +75,7 @@ func (a *attachment) dropResult(d evidence.Drop, intro string) Result {
 	var since time.Time
 	switch {
 	case droprules.HasFacts(d):
-		e = droprules.NewCase(d, *a.Evidence).Explain()
+		e = a.explainDrop(droprules.NewCase(d, *a.Evidence))
 		since = d.Facts.Since
 	case d.Request != nil:
 		e = droprules.ExplainedBy(d.Cause, "check that no other host has the address, which this older node daemon has not done; then: "+d.Remedy)
@@ -90,6 +91,19 @@ func (a *attachment) dropResult(d evidence.Drop, intro string) Result {
 		impact = finding.Outage
 	}
 	return r.withImpact(impact).withRemedies(e.Remedies...)
+}
+
+// explainDrop proposes no grant for the address of a guest's lost lease, because the DHCP server still manages that address.
+func (a *attachment) explainDrop(c droprules.Case) droprules.Explanation {
+	isItsLease := func(p entryproblem.Problem) bool {
+		return p.Reason == podevent.DHCPLeaseLost && p.Fact.MAC == "" && p.DHCP.Address.Is4() && p.DHCP.Address == c.Addr
+	}
+	isLost := c.IsVM && leaserules.HasLostLease(a.entry) && slices.ContainsFunc(a.record.NodeProblems, isItsLease)
+	if !isLost || c.Reason != dropreason.ForeignAddress {
+		return c.Explain()
+	}
+	return droprules.ExplainedBy(fmt.Sprintf("port security drops the frames from %s, because the guest has lost its lease of that address", c.Addr),
+		"see "+podevent.DHCPLeaseLost+"; to keep the address without DHCP, take it out of the pool and let the guest adopt it (docs/guides/import-vms.md)")
 }
 
 func describeCount(d evidence.Drop) string {

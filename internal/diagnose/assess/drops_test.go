@@ -5,13 +5,17 @@ package assess
 
 import (
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/dropreason"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/droprules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/tracerow"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
 func TestDroppedFrames(t *testing.T) {
@@ -33,6 +37,23 @@ func TestDroppedFrames(t *testing.T) {
 		e.Node.VSwitchError = test.vswitchError
 		if text := tracerow.Text(Diagnose(now, *e)); !strings.Contains(text, test.want) {
 			t.Errorf("%s: want %q:\n%s", name, test.want, text)
+		}
+	}
+}
+
+func TestNoGrantForLostLease(t *testing.T) {
+	const leased = "10.1.192.20"
+	history := entryproblem.DHCPHistory{Since: now, Address: netip.MustParseAddr(leased)}
+	for source, wantGrant := range map[string]bool{leased: false, "10.1.192.21": true} {
+		e := withNodeProblem(t, lost, entryproblem.Problem{Reason: podevent.DHCPLeaseLost, Message: "x", DHCP: history})
+		node := withDropFrom(dropreason.ForeignAddress, source).Node
+		node.Drops[0].Facts.Port.IsVM = true
+		e.Node.Drops = node.Drops
+		e.Node.Holders = node.Holders
+		r := tracedAt(e, finding.PlaceDrops)
+		hasGrant := slices.ContainsFunc(r.Remedies, func(r finding.Remedy) bool { return len(r.Changes) > 0 })
+		if hasGrant != wantGrant || strings.Contains(r.Message(), "has lost its lease") == wantGrant {
+			t.Errorf("frames from %s: got %q with the remedies %v, want a grant: %t", source, r.Message(), r.Remedies, wantGrant)
 		}
 	}
 }

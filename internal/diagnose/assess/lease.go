@@ -395,7 +395,7 @@ func (a *attachment) endingCause(p entryproblem.Problem) finding.Candidate {
 	reserve := fmt.Sprintf("reserve %s for %s on the DHCP server", p.DHCP.Address, a.clientText(p))
 	if offered := p.DHCP.Refusal.Offered; offered.IsValid() {
 		remedy := fmt.Sprintf("to move the guest to %s, restart its DHCP client or change its static configuration; otherwise %s", offered, reserve)
-		return finding.Candidate{Name: "other-address", Text: "the DHCP server has another address for this client, as after a change of a reservation or pool", Remedy: remedy}
+		return finding.Candidate{Name: "other-address", Text: "the DHCP server has another address for this client, as after a change of a reservation or pool, or after its expired address went to another client", Remedy: remedy}
 	}
 	remedy := reserve + "; if it is reserved, " + a.checkServerLog(p)
 	return finding.Candidate{Name: finding.NoAddress.Name, Text: "the DHCP server no longer serves this client, or doesn't get its requests", Remedy: remedy}
