@@ -26,11 +26,19 @@ func (b *bench) install(ctx context.Context, nodes int, controllerArgs ...string
 
 // installIn is install for any lab.
 func (b *bench) installIn(ctx context.Context, o lab.Options, controllerArgs ...string) (*installation, error) {
+	return b.installWith(ctx, site.Options{AnyVersion: true, ControllerArgs: controllerArgs, Lab: o})
+}
+
+// installWith is install for any site. It sets the options for the programs and the API.
+func (b *bench) installWith(ctx context.Context, o site.Options) (*installation, error) {
 	plane, err := kube.Start(ctx, kube.Options{})
 	if err != nil {
 		return nil, err
 	}
-	s, err := site.Start(ctx, site.Options{Bin: b.bin, AnyVersion: true, Kube: plane, RBAC: "deploy/base/rbac.yaml", ControllerArgs: controllerArgs, Lab: o})
+	o.Bin = b.bin
+	o.Kube = plane
+	o.RBAC = "deploy/base/rbac.yaml"
+	s, err := site.Start(ctx, o)
 	if err != nil {
 		return nil, errors.Join(err, plane.Stop())
 	}

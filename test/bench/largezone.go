@@ -104,8 +104,8 @@ func (b *bench) withLargeZone(ctx context.Context, topology string, measure func
 	like.Labels = applicationPod().Labels
 	return withPopulation(ctx, b.sized(500, 4), b.sized(10, 2), like, func(p *population) error {
 		p.groupOf = func(i int) string { return strconv.Itoa((i%p.nodes + i/p.nodes/p.networks) % podGroups) }
-		if topology == podnet.TopologyLayer2 {
-			if err := p.changeToLayer2(ctx); err != nil {
+		if topology != podnet.TopologyLocalnet {
+			if err := p.changeToOverlays(ctx, topology); err != nil {
 				return err
 			}
 		}
@@ -207,22 +207,26 @@ func (b *bench) centralRestart(ctx context.Context, p *population) (cost startup
 	return cost, err
 }
 
-// transactionsForRemoteVMs has a VM on each network start and renew its lease, and counts the zone's northbound
-// transactions meanwhile. These VMs are on other nodes, and no policy names them.
+// transactionsForRemoteVMs has a VM on each network start and renew its lease, and returns the transactionsFor that.
 func (s *simulation) transactionsForRemoteVMs(ctx context.Context) (int, error) {
 	progress("VMs of other zones start and renew")
-	vms := map[string]int{} // by network
-	for i := s.attached; len(vms) < s.networks; i++ {
-		if s.node(i) != s.node(0) && s.groupOf(i) != "0" {
-			vms[s.tenant(i)] = i
-		}
-	}
 	lease := func(state string, renewals int) func(context.Context, int) error {
 		return func(ctx context.Context, i int) error {
 			return s.annotate(ctx, i, s.leasedToGuest(i, attachmentOf(i), state, renewals))
 		}
 	}
-	steps := []func(context.Context, int) error{s.beginVM, lease(podnet.StateOpen, 0), lease(podnet.StateBound, 0), lease(podnet.StateBound, 1)}
+	return s.transactionsFor(ctx, s.beginVM, lease(podnet.StateOpen, 0), lease(podnet.StateBound, 0), lease(podnet.StateBound, 1))
+}
+
+// transactionsFor takes a new workload on each network through some steps, and counts the zone's northbound transactions
+// meanwhile. The workloads are on other nodes, and no policy names them.
+func (s *simulation) transactionsFor(ctx context.Context, steps ...func(context.Context, int) error) (int, error) {
+	workloads := map[string]int{} // by network
+	for i := s.attached; len(workloads) < s.networks; i++ {
+		if s.node(i) != s.node(0) && s.groupOf(i) != "0" {
+			workloads[s.tenant(i)] = i
+		}
+	}
 	if _, err := s.running.idle(ctx); err != nil {
 		return 0, err
 	}
@@ -231,7 +235,7 @@ func (s *simulation) transactionsForRemoteVMs(ctx context.Context) (int, error) 
 		return 0, err
 	}
 	for _, step := range steps {
-		for _, i := range vms {
+		for _, i := range workloads {
 			if err := step(ctx, i); err != nil {
 				return 0, err
 			}

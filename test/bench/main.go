@@ -61,6 +61,7 @@ func (b *bench) parts() []session.Part {
 		{Name: "burst", Measure: b.addBurst},
 		{Name: "northd", Measure: b.addAmongPorts},
 		{Name: "overlay", Measure: b.overlay},
+		{Name: "layer3", Measure: b.layer3},
 		{Name: "learn", Measure: b.learn},
 		{Name: "adopt", Measure: b.adopt},
 		{Name: importPart, Measure: b.importVMs},

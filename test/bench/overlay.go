@@ -96,9 +96,8 @@ func addByTurns(ctx context.Context, all []addSeries, n int) error {
 	return nil
 }
 
-// beside compares the ADDs with those of another series: at p50, at p95, and step by step.
-func (s addSeries) beside(ctx context.Context, yardstick addSeries) ([]row, error) {
-	var rows []row
+// percentilesBeside compares the ADDs with those of another series, at p50 and at p95. goal is the highest ratio that is wanted.
+func (s addSeries) percentilesBeside(yardstick addSeries, goal float64) (rows []row) {
 	for _, percentile := range []int{50, 95} {
 		quantile := float64(percentile) / 100
 		got, other := s.adds.times().Quantile(quantile), yardstick.adds.times().Quantile(quantile)
@@ -108,8 +107,14 @@ func (s addSeries) beside(ctx context.Context, yardstick addSeries) ([]row, erro
 			yardstick: fmt.Sprintf("%s %.2f ms", yardstick.figure, times.Milliseconds(other)),
 			ratio:     times.Ratio(got, other),
 		}
-		rows = append(rows, r.withGoal(judged(fmt.Sprintf("≤ %v ×", overlayGoal), r.ratio <= overlayGoal)))
+		rows = append(rows, r.withGoal(judged(fmt.Sprintf("≤ %v ×", goal), r.ratio <= goal)))
 	}
+	return rows
+}
+
+// beside compares the ADDs with those of a series on localnet: at p50, at p95, and step by step.
+func (s addSeries) beside(ctx context.Context, yardstick addSeries) ([]row, error) {
+	rows := s.percentilesBeside(yardstick, overlayGoal)
 	steps, _, err := s.steps(ctx, s.adds)
 	if err != nil {
 		return nil, err

@@ -33,6 +33,8 @@ type population struct {
 	groupOf func(i int) string
 	// hasVMs means that each attached pod runs a virtual machine.
 	hasVMs bool
+	// isLayer3 means that each address is in the subnet of its pod's node.
+	isLayer3 bool
 }
 
 // populate creates nodes and networks. Pods will be like the one given.
@@ -92,13 +94,17 @@ func (p *population) network(i int) site.Network {
 	}}
 }
 
-// changeToLayer2 changes the topology of all networks. Each keeps its VLAN as the uplink.
-func (p *population) changeToLayer2(ctx context.Context) error {
+// changeToOverlays changes the topology of all networks. Each keeps its VLAN as the uplink.
+func (p *population) changeToOverlays(ctx context.Context, topology string) error {
 	nads := p.plane.Dynamic.Resource(schema.GroupVersionResource{Group: "k8s.cni.cncf.io", Version: "v1", Resource: "network-attachment-definitions"})
 	relay := podnet.Relay{Server: "192.0.2.2", Address: "192.0.2.50/24", NextHop: "192.0.2.1", Nodes: []string{p.node(0)}}
+	p.isLayer3 = topology == podnet.TopologyLayer3
+	if p.isLayer3 {
+		relay.NodeSubnets = p.nodeSubnets()
+	}
 	for i := range p.networks {
 		n := p.network(i)
-		n.Config["topology"] = podnet.TopologyLayer2
+		n.Config["topology"] = topology
 		n.Config["subnets"] = "10.0.0.0/8"
 		n.Config["ipam"] = map[string]any{"type": "dhcp", "relay": relay}
 		if err := errors.Join(nads.Namespace(n.Namespace).Delete(ctx, n.Name, metav1.DeleteOptions{}), createNAD(ctx, p.plane, n)); err != nil {
@@ -106,6 +112,33 @@ func (p *population) changeToLayer2(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// nodeSubnets returns those of a layer3 network. The first node's also has the addresses of simulation.change.
+func (p *population) nodeSubnets() map[string]string {
+	subnets := map[string]string{p.node(0): "10.200.0.0/16"}
+	for i := 1; i < p.nodes; i++ {
+		subnets[p.node(i)] = p.nodeAddress(i, 0) + "/24"
+	}
+	return subnets
+}
+
+// nodeAddress returns an address of the layer3 subnet of the i-th pod's node.
+func (p *population) nodeAddress(i, host int) string {
+	node := i % p.nodes
+	if node == 0 {
+		return fmt.Sprint("10.200.255.", host)
+	}
+	return fmt.Sprintf("10.%d.%d.%d", node/256, node%256, host)
+}
+
+// attachment returns that of the i-th pod.
+func (p *population) attachment(i int) attachment {
+	a := attachmentOf(i)
+	if p.isLayer3 {
+		a.addr = p.nodeAddress(i, 2+i/p.nodes)
+	}
+	return a
 }
 
 // grow adds pods until there are so many with and without an attachment.
@@ -136,7 +169,7 @@ func (p *population) pod(i int, name string) *corev1.Pod {
 }
 
 func (p *population) attachedPod(i int) *corev1.Pod {
-	a := attachmentOf(i)
+	a := p.attachment(i)
 	pod := p.pod(i, p.podName(i))
 	metav1.SetMetaDataAnnotation(&pod.ObjectMeta, podnet.SelectionAnnotation, network)
 	if p.hasVMs {

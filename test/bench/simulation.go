@@ -111,7 +111,7 @@ func (s *simulation) awaitAll(ctx context.Context) error {
 func (s *simulation) change(ctx context.Context) (attachment, error) {
 	s.changes++
 	a := attachmentOf(0)
-	a.addr = fmt.Sprintf("10.200.%d.%d", s.changes/250, s.changes%250+1)
+	a.addr = fmt.Sprintf("10.200.%d.%d", s.changes/250, s.changes%250+2) // a layer3 network's router has the first
 	return a, s.readdress(ctx, 0, a)
 }
 
