@@ -43,10 +43,16 @@ type cluster struct {
 
 // newCluster returns a cluster in which neither side runs yet. zone is that of our controller; "" for none.
 func newCluster(t *testing.T, form, zone string) *cluster {
+	return newClusterIn(t, lab.Options{}, form, zone)
+}
+
+// newClusterIn is newCluster for any lab with one node.
+func newClusterIn(t *testing.T, options lab.Options, form, zone string) *cluster {
 	c := &cluster{t: t, bin: t.TempDir(), build: ovnkube.Build(os.Getenv("OVNKUBE")), processes: map[string]*lab.Process{}}
 	c.must(c.build.Check("ovnkube-identity"))
 	ovn, err := c.build.OVN()
 	c.must(err)
+	options.OVN = ovn
 	c.hasDHCP, err = c.build.HasDHCP()
 	c.must(err)
 	tools := kube.ToolPath(t, "helm", "kubectl", "cni")
@@ -56,7 +62,7 @@ func newCluster(t *testing.T, form, zone string) *cluster {
 	c.admin, err = c.api.Kubeconfig("admin", "system:masters")
 	c.must(err)
 	c.Site = site.New(t, site.Options{
-		Lab: lab.Options{OVN: ovn}, Bin: c.bin, Kube: c.api, RBAC: "../../deploy/base/rbac.yaml", Form: form,
+		Lab: options, Bin: c.bin, Kube: c.api, RBAC: "../../deploy/base/rbac.yaml", Form: form,
 		// The last --kubeconfig counts.
 		NodeArgs: []string{"--kubeconfig", c.podKubeconfig("ovn-dhcp-ipam-node")},
 		ControllerArgs: []string{

@@ -16,6 +16,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
@@ -116,6 +117,43 @@ func TestOverlayOutlastsOVNKubernetes(t *testing.T) {
 	if diff := cmp.Diff(before, after); diff != "" {
 		t.Errorf("our rows have changed (-before +after):\n%s", diff)
 	}
+}
+
+// TestLayer3OutlastsOVNKubernetes has a layer3 network with a pod in the node's zone, while OVN-Kubernetes restarts. The second
+// node exists only in the API, and gives the zone a route and a remote port.
+func TestLayer3OutlastsOVNKubernetes(t *testing.T) {
+	c := newClusterIn(t, lab.Options{OverlayGateways: 1, Layer3: true}, "interconnect", "node1")
+	c.installOVNKubernetes()
+	network := c.Layer3("lan")
+	network.Config["ipam"].(map[string]any)["relay"].(map[string]any)["nodeSubnets"].(map[string]string)["node2"] = lab.NodeSubnet(1).String()
+	c.must(c.PutNetwork(network))
+	c.kubectl("apply", "-f", "testdata/objects.yaml", "-f", "testdata/remote-node.yaml")
+	c.startOVNKubernetes()
+	web := c.createPod("web")
+	c.kubectl("apply", "-k", "../../deploy/overlays/interconnect")
+	c.startOurs()
+	c.attachTo(web, network)
+	c.awaitPort("lan_ovn_layer3_zone_node2")
+	c.awaitText(func() string { return c.nbctl("lr-route-list", "lan_ovn_layer3_router") }, lab.NodeSubnet(1).String())
+
+	// Ours are down meanwhile, so that they can't repair anything. OVN-Kubernetes also has to clean up after a node.
+	c.stopOurs()
+	before, _ := c.rows()
+	c.stopOVNKubernetes()
+	c.kubectl("delete", "node", "node2")
+	c.startOVNKubernetes()
+	late := c.createPod("late")
+	after, _ := c.rows()
+	// ovn-northd marks the remote port as down when its chassis has gone.
+	withoutUp := cmp.Comparer(func(a, b string) bool {
+		return strings.Replace(a, ",remote,true", ",remote,false", 1) == strings.Replace(b, ",remote,true", ",remote,false", 1)
+	})
+	if diff := cmp.Diff(before, after, withoutUp); diff != "" {
+		t.Errorf("our rows have changed (-before +after):\n%s", diff)
+	}
+	c.startOurs()
+	addr := c.attachTo(late, network)
+	c.eventually(func() error { return c.ping("web", addr) })
 }
 
 // createPod returns when OVN-Kubernetes has given a new pod its ports, which takes both its cluster manager and
