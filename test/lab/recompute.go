@@ -175,13 +175,28 @@ var computedColumns = map[string]string{
 	"Port_Group":      "name,ports",
 }
 
+// withoutDeletedPorts returns a row of Multicast_Group with only those ports that are among the UUIDs of bindings. ovsdb-server can
+// keep a weak reference to a deleted row if the same transaction adds another reference to the column. Such a member has no flows.
+func withoutDeletedPorts(row, bindings string) string {
+	start := strings.LastIndex(row, ",") + 1
+	ports := slices.DeleteFunc(strings.Fields(row[start:]), func(uuid string) bool { return !strings.Contains(bindings, uuid) })
+	return row[:start] + strings.Join(ports, " ")
+}
+
 func (z *Zone) addRows(ctx context.Context, lines lineSet) error {
+	bindings, err := z.Sbctl(ctx, "--bare", "--columns=_uuid", "list", "Port_Binding")
+	if err != nil {
+		return err
+	}
 	for table, columns := range computedColumns {
 		rows, err := z.Sbctl(ctx, "--no-headings", "--format=csv", "--data=bare", "--columns="+columns, "list", table)
 		if err != nil {
 			return err
 		}
 		for row := range strings.Lines(rows) {
+			if table == "Multicast_Group" {
+				row = withoutDeletedPorts(row, bindings)
+			}
 			lines[fmt.Sprintf("%s: %s %s", filepath.Base(z.dir), table, strings.TrimSpace(row))] = true
 		}
 	}

@@ -23,3 +23,15 @@ func TestNormalizeFlowRemovesOnlyUnusedZones(t *testing.T) {
 		}
 	}
 }
+
+func TestWithoutDeletedPorts(t *testing.T) {
+	for row, want := range map[string]string{
+		"_MC_flood,dp,aa bb cc\n": "_MC_flood,dp,aa cc",
+		"_MC_flood,dp,aa cc\n":    "_MC_flood,dp,aa cc",
+		"_MC_flood,dp,\n":         "_MC_flood,dp,",
+	} {
+		if got := withoutDeletedPorts(row, "aa\n\ncc\n"); got != want {
+			t.Errorf("%q: got %q, want %q", row, got, want)
+		}
+	}
+}
