@@ -218,6 +218,13 @@ func TestNoDeclineAgainstUnusedLease(t *testing.T) {
 	h.passes(t, "guest", 1)
 }
 
+func TestNoDeclineAgainstUnpluggedNIC(t *testing.T) {
+	h := historyOf([]clientKind{ordinaryGuest}, step{act: unplugNIC, wait: 6 * time.Minute}, step{act: reserve, client: 1}, step{act: startWorkload, client: 1})
+	h.clients = append(h.clients, actor{kind: ordinaryGuest, node: 1, bootTime: 10 * time.Second})
+	h.policy.LeaseTime = time.Hour
+	h.passes(t, "guest", 1)
+}
+
 // TestAnsweredGuestGetsCorrectedReservation corrects it at each phase of the node's retries. The server has ignored the guest until then.
 func TestAnsweredGuestGetsCorrectedReservation(t *testing.T) {
 	for wait := 10 * time.Minute; wait < 15*time.Minute; wait += time.Minute {

@@ -44,6 +44,8 @@ func (h GuestHolder) IsAboutToYield(now time.Time, server netip.Addr, waited fun
 	stands := standing.OfEntry(now, h.Entry)
 	left := standing.KnownEnd(h.Entry).Sub(now)
 	switch r := h.DHCP.Renewal; {
+	case h.reports(podevent.NICUnplugged): // The new client gets the address as soon as it uses it.
+		return waited() <= DecisionTime
 	case h.DHCP.Expires.IsZero():
 		return false
 	case stands == standing.Rejected, watcher.Ending(r.Ending).IsByServer(), h.DHCP.Answer != nil && r.Refusal.Server.IsValid():
