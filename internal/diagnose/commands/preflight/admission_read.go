@@ -63,6 +63,11 @@ func (c Cluster) readAdmission(ctx context.Context, client kubernetes.Interface,
 		d.namespace = standInNamespace
 	}
 	constraints, err := readConstraints(ctx, client, d.namespace)
+	if len(constraints.Quotas) > 0 {
+		if pods, err := client.CoreV1().Pods(d.namespace).List(ctx, metav1.ListOptions{}); err == nil {
+			constraints.leaveOut(pods.Items, m.workloads)
+		}
+	}
 	if !a.lacksNamespace() {
 		a.Constraints = constraints
 		a.ConstraintsErr = err

@@ -10,6 +10,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	podresources "k8s.io/component-helpers/resource"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/kuberules"
 )
 
 // countsLimit reports whether a quota counts a pod's limit, which every container must then have.
@@ -66,6 +68,30 @@ func (s sizing) shortages(values resourceValues) (all []shortage) {
 		}
 	}
 	return all
+}
+
+// leaveOut takes the pods of an existing installation out of what the quotas have used, since the new pods replace them.
+func (c Constraints) leaveOut(pods []corev1.Pod, ours []workload) {
+	for _, pod := range pods {
+		isOurs := slices.ContainsFunc(ours, func(w workload) bool {
+			return w.Spec.Template.Labels[kuberules.AppLabel] == pod.Labels[kuberules.AppLabel]
+		})
+		hasEnded := pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed
+		for _, quota := range c.Quotas {
+			if isOurs && !hasEnded && covers(quota, &pod) {
+				subtract(quota.Status.Used, usageOf(&pod))
+			}
+		}
+	}
+}
+
+func subtract(used, amounts corev1.ResourceList) {
+	for name, amount := range used {
+		if amount.Cmp(amounts[name]) >= 0 {
+			amount.Sub(amounts[name])
+			used[name] = amount
+		}
+	}
 }
 
 // usageOf returns what a pod uses, by the names that quotas have for it.

@@ -77,3 +77,19 @@ func TestInjectedProxy(t *testing.T) {
 		}
 	}
 }
+
+func TestQuotaLeavesOutOwnPods(t *testing.T) {
+	m, err := Cluster{}.manifests(installation.Interconnect, Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var c Constraints
+	if err := yaml.UnmarshalStrict([]byte(`quotas: [{spec: {hard: {pods: 8}}, status: {used: {pods: 3}}}]`), &c); err != nil {
+		t.Fatal(err)
+	}
+	ours := *m.workloads[0].pod()
+	c.leaveOut([]corev1.Pod{ours, ours, {}}, m.workloads)
+	if used := c.Quotas[0].Status.Used.Pods().Value(); used != 1 {
+		t.Errorf("the quota has used %d pods, want only the other program's", used)
+	}
+}
