@@ -61,6 +61,7 @@ func generateSenders(random *rand.Rand, start time.Time) (senders []*sender) {
 func (s *sender) ask(now time.Time) *request {
 	r := &request{flow: s.flow, since: now}
 	switch s.kind {
+	case sendsFirsts: // Its frames belong to no start, and repeat none.
 	case sendsStarts:
 		if s.turns%framesOfStart == 0 {
 			s.began = now
