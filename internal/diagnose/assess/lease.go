@@ -394,7 +394,8 @@ func (a *attachment) originOf(f finding.Finding) (finding.Finding, bool) {
 func (a *attachment) endingCause(p entryproblem.Problem) finding.Candidate {
 	reserve := fmt.Sprintf("reserve %s for %s on the DHCP server", p.DHCP.Address, a.clientText(p))
 	if offered := p.DHCP.Refusal.Offered; offered.IsValid() {
-		remedy := fmt.Sprintf("to move the guest to %s, restart its DHCP client or change its static configuration; otherwise %s", offered, reserve)
+		remedy := fmt.Sprintf("to move the guest to %s, restart its DHCP client or change its static configuration; otherwise %s, "+
+			"and delete any declined lease of that address there", offered, reserve)
 		return finding.Candidate{Name: "other-address", Text: "the DHCP server has another address for this client, as after a change of a reservation or pool, or after its expired address went to another client", Remedy: remedy}
 	}
 	remedy := reserve + "; if it is reserved, " + a.checkServerLog(p)
