@@ -1,3 +1,5 @@
+//go:build lab
+
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
