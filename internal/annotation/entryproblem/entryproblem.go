@@ -134,6 +134,8 @@ type DHCPHistory struct {
 	Expires time.Time  `json:"expires,omitzero"`
 	// ServerTest says whether Server answers the node's other requests.
 	ServerTest ServerTest `json:"server_test,omitempty"`
+	// MayBeRecovering says that Server has been silent, and has served none of the node's clients since.
+	MayBeRecovering bool `json:"may_be_recovering,omitempty"`
 	// Refusal may also come from another server than Server.
 	Refusal podnet.Refusal `json:"refusal,omitzero"`
 }

@@ -67,7 +67,7 @@ type Config struct {
 	Hooks *hooks.Add
 	// Probe makes the DHCP client check by ARP that an address is free before a pod uses it.
 	Probe bool
-	// NoTests keeps TestServer from posing as an unknown client.
+	// NoTests keeps TestServer from posing as an unknown client on a segment where the node has no VM.
 	NoTests bool
 	Log     *slog.Logger
 }

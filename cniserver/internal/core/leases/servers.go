@@ -48,12 +48,23 @@ func (m *Manager) TestServer(ctx context.Context, a state.Attachment, s dhcpserv
 
 // Stranger returns an unknown client of a server, or nil if the node may not pose as one.
 func (m *Manager) Stranger(a state.Attachment, s dhcpservers.Server) dhcpservers.Stranger {
-	if m.noTests {
+	if m.noTests && !m.hasGuestOn(s.Segment) {
 		return nil
 	}
 	return func(ctx context.Context, repetitions int) probe.Answer {
 		return m.prober.AskServer(ctx, a, s.Addr, repetitions)
 	}
+}
+
+// hasGuestOn reports whether the node has a VM on a segment. Its address then depends on every test of the segment's server: a test
+// without a stranger can take a server that ignores some clients for silent, and the guest would keep an expired address for an hour.
+func (m *Manager) hasGuestOn(on state.Segment) bool {
+	for _, a := range m.attachments.All() {
+		if a.IsVM() && a.Segment() == on {
+			return true
+		}
+	}
+	return false
 }
 
 // latestServerOn returns the server that has granted the newest of the node's leases on a segment. If there is none, it

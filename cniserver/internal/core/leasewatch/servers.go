@@ -16,6 +16,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/leaserules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/standing"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/duetime"
 )
 
 const (
@@ -43,6 +44,7 @@ func (i *Inspector) addServerStatus(now time.Time, a state.Attachment, c *leaser
 	servers := i.cfg.Leases.Servers
 	s := dhcpservers.Server{Segment: a.Segment(), Addr: c.History.Server}
 	status := servers.StatusOf(s)
+	c.History.MayBeRecovering = status.MayBeRecovering
 	since := doubtedSince(now, *c, status)
 	if status.HasAnsweredSince(since) {
 		c.History.ServerTest = status.Verdict
@@ -69,8 +71,9 @@ func (i *Inspector) addServerStatus(now time.Time, a state.Attachment, c *leaser
 func (i *Inspector) addLossResult(now time.Time, a state.Attachment, c *leaserules.DHCPClient, s dhcpservers.Server) bool {
 	servers := i.cfg.Leases.Servers
 	status := servers.StatusOf(s)
-	hasPassed := status.LossResult == probe.Yes && now.Sub(status.LossTested) < dhcpservers.LongestTestGap
-	// An overload may have ended just before the test, so only a request that is unanswered after it counts.
+	// An overload may have begun just after the test, or ended just before it. So requests must be unanswered both before and after it.
+	began := duetime.Latest(c.Renewals.Since, c.Rebindings.Since, now.Add(-dhcpservers.LongestTestGap))
+	hasPassed := status.LossResult == probe.Yes && status.LossTested.After(began)
 	c.IsIgnored = hasPassed && status.LossTested.Before(c.Rebindings.Last)
 	if hasPassed || status.LossTested.After(c.Rebindings.Last) {
 		return true

@@ -59,7 +59,9 @@ func (g *guestPorts) inheritOutages(p *guestPort, on state.Segment, problems []e
 	isFromOther := !p.hasSeenReports || p.awaited
 	p.hasSeenReports = true
 	for _, found := range problems {
-		isOutage := found.Reason == podevent.DHCPLeaseOverdue || found.Reason == podevent.DHCPRenewalUnanswered && !found.Advisory
+		// Unanswered renewals alone show no outage, because the server may ignore just this client.
+		wasSilent := found.DHCP.ServerTest.IsSilent() || found.DHCP.MayBeRecovering
+		isOutage := found.Reason == podevent.DHCPLeaseOverdue || found.Reason == podevent.DHCPRenewalUnanswered && wasSilent
 		if isOutage && (isFromOther || found.DHCP.Since.Before(p.arrived)) {
 			g.servers.NoteOutage(dhcpservers.Server{Segment: on, Addr: found.DHCP.Server}, found.DHCP.Since)
 		}

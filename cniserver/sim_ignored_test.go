@@ -1,0 +1,126 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cniserver
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/testonly/simnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+)
+
+// These tests are about how a node tells a server that ignores a guest from one that is down or overloaded.
+
+// ignoringSite starts clients on the first node, with a server that answers only those with a reservation.
+func ignoringSite(kinds ...clientKind) history {
+	h := historyOf(kinds)
+	h.policy.IgnoresUnknown = true
+	for i := range h.clients {
+		h.clients[i].node = 0
+	}
+	return h
+}
+
+func TestIgnoredGuestWithoutObserversLosesAddress(t *testing.T) {
+	for name, test := range map[string]struct {
+		kinds    []clientKind
+		restarts bool
+	}{
+		"after a restart":         {kinds: []clientKind{staticGuest}, restarts: true},
+		"beside an ignored guest": {kinds: []clientKind{staticGuest, staticGuest}},
+		"beside ignored pods":     {kinds: []clientKind{plainPod, plainPod, staticGuest}},
+	} {
+		for _, isAnswered := range []bool{false, true} {
+			t.Run(fmt.Sprintf("%s/answered=%t", name, isAnswered), func(t *testing.T) {
+				h := ignoringSite(test.kinds...)
+				h.isAnswered, h.hasNoObservers = isAnswered, true
+				for i := range h.clients {
+					h.steps = append(h.steps, step{act: deleteReservation, client: i})
+				}
+				h.then(t, func(j *judge, _ *client) {
+					guest := j.clients[len(j.clients)-1]
+					held := guest.Addr()
+					j.elapse(caseLeaseTime - 40*time.Second)
+					j.assertHas(guest, held, true)
+					if test.restarts {
+						j.restartAfter(j.nodes[0], time.Minute)
+					}
+					j.elapse(2 * time.Minute)
+					if guest.mayUse(held) {
+						j.t.Errorf("the guest may still use %s, and its entry reports %v", held, j.reasonsOf(guest))
+					}
+				})
+			})
+		}
+	}
+}
+
+// TestHandoverPassesOnOnlyOutages has a guest whose renewals are unanswered, and whose lease ends under another daemon.
+func TestHandoverPassesOnOnlyOutages(t *testing.T) {
+	const leaseTime = time.Hour
+	for name, test := range map[string]struct {
+		before func(*judge, *client)
+		keeps  bool
+	}{
+		"ignored": {before: func(j *judge, c *client) {
+			j.step(step{act: deleteReservation})
+			for deadline := time.Now().Add(leaseTime); len(j.reasonsOf(c)) == 0 && time.Now().Before(deadline); {
+				j.elapse(10 * time.Second)
+			}
+		}},
+		"silent": {keeps: true, before: func(j *judge, _ *client) {
+			j.dhcp.SetCondition(simnet.Silent, true)
+			j.elapse(40 * time.Minute)
+			j.dhcp.SetCondition(simnet.Recovering, true)
+		}},
+		"recovering": {keeps: true, before: func(j *judge, _ *client) {
+			j.dhcp.SetCondition(simnet.Silent, true)
+			j.elapse(40 * time.Minute)
+			j.dhcp.SetCondition(simnet.Recovering, true)
+			j.elapse(15 * time.Minute)
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := ignoringSite(staticGuest)
+			h.policy.LeaseTime = leaseTime
+			h.isAnswered, h.hasNoObservers = true, true
+			h.then(t, func(j *judge, guest *client) {
+				held, end := guest.Addr(), time.Now().Add(leaseTime)
+				test.before(j, guest)
+				if got := j.reasonsOf(guest); !slices.Equal(got, []string{podevent.DHCPRenewalUnanswered}) {
+					j.t.Fatalf("the entry reports %v", got)
+				}
+				j.restartAfter(j.nodes[0], time.Second)
+				j.elapse(time.Until(end) + 2*time.Minute)
+				if guest.mayUse(held) != test.keeps {
+					j.t.Errorf("the guest may use %s: %t, want %t", held, !test.keeps, test.keeps)
+				}
+			})
+		})
+	}
+}
+
+// TestOverloadIsNotTakenForIntent has a server that passes the test for lost requests, and is overloaded soon afterwards.
+func TestOverloadIsNotTakenForIntent(t *testing.T) {
+	h := ignoringSite(staticGuest)
+	h.isAnswered, h.bystanders = true, 12
+	h.steps = append(h.steps, step{act: deleteReservation})
+	h.then(t, func(j *judge, ignored *client) {
+		isBlamed := func(c *client) bool { return slices.Contains(j.reasonsOf(c), podevent.DHCPRenewalEnded) }
+		j.elapse(caseLeaseTime + 30*time.Second)
+		if ignored.mayUse(ignored.Addr()) {
+			j.t.Fatalf("the ignored guest has kept its address, and its entry reports %v", j.reasonsOf(ignored))
+		}
+		j.dhcp.SetCondition(simnet.Overloaded, true)
+		for range 100 {
+			j.elapse(4 * time.Second)
+			if c := j.other(ignored, isBlamed); c != nil {
+				j.t.Fatalf("the entry of %s says that the server ignores it", c.name)
+			}
+		}
+	})
+}
