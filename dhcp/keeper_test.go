@@ -128,11 +128,11 @@ func TestKeeperLoses(t *testing.T) {
 		if diff := cmp.Diff([]string{"discover 192.0.2.77"}, s.took()); diff != "" {
 			t.Error(diff)
 		}
-		// Days later it still tries, every five minutes for ten seconds.
+		// Days later it still tries, every three minutes for ten seconds.
 		s.until(lease.Expires.Add(72 * time.Hour))
 		s.took()
 		s.until(lease.Expires.Add(78 * time.Hour))
-		if n := len(s.took()) / 8; n < 55 || n > 90 || s.ports > 1 {
+		if n := len(s.took()) / 8; n < 100 || n > 150 || s.ports > 1 {
 			t.Errorf("about %d tries in six hours", n)
 		}
 		s.serve(func(f sent) [][]byte { return honest(f, yiaddr("192.0.2.78")) })
