@@ -83,9 +83,9 @@ type addressClaim struct {
 }
 
 // strongerClaimant returns the one of ports that has a stronger claim to an address than port k, which wants the
-// address. If there are several, it returns the first by Key.Compare.
+// address. If there are several, it returns the strongest.
 func (arb *Arbiter) strongerClaimant(k rowgroup.Key, network string, ports iter.Seq[rowgroup.Key], claimOf func(rowgroup.Key) addressClaim) (rowgroup.Key, bool) {
-	return arb.firstConflictingPort(k, network, ports, func(other rowgroup.Key) bool {
+	return arb.strongestConflictingPort(k, network, ports, claimOf, func(other rowgroup.Key) bool {
 		theirs, ours := claimOf(other), claimOf(k)
 		if !arb.networks.IsOnSegmentOf(k, network) {
 			ours.has = false // The port is about to follow its NAD here, and has the address only on its old segment.
@@ -138,19 +138,46 @@ func (arb *Arbiter) SharedMACProblems(k rowgroup.Key, mac, network string) []pro
 		other.PodName(), other.NADKey(), mac, network))}
 }
 
-// firstConflictingPort returns the first of ports, by Key.Compare, that is on the network's segment and for which conflicts
-// returns true. It skips k and the other ports of k's VM.
-func (arb *Arbiter) firstConflictingPort(k rowgroup.Key, network string, ports iter.Seq[rowgroup.Key], conflicts func(other rowgroup.Key) bool) (rowgroup.Key, bool) {
+// conflictingPorts returns those of ports that are on the network's segment and for which conflicts returns true. It skips k
+// and the other ports of k's VM.
+func (arb *Arbiter) conflictingPorts(k rowgroup.Key, network string, ports iter.Seq[rowgroup.Key], conflicts func(other rowgroup.Key) bool) []rowgroup.Key {
 	var found []rowgroup.Key
 	for other := range ports {
 		if other != k && arb.networks.IsOnSegmentOf(other, network) && !arb.objects.SameVM(other, k) && conflicts(other) {
 			found = append(found, other)
 		}
 	}
+	return found
+}
+
+// firstConflictingPort returns the first of conflictingPorts by Key.Compare.
+func (arb *Arbiter) firstConflictingPort(k rowgroup.Key, network string, ports iter.Seq[rowgroup.Key], conflicts func(other rowgroup.Key) bool) (rowgroup.Key, bool) {
+	found := arb.conflictingPorts(k, network, ports, conflicts)
 	if len(found) == 0 {
 		return rowgroup.Key{}, false
 	}
 	return slices.MinFunc(found, rowgroup.Key.Compare), true
+}
+
+// strongestConflictingPort returns the one of conflictingPorts that has the strongest claim. A rejection must name that port, and
+// not another loser, because the rejected port's node decides by the named pod whether to wait or to decline.
+func (arb *Arbiter) strongestConflictingPort(k rowgroup.Key, network string, ports iter.Seq[rowgroup.Key], claimOf func(rowgroup.Key) addressClaim,
+	conflicts func(other rowgroup.Key) bool) (rowgroup.Key, bool) {
+	found := arb.conflictingPorts(k, network, ports, conflicts)
+	if len(found) == 0 {
+		return rowgroup.Key{}, false
+	}
+	slices.SortFunc(found, rowgroup.Key.Compare)
+	strongest := found[0]
+	for _, other := range found[1:] {
+		best, theirs := claimOf(strongest), claimOf(other)
+		isStronger := best.wants && arb.hasPrecedence(other, theirs, strongest, best) ||
+			theirs.wants && !arb.hasPrecedence(strongest, best, other, theirs)
+		if isStronger && !arb.objects.SameVM(other, strongest) {
+			strongest = other
+		}
+	}
+	return strongest, true
 }
 
 // hasPrecedence reports whether port a has a stronger claim to an address than port b, which wants the address.

@@ -273,3 +273,25 @@ func TestStoppedZoneHoldsNoAddressThatItHasGivenUp(t *testing.T) {
 		c.fail("the pod waits")
 	}
 }
+
+// TestEveryLoserNamesTheHolder has three claimants. The holder is the last by name, and one loser has a stronger claim than the other.
+func TestEveryLoserNamesTheHolder(t *testing.T) {
+	holder := client{name: "z", mac: 3}.with(addr, bound(""))
+	for name, losers := range map[string][]client{
+		"a weak claim": {client{name: "a", mac: 1, isVM: true}.with(addr, booting), client{name: "b", mac: 2, node: 1}.with(addr, bound(""))},
+		"an older pod": {client{name: "a", mac: 1, age: 1}.with(addr, bound("")), client{name: "b", mac: 2, node: 1}.with(addr, bound(""))},
+	} {
+		inOneAndTwoZones(t, name, func(t *testing.T, zones int) {
+			c := newCluster(t, zones)
+			for _, each := range append([]client{holder}, losers...) {
+				c.play(reports(each))
+				settle(c.zones...)
+			}
+			for _, loser := range losers {
+				if problems := c.problemsOf(loser); len(problems) != 1 || problems[0].Fact.Holder.Pod != holder.name {
+					c.fail("the entry of %s doesn't name the holder", loser.name)
+				}
+			}
+		})
+	}
+}

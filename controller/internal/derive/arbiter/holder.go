@@ -59,13 +59,14 @@ func (arb *Arbiter) holderOfRequestedIP(e input.Entry, network string, ip netip.
 	if holder, ok := arb.otherUserOfIP(e, network, ip); ok {
 		return holder, true
 	}
-	return arb.firstConflictingPort(k, network, arb.ports.ByRequest.Get(ip.String()), func(other rowgroup.Key) bool {
+	request := addressClaim{wants: true}
+	claims := func(rowgroup.Key) addressClaim { return request }
+	return arb.strongestConflictingPort(k, network, arb.ports.ByRequest.Get(ip.String()), claims, func(other rowgroup.Key) bool {
 		competitor, theirs, _ := arb.objects.EntryOf(other)
 		if e.SharesVirtualIP(theirs, ip) {
 			return false
 		}
 		_, err := arb.ranges.GrantRequest(arb.networks.NetworkOfPort(other), other.Namespace(), theirs.Static)
-		request := addressClaim{wants: true}
 		return err == nil && !arb.objects.OnDeadNode(competitor) && arb.hasPrecedence(other, request, k, request)
 	})
 }
@@ -113,7 +114,8 @@ func (arb *Arbiter) IsListedByOtherNIC(mac, network string, ip netip.Addr) bool 
 // otherUserOfIP returns another port on the segment that still wants an IP address, and doesn't share it with e. An
 // attachment that doesn't have the address yet can't get it then, whatever its source.
 func (arb *Arbiter) otherUserOfIP(e input.Entry, network string, ip netip.Addr) (rowgroup.Key, bool) {
-	return arb.firstConflictingPort(e.Key, network, arb.otherClaimants(e, ip), func(other rowgroup.Key) bool { return arb.stillWantsIP(other, ip) })
+	claims := func(k rowgroup.Key) addressClaim { return arb.claimOfIP(k, ip) }
+	return arb.strongestConflictingPort(e.Key, network, arb.otherClaimants(e, ip), claims, func(other rowgroup.Key) bool { return arb.stillWantsIP(other, ip) })
 }
 
 // stillWantsIP reports whether a port wants an IP address, and has not abandoned it.
