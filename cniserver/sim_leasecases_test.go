@@ -298,3 +298,21 @@ func TestLaterLeaseOfDeclinedAddressEndsConflict(t *testing.T) {
 		u.awaitLeaseProblems(u.vm, time.Minute, podevent.DHCPLeaseLost)
 	})
 }
+
+// TestLoneGuestChoosesItsLostAddress has a network with learn: all on which no other lease shows the subnet.
+func TestLoneGuestChoosesItsLostAddress(t *testing.T) {
+	h := historyOf([]clientKind{onceGuest}, step{act: reserve, addr: 2, wait: 3 * caseLeaseTime})
+	h.learnsAll = true
+	h.clients[0].isQuiet = false
+	h.then(t, func(j *judge, c *client) {
+		assertPinned := func(when string) {
+			if got := c.sender(); got.isOpen || !c.works() {
+				j.t.Errorf("%s, the guest uses %s, and its port has %s and is open: %t", when, c.Addr(), got.addrs, got.isOpen)
+			}
+		}
+		assertPinned("after the end of its lease")
+		c.SendRelease()
+		j.pass(3 * time.Minute)
+		assertPinned("after a stray RELEASE")
+	})
+}

@@ -368,11 +368,20 @@ func (n *stateTransition) onARP(sender netip.Addr) {
 	case n.Phase == podnet.StateBound && !n.hasAddress(sender):
 		n.recordARPClaim(sender, fmt.Sprintf("guest claims %s by ARP, but its lease is for %s: port security drops what it sends from the claimed address", sender, n.Lease.Addr.Addr()))
 	case n.Phase == podnet.StateBound && n.Renewal.Why != EndedByGuest:
+	case n.hasAddress(sender) && n.hasVoidChosenAddress() && n.now.Sub(n.StartedOver) >= exchangeTime:
+		n.Lease.Expires = time.Time{}
+		n.confirmUse()
 	case !n.hasAddress(sender) || n.Void:
 		n.recordARPClaim(sender, "")
 	case n.now.Sub(n.StartedOver) >= exchangeTime:
 		n.confirmUse()
 	}
+}
+
+// hasVoidChosenAddress reports whether a NAK or a RELEASE has named an address that the guest has chosen. That address needs no
+// lease, so the guest keeps it if it goes on using it.
+func (n *stateTransition) hasVoidChosenAddress() bool {
+	return n.Chooses && n.Void && !n.Renewal.Doubted && !n.Unseen && n.Lease.GuestIdentity == ""
 }
 
 // rejectionReason returns why a guest can't have a lease's address, or "" if it can.

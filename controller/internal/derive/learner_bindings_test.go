@@ -24,6 +24,7 @@ func TestDecide(t *testing.T) {
 		flood = append(flood, fixture.MACBinding(n, fmt.Sprintf("192.0.2.%d", 100+n)))
 	}
 	open := fixture.VM("p1", mac1, "192.0.2.1/24", podnet.StateOpen)
+	lost := strings.Replace(fixture.VM("p1", mac1, "", podnet.StateLost), `"source"`, `"renewal":{"identity":"ff","lapsed":"192.0.2.1"},"source"`, 1)
 	withSibling := strings.Replace(open, `{"ns/net":`, `{"ns/net/1":{"mac_address":"`+mac2+`","ip_addresses":["192.0.2.2/24"],"ipam_mode":"dhcp"},"ns/net":`, 1)
 	for _, test := range []struct {
 		name     string
@@ -57,6 +58,11 @@ func TestDecide(t *testing.T) {
 			observed: []sbdb.MACBinding{fixture.MACBinding(1, "192.0.2.7")}, port: true, accept: "192.0.2.7/25"},
 		{name: "no subnet", objects: []string{fixture.VM("p1", mac1, "", podnet.StateOpen)}, observed: []sbdb.MACBinding{fixture.MACBinding(1, "192.0.2.7")},
 			port: true, refused: "subnet is not known"},
+		{name: "no subnet, but its lost lease", objects: []string{lost}, observed: []sbdb.MACBinding{fixture.MACBinding(1, "192.0.2.1")}, port: true, accept: "192.0.2.1/32"},
+		{name: "no subnet, and not its lost lease", objects: []string{lost}, observed: []sbdb.MACBinding{fixture.MACBinding(1, "192.0.2.7")},
+			port: true, refused: "subnet is not known"},
+		{name: "an address without a mask hides no subnet", objects: []string{fixture.VM("p1", mac1, "192.0.2.1/32", podnet.StateOpen), fixture.Pod("p2", mac2, "192.0.2.2/25")},
+			observed: []sbdb.MACBinding{fixture.MACBinding(1, "192.0.2.7")}, port: true, accept: "192.0.2.7/25"},
 		{name: "pinned", objects: []string{fixture.VM("p1", mac1, "192.0.2.1/24", podnet.StateBound)}, observed: []sbdb.MACBinding{fixture.MACBinding(1, "192.0.2.7")},
 			port: true, dropped: 1},
 		{name: "neighbor discovery and a probe hide nothing", objects: []string{open}, observed: []sbdb.MACBinding{fixture.MACBinding(1, "192.0.2.7"), fixture.MACBinding(2, "fe80::1"), fixture.MACBinding(3, "0.0.0.0")},

@@ -161,19 +161,23 @@ func (l *Learner) newAddressCheck(k rowgroup.Key, e input.Entry, network string,
 	}
 	s.nodeErr = l.checkNoNodeMayHave(network, ip)
 	s.subnet = l.knownSubnet(e, network)
+	if !s.subnet.IsValid() && ip == e.Renewal.Lapsed {
+		s.subnet = netip.PrefixFrom(ip, ip.BitLen()) // A server has leased it on this network, so it is in the subnet.
+	}
 	s.admissionErr = l.arbiter.Admit(e, network, portaddr.Request(portaddr.Learned, ip))
 	return s
 }
 
 // knownSubnet returns the subnet of the attachment's lease, else that of any other lease on the network; it
-// is invalid if there is none.
+// is invalid if there is none. An address without a subnet mask doesn't count.
 func (l *Learner) knownSubnet(e input.Entry, network string) netip.Prefix {
-	if p := e.IPv4Prefix(); p.IsValid() {
-		return p
+	showsSubnet := func(e input.Entry) bool { return e.IPv4Prefix().IsValid() && !e.IPv4Prefix().IsSingleIP() }
+	if showsSubnet(e) {
+		return e.IPv4Prefix()
 	}
 	for _, n := range l.networks.Served.Get(network) {
 		for k := range l.ports.OnNAD(n.Name) {
-			if _, e, ok := l.objects.EntryOf(k); ok && e.IPv4Prefix().IsValid() {
+			if _, e, ok := l.objects.EntryOf(k); ok && showsSubnet(e) {
 				return e.IPv4Prefix()
 			}
 		}
@@ -276,7 +280,7 @@ func (s addressCheck) check(now time.Time, ip netip.Addr) (accept bool, reason s
 	case s.nodeErr != nil:
 		return reject("%v", s.nodeErr)
 	case !s.subnet.IsValid():
-		return reject("the network's subnet is not known, since no pod on it has an IPv4 address")
+		return reject("the network's subnet is not known, since no pod on it has an IPv4 address with a subnet mask")
 	case !s.subnet.Contains(ip):
 		return reject("it is outside the network's subnet, %s", s.subnet.Masked())
 	case s.subnet.Bits() < 31 && (ip == s.subnet.Masked().Addr() || !s.subnet.Contains(ip.Next())):
