@@ -6,13 +6,16 @@ package cniserver
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 	"testing"
 	"time"
 
+	"github.com/insomniacslk/dhcp/dhcpv4"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/testonly/simnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // These tests have a newcomer to which the server leases an address that a guest on another node still has.
@@ -210,6 +213,60 @@ func TestNewLeaseDisprovesAssumedOne(t *testing.T) {
 					j.t.Error("the former holder may still use the address")
 				}
 				j.elapse(leaseTime)
+				j.assertHas(newcomer, held, true)
+			})
+		})
+	}
+}
+
+// TestOutageDoesNotUseUpWait has both guests on a node that loses its VLAN. The newcomer's lease may be the first that is renewed afterwards.
+func TestOutageDoesNotUseUpWait(t *testing.T) {
+	for _, hasNoObservers := range []bool{false, true} {
+		t.Run(fmt.Sprint("hasNoObservers=", hasNoObservers), func(t *testing.T) {
+			history{
+				policy: simnet.Policy{LeaseTime: shortLease}, isAnswered: true, hasNoObservers: hasNoObservers,
+				clients: []actor{{kind: onceGuest, node: 1, hasReservation: true}, {kind: staticGuest, isQuiet: true}},
+				steps: []step{
+					{act: startWorkload, wait: 4200 * time.Millisecond},
+					{act: reserve, client: 1, wait: 1100 * time.Millisecond},
+					{act: startWorkload, client: 1, wait: 1900 * time.Millisecond},
+					{act: cutUplink, node: 1, wait: 242 * time.Second},
+					{act: migrateGuest, client: 1, migration: migration{copying: time.Second, reporting: time.Second}, wait: 263 * time.Second},
+					{act: repairUplinks, wait: 2 * time.Minute},
+				},
+			}.then(t, func(j *judge, _ *client) {
+				if j.verdict.rule != "" {
+					j.t.Error(j.verdict)
+				}
+				j.assertHas(j.clients[1], j.dhcp.Addrs[0], true)
+			})
+		})
+	}
+}
+
+// TestNoDeclineAfterHolderHasGone has a rejection that only a stopped controller has failed to withdraw.
+func TestNoDeclineAfterHolderHasGone(t *testing.T) {
+	for name, end := range map[string]func(*corev1.Pod){
+		"completed":     func(pod *corev1.Pod) { pod.Status.Phase = corev1.PodSucceeded },
+		"without entry": func(pod *corev1.Pod) { pod.Annotations[podnet.Annotation] = "{}" },
+	} {
+		t.Run(name, func(t *testing.T) {
+			contest(staticGuest, simnet.Policy{LeaseTime: 12 * time.Hour, HasPool: true}).then(t, func(j *judge, holder *client) {
+				held, newcomer := holder.Addr(), j.clients[1]
+				j.api.Update(holder.home.name, func(pod *corev1.Pod) { pod.DeletionTimestamp = new(metav1.Now()) })
+				j.dhcp.Reserve(newcomer.mac, held)
+				j.start(newcomer, j.nodes[1])
+				j.elapse(time.Minute)
+				j.setController(j.nodes[1].zone, false)
+				j.setDaemon(j.nodes[0], false)
+				j.api.Update(holder.home.name, end)
+				j.elapse(70 * time.Minute)
+				isDecline := func(x simnet.Exchange) bool { return x.Request == dhcpv4.MessageTypeDecline }
+				if slices.ContainsFunc(j.dhcp.TakeExchanges(), isDecline) || j.ledgers[newcomer].declines[held] > 0 {
+					j.t.Errorf("the node has declined %s", held)
+				}
+				j.setController(j.nodes[1].zone, true)
+				j.elapse(time.Minute)
 				j.assertHas(newcomer, held, true)
 			})
 		})

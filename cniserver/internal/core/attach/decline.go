@@ -79,11 +79,11 @@ func (o *ovnWaiter) declineOnConflict(ctx context.Context, a *state.Add, addr ne
 		if rejection == nil {
 			return nil
 		}
-		holder := o.checkHolder(ctx, rejection.Fact, a.Lease.Server)
+		holder := o.checkHolder(ctx, rejection.Fact, serverOf(a.Attachment, a.Lease))
 		if holder == holderGone && rejection.MayBeOver {
 			return nil
 		}
-		if holder == holderUndecided && time.Now().After(deadline) {
+		if holder.isSpoiltByDecline() && time.Now().After(deadline) {
 			return &conflicts.Error{Addr: rejection.Address, Server: a.Lease.Server, Problem: rejection.Text}
 		}
 		if holder == holderKeeps || time.Now().After(deadline) {
@@ -146,28 +146,17 @@ func (s *Attacher) checkRejectedLease(ctx context.Context, a state.Attachment) (
 	if isUnanswered {
 		return renewalPause, nil
 	}
-	holder := s.ovn.checkHolder(ctx, rejection.Fact, lease.Server)
-	if holder == holderUndecided {
+	holder := s.ovn.checkHolder(ctx, rejection.Fact, serverOf(a, lease))
+	if holder.isSpoiltByDecline() {
 		return reconcile.Done, reconcile.ErrNotYet
 	}
-	if since := cmp.Or(a.HandoverSince, time.Now()); time.Since(since) < longestHandover(holder) {
+	if since := cmp.Or(a.HandoverSince, time.Now()); holder == holderLeaving && time.Since(since) < conflicts.DecisionTime {
 		s.setHandoverSince(a, since)
 		return reconcile.Done, reconcile.ErrNotYet
 	}
 	s.setHandoverSince(a, time.Time{})
 	conflict := &conflicts.Error{Addr: rejection.Address, Server: lease.Server, Problem: rejection.Text, Reserved: rejection.Reserved}
 	return s.replaceLease(ctx, a, lease, conflict)
-}
-
-// longestHandover returns how long a lease is not declined after the ADD, whose deadline would otherwise end the wait.
-func longestHandover(holder holderState) time.Duration {
-	switch holder {
-	case holderLeaving:
-		return conflicts.DecisionTime
-	case holderGone: // A controller has yet to notice that.
-		return conflicts.LongestDaemonWait
-	}
-	return 0
 }
 
 func (s *Attacher) setHandoverSince(a state.Attachment, since time.Time) {

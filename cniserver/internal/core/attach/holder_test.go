@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/dhcpservers"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/testonly/cnitest"
@@ -42,7 +43,7 @@ func TestCheckHolder(t *testing.T) {
 		"is being deleted":     {deleted, state.Live, holderLeaving},
 		"is in its DEL":        {holder, state.Leaving, holderLeaving},
 		"has adopted it":       {cnitest.Launcher("db", 0, adopted), state.Live, holderKeeps},
-		"has completed":        {cnitest.Completed(holder.DeepCopy()), state.Live, holderLeaving},
+		"has completed":        {cnitest.Completed(holder.DeepCopy()), state.Live, holderGone},
 		"has it for a station": {cnitest.Launcher("db", 0, station), state.Live, holderKeeps},
 		"has no entry":         {cnitest.Launcher("db", 0, "{}"), state.Live, holderGone},
 		"does not exist":       {cnitest.Launcher("other", 0, entry), state.Live, holderGone},
@@ -54,7 +55,7 @@ func TestCheckHolder(t *testing.T) {
 				t.Fatal(err)
 			}
 			for _, rejected := range rejections {
-				if got := o.checkHolder(t.Context(), rejected, netip.Addr{}); got != test.want {
+				if got := o.checkHolder(t.Context(), rejected, dhcpservers.Server{}); got != test.want {
 					t.Errorf("%+v: got %d, want %d", rejected, got, test.want)
 				}
 			}

@@ -21,13 +21,16 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/cnierr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/conflicts"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/dhcpservers"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/standing"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/panics"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/podend"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -128,7 +131,7 @@ func (o *ovnWaiter) awaitRejection(ctx context.Context, a *state.Add, wanted pod
 			continue
 		}
 		rejection, _ := o.pods.RejectionOf(ctx, &w.add, wanted) // after an error, the next check may succeed
-		if rejection != nil && o.checkHolder(ctx, rejection.Fact, a.Lease.Server) == holderKeeps {
+		if rejection != nil && o.checkHolder(ctx, rejection.Fact, serverOf(w.add.Attachment, a.Lease)) == holderKeeps {
 			return rejection
 		}
 	}
@@ -192,15 +195,19 @@ type holderState int
 const (
 	holderKeeps   holderState = iota // the holder keeps what the ADD wants
 	holderLeaving                    // it has it, but is probably about to release it
-	holderGone                       // it no longer has it
+	holderGone                       // it no longer has it, and the controller has yet to notice that
 	// holderUndecided is a guest whose lease has ended or is about to, and whose node has yet to end the address. A DECLINE would make
 	// the server withhold the address from both, even if it is reserved.
 	holderUndecided
 )
 
+// isSpoiltByDecline reports whether a DECLINE would only make the server withhold an address that is about to be free. Without the
+// controller, which has to withdraw its rejection, no other address would work either.
+func (h holderState) isSpoiltByDecline() bool { return h == holderGone || h == holderUndecided }
+
 // checkHolder reads the pod that a rejection names as the holder. If it names no pod, the conflict lasts. server has leased the
 // rejected address, if there is one.
-func (o *ovnWaiter) checkHolder(ctx context.Context, rejected podevent.Fact, server netip.Addr) holderState {
+func (o *ovnWaiter) checkHolder(ctx context.Context, rejected podevent.Fact, server dhcpservers.Server) holderState {
 	holder := rejected.Holder
 	if holder == (podevent.Holder{}) {
 		return holderKeeps
@@ -213,24 +220,30 @@ func (o *ovnWaiter) checkHolder(ctx context.Context, rejected podevent.Fact, ser
 		return holderLeaving // the pod can't be read, so it is too early to give up
 	}
 	e, _, err := o.pods.Annotation().Entry(pod, holder.Attachment)
-	if err == nil && !entryHas(e, podnet.VMName(pod) != "", rejected) {
+	if podend.Completed(pod) || err == nil && !entryHas(e, podnet.VMName(pod) != "", rejected) {
 		return holderGone
 	}
-	completed := pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed
-	if completed || pod.DeletionTimestamp != nil || o.isBeingRemoved(pod, holder.Attachment) {
+	if pod.DeletionTimestamp != nil || o.isBeingRemoved(pod, holder.Attachment) {
 		return holderLeaving
 	}
 	guest := conflicts.GuestHolder{
 		Entry:    clientWithAddr(e, rejected.Address),
 		Problems: entryproblem.Node.Read(o.pods.Annotation().Value(pod))[holder.Attachment].Problems,
 	}
+	if server.Addr.IsValid() {
+		guest.HasServerJustReturned = o.leases.Servers.StatusOf(server).WasSilentAfter(o.leases.Now().Add(-conflicts.DecisionTime))
+	}
 	waited := func() time.Duration { // All new clients share the wait for the end of one lease.
 		return o.waits.Elapsed(fmt.Sprintf("%s_%s_%d", podnet.UID(pod), rejected.Address, guest.DHCP.Expires.Unix()))
 	}
-	if podnet.VMName(pod) != "" && guest.IsAboutToYield(time.Now(), server, waited) {
+	if podnet.VMName(pod) != "" && guest.IsAboutToYield(time.Now(), server.Addr, waited) {
 		return holderUndecided
 	}
 	return holderKeeps
+}
+
+func serverOf(a state.Attachment, lease dhcp.Lease) dhcpservers.Server {
+	return dhcpservers.Server{Segment: a.Segment(), Addr: lease.Server}
 }
 
 // clientWithAddr returns the entry, or the lease of its station with an IPv4 address, or the zero Entry if neither has leased that.

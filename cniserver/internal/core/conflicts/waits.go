@@ -26,8 +26,8 @@ const (
 	longestLeaseWait = 5 * time.Minute
 	// DecisionTime is how long a holder's node gets to end an address. It needs up to two minutes to find that a server is back.
 	DecisionTime = 3 * time.Minute
-	// LongestDaemonWait is how long a new client waits for a daemon that is down.
-	LongestDaemonWait = time.Hour
+	// longestDaemonWait is how long a new client waits for a holder's daemon that is down.
+	longestDaemonWait = time.Hour
 )
 
 // GuestHolder is a guest or station that has an address which a server has leased to another client.
@@ -36,6 +36,9 @@ type GuestHolder struct {
 	podnet.Entry
 	// Problems are those that its node has recorded.
 	Problems []entryproblem.Problem
+	// HasServerJustReturned says that the server was silent for the new client's node less than DecisionTime ago. The holder's node
+	// has probably met the same outage, and could decide nothing during it.
+	HasServerJustReturned bool
 }
 
 // IsAboutToYield reports whether a new client should wait for the holder's node to end the address. server has leased it to that
@@ -49,12 +52,12 @@ func (h GuestHolder) IsAboutToYield(now time.Time, server netip.Addr, waited fun
 	case h.DHCP.Expires.IsZero():
 		return false
 	case stands == standing.Rejected, watcher.Ending(r.Ending).IsByServer(), h.DHCP.Answer != nil && r.Refusal.Server.IsValid():
-		return left <= longestLeaseWait && -left <= LongestDaemonWait
+		return left <= longestLeaseWait && -left <= longestDaemonWait
 	case stands == standing.Overdue && h.reports(podevent.DHCPLeaseOverdue):
 		// Its node keeps the address until the lease's server answers.
-		return h.DHCP.Server == server && !h.isCutOff() && waited() <= DecisionTime
+		return h.DHCP.Server == server && (!h.isCutOff() && waited() <= DecisionTime || h.HasServerJustReturned)
 	}
-	return (stands == standing.Void || left <= 0) && -left <= LongestDaemonWait
+	return (stands == standing.Void || left <= 0) && -left <= longestDaemonWait
 }
 
 // isCutOff reports whether the holder's node can't ask the server. The node finds the server's return sooner than the gateway's.

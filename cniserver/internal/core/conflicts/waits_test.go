@@ -26,6 +26,7 @@ func TestWhenNewClientWaits(t *testing.T) {
 		renewal      podnet.GuestRenewal
 		reasons      []string
 		server       netip.Addr
+		isJustBack   bool
 		want         bool
 	}{
 		"a lease in force":                     {left: time.Minute},
@@ -38,9 +39,12 @@ func TestWhenNewClientWaits(t *testing.T) {
 		"a node that has yet to ask":           {left: -24 * time.Hour, waited: 2 * time.Minute, reasons: overdue, server: server, want: true},
 		"a node that gets no answer":           {left: -time.Minute, waited: 4 * time.Minute, reasons: overdue, server: server},
 		"a node that is cut off":               {left: -time.Minute, reasons: append(overdue, podevent.SiteUnreachable), server: server},
+		"an outage that has used up the wait":  {left: -time.Hour, waited: time.Hour, reasons: overdue, server: server, isJustBack: true, want: true},
+		"an outage of the whole site":          {left: -time.Hour, reasons: append(overdue, podevent.SiteUnreachable), server: server, isJustBack: true, want: true},
+		"a lease in force after an outage":     {left: time.Minute, server: server, isJustBack: true},
 		"a node that waits for another server": {left: -time.Minute, reasons: overdue, server: other},
 	} {
-		var h GuestHolder
+		h := GuestHolder{HasServerJustReturned: test.isJustBack}
 		h.Addrs = []netip.Prefix{netip.MustParsePrefix("192.0.2.10/24")}
 		h.DHCP = podnet.DHCPStatus{State: podnet.StateBound, Server: test.server, Expires: now.Add(test.left), Renewal: test.renewal}
 		for _, reason := range test.reasons {

@@ -193,6 +193,9 @@ func (t *Table) askStranger(ctx context.Context, s Server, ask Question) probe.A
 			r.Status = Status{Verdict: entryproblem.ServerAnswers, FirstAnswer: now, MayBeRecovering: r.needsTurns()}
 			r.outage = outage{}
 		}
+		if wasSilent {
+			r.Returned = now
+		}
 		r.LastAnswer = now
 		r.hasAnsweredStranger = true
 	})

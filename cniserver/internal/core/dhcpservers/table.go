@@ -48,6 +48,8 @@ type Status struct {
 	Verdict entryproblem.ServerTest
 	// FirstAnswer and LastAnswer enclose the answers since the server was last silent.
 	FirstAnswer, LastAnswer time.Time
+	// Returned is the first answer after an outage. It is the zero Time if this daemon knows of no outage.
+	Returned time.Time
 	// MayBeRecovering says that the server has returned, but has only answered an unknown client. ISC dhcpd does that while it
 	// waits for its failover partner, and serves nobody. Each client asks once, and then they go on taking turns.
 	MayBeRecovering bool
@@ -62,6 +64,9 @@ type Status struct {
 
 // IsSilent reports whether the server has failed a test, and has not answered since.
 func (s Status) IsSilent() bool { return s.Verdict.IsSilent() }
+
+// WasSilentAfter reports whether the server is silent, or has returned only after a time.
+func (s Status) WasSilentAfter(t time.Time) bool { return s.IsSilent() || s.Returned.After(t) }
 
 // HasAnsweredSince reports whether the server answers, and has done so at or after a time.
 func (s Status) HasAnsweredSince(t time.Time) bool {
@@ -160,6 +165,9 @@ func (t *Table) NoteReply(on state.Segment, reply dhcpreply.Reply) {
 		if r.Verdict == "" || mayBeBack {
 			r.Status = Status{Verdict: entryproblem.ServerAnswers, FirstAnswer: now}
 			r.outage = outage{}
+		}
+		if mayBeBack {
+			r.Returned = now
 		}
 		r.LastAnswer, r.served = now, now
 	})
