@@ -15,6 +15,9 @@ import (
 // checkAddress checks that nobody but the pod has the address.
 func checkAddress(a *attachment) Result {
 	remedy := "check for lost leases on the DHCP server, a second server, a node's address in the pool, and a guest with a static address"
+	if l, isOverlay := a.layout.(overlay); isOverlay && l.isLeasedElsewhere(a) {
+		remedy = l.scopeRemedy() + "; then " + a.recreate()
+	}
 	if a.entry.Static != nil || a.isStaticOnly() || a.isAdopted() {
 		remedy = "find out why the other pod has the address; if it is static or a virtual IP, remove the request from one of the two pods (docs/guides/static-addresses.md)"
 	}

@@ -208,7 +208,7 @@ func (l overlay) checkScope(a *attachment) Result {
 		return skipped("the node has no subnet in ipam.relay.nodeSubnets")
 	}
 	subnet, router := l.router.Subnet(), l.router.Gateway.Addr()
-	remedy := fmt.Sprintf("give the server's scope the subnet %s and the router %s; if it sends classless static routes (option 121), these must have the default route too", subnet, router)
+	remedy := l.scopeRemedy()
 	s, _ := l.answer(a)
 	offer := l.mismatch(s.Offer, s.Gateway)
 	var leased netip.Prefix
@@ -232,6 +232,17 @@ func (l overlay) checkScope(a *attachment) Result {
 		return pending("there is no offer or lease to check")
 	}
 	return ok("has subnet %s and router %s", subnet, router)
+}
+
+func (l overlay) scopeRemedy() string {
+	return fmt.Sprintf("give the server's scope the subnet %s and the router %s; if it sends classless static routes (option 121), these must have the default route too",
+		l.router.Subnet(), l.router.Gateway.Addr())
+}
+
+// isLeasedElsewhere reports whether the server has leased the pod an address of another subnet than its own.
+func (l overlay) isLeasedElsewhere(a *attachment) bool {
+	subnet, leased := l.router.Subnet(), a.entry.Leased().Addr()
+	return a.entry.DHCP.Server.IsValid() && subnet.IsValid() && leased.IsValid() && !subnet.Contains(leased)
 }
 
 // mismatch says what is wrong with an address and its gateway; "" for nothing, or if there is no address.

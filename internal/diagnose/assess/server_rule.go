@@ -268,14 +268,25 @@ func (f serverFacts) missingScope() finding.Candidate {
 	return finding.Candidate{Name: "wrong-scope", Text: text, Remedy: f.checkScope()}
 }
 
+// missingRoute is the cause of a layer3 network whose requests reach the server, but whose replies get lost in the site.
+func missingRoute(r topology.Router) finding.Candidate {
+	return finding.Candidate{
+		Name:   finding.ReturnRoute.Name,
+		Text:   fmt.Sprintf("the physical network has no route back to %s", r.Subnet()),
+		Remedy: fmt.Sprintf("check that your gateway routes all of %s to %s", r.Routed(), r.Uplink.Addr()),
+	}
+}
+
 func (f serverFacts) explainSilentRelay() Result {
 	router, _ := f.relay()
 	server := finding.Candidate{Name: finding.ServerDown.Name, Text: "the DHCP server is down, or its replies don't reach the relay", Remedy: checkRelayedServer(router)}
 	switch {
 	case f.mayLackScope() && f.others.served > 0:
-		return f.silentAlthough(f.servedElsewhere(), f.missingScope(), finding.Tunnel)
+		return f.silentAlthough(f.servedElsewhere(), f.missingScope(), missingRoute(router), finding.Tunnel)
+	case f.mayLackScope() && f.others.unserved > 0: // A fault that all nodes share is likelier than one in each scope.
+		return f.withHistory(f.silent(missingRoute(router), server, f.missingScope(), wayToRelayedServer))
 	case f.mayLackScope():
-		return f.withHistory(f.silent(f.missingScope(), server, wayToRelayedServer))
+		return f.withHistory(f.silent(f.missingScope(), missingRoute(router), server, wayToRelayedServer))
 	case f.others.served > 0:
 		return f.silentAlthough(f.servedElsewhere(), finding.Tunnel)
 	case f.siteAnswers && (f.client.wasServed || f.leaseNode != ""):
