@@ -109,9 +109,14 @@ func lostLeaseAdvice(a state.Attachment) string {
 	return fmt.Sprintf("; the pod requests %s with ips, and accepts no other address", a.RequiredAddr)
 }
 
-// checkRelayedOffer returns an error for an offer of the relay's own address, which OVN wouldn't let the pod use.
+// checkRelayedOffer returns an error for an offer that OVN wouldn't let the pod use: the relay's own address, or on layer3
+// one of another node's subnet.
 func checkRelayedOffer(a *state.Add, offer dhcp.Lease) error {
 	router, ok := topology.RouterOf(a.Conf, a.Node)
+	if router.Layer3.IsValid() && !router.Subnet().Contains(offer.Addr.Addr()) {
+		// Remedy: Give the DHCP server [a scope for each node's subnet](../guides/layer3.md#create-the-scopes).
+		return fmt.Errorf("DHCP server %s offers %s, which is outside the subnet of node %s, %s: give the server a separate scope for that subnet", offer.Server, offer.Addr.Addr(), a.Node, router.Subnet())
+	}
 	if !ok || offer.Addr.Addr() != router.Gateway.Addr() {
 		return nil
 	}

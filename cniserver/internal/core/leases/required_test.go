@@ -39,3 +39,14 @@ func TestOfferOfRoutersAddress(t *testing.T) {
 		t.Errorf("another address: %v", err)
 	}
 }
+
+func TestOfferMustFitNodeOnLayer3(t *testing.T) {
+	conf := &podnet.NetConf{Topology: podnet.TopologyLayer3, Subnets: "10.50.0.0/16"}
+	conf.DHCP.Relay = &podnet.Relay{NodeSubnets: map[string]string{"n1": "10.50.1.0/24"}}
+	for offer, fits := range map[string]bool{"10.50.1.7/24": true, "10.50.2.7/16": false, "10.50.1.1/24": false} {
+		err := checkOffer(&state.Add{Conf: conf, Node: "n1"}, dhcp.Lease{Addr: netip.MustParsePrefix(offer)})
+		if (err == nil) != fits {
+			t.Errorf("%s: got %v", offer, err)
+		}
+	}
+}
