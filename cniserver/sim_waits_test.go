@@ -272,3 +272,16 @@ func TestNoDeclineAfterHolderHasGone(t *testing.T) {
 		})
 	}
 }
+
+// TestOverdueLeaseThatGuestHasNotTakenEnds moves the reservation of a guest that OVN answers, and then cuts its node off.
+func TestOverdueLeaseThatGuestHasNotTakenEnds(t *testing.T) {
+	for kind, takesIt := range map[clientKind]bool{staticGuest: false, ordinaryGuest: true} {
+		h := historyOf([]clientKind{kind}, step{act: reserve, addr: 2, wait: 2 * caseLeaseTime}, step{act: cutUplink, wait: 2 * caseLeaseTime})
+		h.isAnswered = true
+		h.then(t, func(j *judge, c *client) {
+			if got := c.mayUse(j.dhcp.Addrs[2]); got != takesIt {
+				j.t.Errorf("%s keeps the expired address: %t, want %t", kind, got, takesIt)
+			}
+		})
+	}
+}

@@ -5,6 +5,8 @@ package guestlease
 
 import (
 	"context"
+	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/dhcpservers"
@@ -32,6 +34,9 @@ func (k Checker) RunAnswered(ctx context.Context, a state.Attachment, lease dhcp
 		c.ending = watcher.EndedByRefusal
 		withClient(func(client *Client, now time.Time) { c.knowsOffer = now.Before(client.offerOutdated) })
 	}
+	if c.standing == standing.Overdue { // A guest that answers only for an earlier address has not taken this one.
+		withClient(func(client *Client, _ time.Time) { c.others = client.refusedOtherThan(lease.Addr.Addr()) })
+	}
 	why := k.checkKeptLease(ctx, a, c)
 
 	now := k.Now()
@@ -40,6 +45,9 @@ func (k Checker) RunAnswered(ctx context.Context, a state.Attachment, lease dhcp
 		if !lease.IsRefused() {
 			client.offers = 0
 		}
+		if why == watcher.EndedByRefusal {
+			client.noteRefused(lease.Addr.Addr())
+		}
 		client.began = now
 		refusal = dhcp.Refusal(client.refusalAfter(c))
 	})
@@ -47,6 +55,16 @@ func (k Checker) RunAnswered(ctx context.Context, a state.Attachment, lease dhcp
 		return verdict
 	}
 	return dhcp.Verdict{LossCause: c.describe(why), NextCheck: k.Servers.NextTurn(c.server, c.mac.String())}
+}
+
+func (c *Client) noteRefused(addr netip.Addr) {
+	const most = 4
+	c.refused = append(c.refusedOtherThan(addr), addr)
+	c.refused = c.refused[max(0, len(c.refused)-most):]
+}
+
+func (c *Client) refusedOtherThan(addr netip.Addr) []netip.Addr {
+	return slices.DeleteFunc(slices.Clone(c.refused), func(other netip.Addr) bool { return other == addr })
 }
 
 // checkKeptLease returns what ends a lease, or "". A routine renewal doesn't depend on the guest, which may have yet to boot.

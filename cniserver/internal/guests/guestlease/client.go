@@ -57,6 +57,8 @@ type Client struct {
 	// offerOutdated is when to ask again what a refusing server offers, and offers counts those questions.
 	offerOutdated time.Time
 	offers        int
+	// refused has the last few addresses that a server has refused for a guest that OVN answers. The guest may still use one.
+	refused []netip.Addr
 	// hasDuplicate says that the entry reports another host with the address, and suspectsRival that no check has looked for it.
 	hasDuplicate, suspectsRival bool
 }
