@@ -24,6 +24,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/testonly/simnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/dhcpidentity"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/dhcpreply"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -341,6 +342,7 @@ func (w *cluster) restart(c *client, n *clusterNode) {
 
 // publishPod writes a plain pod's lease into its entry, as its node daemon would. The pod keeps a lease that the controller rejects.
 func (w *cluster) publishPod(c *client) {
+	w.notePodGrant(c)
 	c.published = c.Lease()
 	e := podnet.Entry{MAC: c.mac, IPAMMode: podnet.IPAMTypeDHCP, Role: podnet.RoleSecondary, DHCP: podnet.DHCPStatus{State: podnet.StateLost}}
 	if lease := c.published; lease.Addr.IsValid() {
@@ -352,6 +354,18 @@ func (w *cluster) publishPod(c *client) {
 		pod.Annotations[podnet.Annotation], err = podnet.WithEntry(pod.Annotations[podnet.Annotation], simNADKey, e)
 		w.must(err)
 	})
+}
+
+// notePodGrant tells the node of a plain pod's new lease, which its daemon would have got itself.
+func (w *cluster) notePodGrant(c *client) {
+	lease, node := c.Lease(), c.home.node
+	if !lease.Addr.IsValid() || node.isDown {
+		return
+	}
+	conf, err := podnet.ParseNetConf([]byte(w.nad))
+	w.must(err)
+	mayBeUnicast := lease.Addr == c.published.Addr && time.Now().Before(c.published.Expires)
+	node.daemon.leases.Servers.NoteReply(state.SegmentOf(conf.Link()), dhcpreply.Reply{Server: lease.Server, Addr: lease.Addr, AnswersUnicast: mayBeUnicast})
 }
 
 // add runs those steps of a VM's ADD that need no kernel, and returns the leased address.
