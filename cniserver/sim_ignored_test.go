@@ -104,6 +104,42 @@ func TestHandoverPassesOnOnlyOutages(t *testing.T) {
 	}
 }
 
+// TestMigrationPassesOnOnlyOutages has a lease that ends around a migration. If the target's daemon is down, the source's reports are
+// gone when it returns.
+func TestMigrationPassesOnOnlyOutages(t *testing.T) {
+	const leaseTime = 12 * time.Minute
+	for name, test := range map[string]struct {
+		isOutage                    bool
+		before, copying, targetAway time.Duration
+	}{
+		"ignored, ends while the daemon is down": {before: time.Minute, copying: time.Second, targetAway: leaseTime},
+		"outage, ends before the migration":      {isOutage: true, before: leaseTime + time.Minute, copying: time.Second, targetAway: time.Minute},
+		"outage, ends during the copying":        {isOutage: true, before: leaseTime - time.Minute, copying: 3 * time.Minute},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := ignoringSite(staticGuest)
+			h.policy.LeaseTime = leaseTime
+			h.then(t, func(j *judge, guest *client) {
+				held := guest.Addr()
+				if test.isOutage {
+					j.dhcp.SetCondition(simnet.Silent, true)
+				} else {
+					j.step(step{act: deleteReservation})
+				}
+				j.elapse(test.before)
+				if test.isOutage {
+					j.dhcp.SetCondition(simnet.Recovering, true)
+				}
+				j.migrate(guest, migration{copying: test.copying, lingering: time.Second, reporting: time.Second, ending: 10 * time.Second, targetAway: test.targetAway})
+				j.elapse(test.copying + test.targetAway + 2*time.Minute)
+				if guest.mayUse(held) != test.isOutage {
+					j.t.Errorf("the guest may use %s: %t, want %t; its entry reports %v", held, !test.isOutage, test.isOutage, j.reasonsOf(guest))
+				}
+			})
+		})
+	}
+}
+
 // TestOverloadIsNotTakenForIntent has a server that passes the test for lost requests, and is overloaded soon afterwards.
 func TestOverloadIsNotTakenForIntent(t *testing.T) {
 	h := ignoringSite(staticGuest)

@@ -54,14 +54,17 @@ func (g *guestPorts) OnServerBack(on state.Segment) {
 
 // inheritOutages tells the servers' records of the outages that an earlier daemon, or another node, has reported for a port.
 // This daemon's own reports follow the first version of the entry, and a lease may just have run out while no daemon ran. They count
-// only after a migration, because the source's reports are lost if its pod ends early.
-func (g *guestPorts) inheritOutages(p *guestPort, on state.Segment, problems []entryproblem.Problem) {
+// only if the guest has migrated here with a lease that was overdue before the pod existed, because the source's reports are lost
+// if its pod ends early.
+func (g *guestPorts) inheritOutages(p *guestPort, on state.Segment, podCreated time.Time, problems []entryproblem.Problem) {
 	isFromOther := !p.hasSeenReports || p.awaited
 	p.hasSeenReports = true
 	for _, found := range problems {
 		// Unanswered renewals alone show no outage, because the server may ignore just this client.
 		wasSilent := found.DHCP.ServerTest.IsSilent() || found.DHCP.MayBeRecovering
-		isOutage := found.Reason == podevent.DHCPLeaseOverdue || found.Reason == podevent.DHCPRenewalUnanswered && wasSilent
+		isOverdue := found.Reason == podevent.DHCPLeaseOverdue
+		wasOverdue := isOverdue && (isFromOther || found.DHCP.Since.Before(podCreated))
+		isOutage := wasOverdue || wasSilent && (isOverdue || found.Reason == podevent.DHCPRenewalUnanswered)
 		if isOutage && (isFromOther || found.DHCP.Since.Before(p.arrived)) {
 			g.servers.NoteOutage(dhcpservers.Server{Segment: on, Addr: found.DHCP.Server}, found.DHCP.Since)
 		}

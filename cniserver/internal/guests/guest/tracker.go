@@ -223,7 +223,7 @@ func (g *Tracker) OnPodUpdate(pod *corev1.Pod) {
 			p.onEntry(now, e)
 			problems := g.byKeepersClock(recorded[a.NADKey].Problems)
 			p.onRecordedProblems(now, problems)
-			g.ports.inheritOutages(p, a.Segment(), problems)
+			g.ports.inheritOutages(p, a.Segment(), g.keeper.FromWallClock(pod.CreationTimestamp.Time), problems)
 		})
 		g.forgetAdoptedIPv6(a, e.Adoption)
 	}
