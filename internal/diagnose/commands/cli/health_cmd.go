@@ -172,14 +172,14 @@ func collectHealth(ctx context.Context, from cluster, o healthOptions) healthvie
 	policies := c.readPolicies(l)
 	c.readAttachments(l)
 	c.facts.Daemons = l.daemons()
-	if c.facts.Daemons != nil {
-		c.repeatPreflight(ctx, l.health.namespace)
-		c.checkKeyProtection(ctx, l.health.namespace)
-	}
 	c.facts.Kubernetes = l.health.report()
 	if c.facts.Kubernetes != nil {
 		c.facts.Components = l.health.found.sortedComponents()
 		c.facts.IsBesideOVNKubernetes = l.health.found.isBeside
+	}
+	if c.facts.Daemons != nil {
+		c.repeatPreflight(ctx, l.health.namespace)
+		c.checkKeyProtection(ctx, l.health.namespace)
 	}
 	reading.Wait()
 	c.facts.Objects = append(policies, c.facts.Objects...)
