@@ -140,6 +140,22 @@ func TestMigrationPassesOnOnlyOutages(t *testing.T) {
 	}
 }
 
+// TestIgnoredGuestKeepsFinding has a lease that outlasts several tests of its server. An outage ends the finding.
+func TestIgnoredGuestKeepsFinding(t *testing.T) {
+	simulateAnsweredGuest(t, "answered", func(u leaseUser) {
+		u.DHCP.Ignore(u.host.MAC)
+		u.awaitLeaseProblems(u.vm, answeredLeaseTime*3/4, podevent.DHCPRenewalEnded)
+		for second := 0; second < 25*60; second += 5 {
+			if got := u.leaseProblemsOf(u.vm); got != podevent.DHCPRenewalEnded {
+				u.t.Fatalf("after %d seconds, the entry reports %q", second, got)
+			}
+			time.Sleep(5 * time.Second)
+		}
+		u.DHCP.SetPaused(true)
+		u.awaitLeaseProblems(u.vm, 6*time.Minute, podevent.DHCPRenewalUnanswered)
+	})
+}
+
 // TestOverloadIsNotTakenForIntent has a server that passes the test for lost requests, and is overloaded soon afterwards.
 func TestOverloadIsNotTakenForIntent(t *testing.T) {
 	h := ignoringSite(staticGuest)

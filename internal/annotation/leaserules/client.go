@@ -129,7 +129,7 @@ func (c *DHCPClient) resume(started time.Time, p entryproblem.Problem) {
 		if !p.Advisory && !p.DHCP.ServerTest.IsSilent() { // Only unanswered broadcasts can have made the problem a risk.
 			c.Rebindings.Count = max(c.Rebindings.Count, renewalsInVain)
 		}
-	case p.Reason == podevent.DHCPRenewalEnded && p.DHCP.ServerTest == entryproblem.ServerAnswers && !c.IsRefused:
+	case c.isIgnoredAccordingTo(p):
 		series = &c.Renewals
 		c.IsIgnored = true
 	case p.Reason == podevent.DHCPNoLease && !p.Advisory, p.Reason == podevent.DHCPLeaseLost && !p.Advisory && c.Standing == standing.Lapsed:
@@ -153,6 +153,15 @@ func (c DHCPClient) HasRenewalRisk(recorded []entryproblem.Problem) bool {
 	return slices.ContainsFunc(recorded, func(p entryproblem.Problem) bool {
 		return p.Reason == podevent.DHCPRenewalUnanswered && !p.Advisory && c.isSubjectOf(p)
 	})
+}
+
+// WasIgnored reports whether recorded problems say that the server ignores the requests for the client's present lease.
+func (c DHCPClient) WasIgnored(recorded []entryproblem.Problem) bool {
+	return slices.ContainsFunc(recorded, func(p entryproblem.Problem) bool { return c.isIgnoredAccordingTo(p) && c.isSubjectOf(p) })
+}
+
+func (c DHCPClient) isIgnoredAccordingTo(p entryproblem.Problem) bool {
+	return p.Reason == podevent.DHCPRenewalEnded && p.DHCP.ServerTest == entryproblem.ServerAnswers && !c.IsRefused
 }
 
 // isSubjectOf reports whether a problem is about this client, which has not been granted a lease since.

@@ -68,7 +68,7 @@ func (i *Inspector) Problems(a state.Attachment, recorded []entryproblem.Problem
 	for n := range clients {
 		c := &clients[n]
 		*c = c.Resumed(cmp.Or(c.Arrived, i.started), earlier)
-		if c.NeedsServerTest(now) && !i.addServerStatus(now, a, c) {
+		if c.NeedsServerTest(now) && !i.addServerStatus(now, a, c, earlier) {
 			return recorded
 		}
 	}

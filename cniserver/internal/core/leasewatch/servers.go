@@ -40,7 +40,7 @@ type dueTest struct {
 
 // addServerStatus adds what the node knows about a client's server to its facts, and has the server tested if that is due. It
 // returns false if the client has to wait for the result.
-func (i *Inspector) addServerStatus(now time.Time, a state.Attachment, c *leaserules.DHCPClient) bool {
+func (i *Inspector) addServerStatus(now time.Time, a state.Attachment, c *leaserules.DHCPClient, recorded []entryproblem.Problem) bool {
 	servers := i.cfg.Leases.Servers
 	s := dhcpservers.Server{Segment: a.Segment(), Addr: c.History.Server}
 	status := servers.StatusOf(s)
@@ -48,6 +48,8 @@ func (i *Inspector) addServerStatus(now time.Time, a state.Attachment, c *leaser
 	since := doubtedSince(now, *c, status)
 	if status.HasAnsweredSince(since) {
 		c.History.ServerTest = status.Verdict
+		// A new test for loss would withdraw the finding until the client's next request.
+		c.IsIgnored = c.IsIgnored || c.RebindsInVain() && c.WasIgnored(recorded)
 		seemsIgnored := !c.IsIgnored && c.RebindsInVain() && status.HasAnsweredAround(c.Rebindings.Last)
 		return !seemsIgnored || i.addLossResult(now, a, c, s)
 	}
