@@ -176,3 +176,18 @@ func TestOverloadIsNotTakenForIntent(t *testing.T) {
 		}
 	})
 }
+
+// TestLateTargetFindsOverdueLeaseAgain has a target whose daemon returns long after the source pod and its reports are gone.
+func TestLateTargetFindsOverdueLeaseAgain(t *testing.T) {
+	late := migration{copying: time.Second, lingering: time.Second, reporting: time.Second, ending: time.Second, targetAway: 6 * time.Minute}
+	h := historyOf([]clientKind{staticGuest}, longOutage, step{act: migrateGuest, migration: late, wait: late.targetAway + time.Minute})
+	h.then(t, func(j *judge, guest *client) {
+		if j.verdict.rule != "" {
+			j.t.Fatal(j.verdict)
+		}
+		j.assertUsable(guest)
+		if got := j.reasonsOf(guest); !slices.Equal(got, []string{podevent.DHCPLeaseOverdue}) {
+			j.t.Errorf("the entry reports %v", got)
+		}
+	})
+}

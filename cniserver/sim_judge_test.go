@@ -125,6 +125,8 @@ type ledger struct {
 	// isUnwatched says that the daemon has been down since then.
 	isUnwatched bool
 	findings    *string
+	// watchedIn is the last pod in which the guest has run while that pod's daemon did.
+	watchedIn *launcher
 	// declines counts the node's DECLINEs for each address.
 	declines map[netip.Addr]int
 	// chatted is when the client has last sent ARP or been asked for, and attended when it was last plugged in.
@@ -342,6 +344,9 @@ func (j *judge) follow(c *client) {
 	}
 	if !c.isUnplugged {
 		l.attended = time.Now()
+	}
+	if !c.home.node.isDown {
+		l.watchedIn = c.home
 	}
 	switch {
 	case !addr.IsValid(), time.Since(l.chatted) < 40*time.Second:

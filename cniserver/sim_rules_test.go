@@ -313,7 +313,9 @@ func (j *judge) noteHandover(c *client) {
 	}
 	isWell := l.keeps && time.Since(j.disturbed) > calm && j.dhcp.Backs(c.mac, l.held)
 	isOverdue := j.dhcp.AreAll(simnet.Silent) && recorded.Sub(l.grants[c.Addr()].Expires) > 2*time.Minute && c.Lease().Expires.Before(recorded)
-	if isSteady && (isWell || isOverdue) {
+	// If the guest has arrived without a daemon and the source pod is gone, no entry has the finding, and the daemon has to add it.
+	isRecorded := slices.Contains(c.pods, l.watchedIn)
+	if isSteady && (isWell || isOverdue && isRecorded) {
 		home := c.home
 		c.home = c.pods[0] // The source pod of a migration has the findings so far.
 		l.findings = new(j.findingsOf(c))
