@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/go-logr/logr"
 	"github.com/spf13/cobra"
@@ -76,9 +77,12 @@ func (s *sourceFlags) overridden() (set []*pflag.Flag) {
 	return set
 }
 
+// silenceClientGo discards client-go's log. Setting the logger again would race with the watches of an earlier command.
+var silenceClientGo = sync.OnceFunc(func() { klog.SetLogger(logr.Discard()) })
+
 // user returns a client of the API server. It doesn't connect yet.
 func (s *sourceFlags) user() (*kubeuser.User, error) {
-	klog.SetLogger(logr.Discard())
+	silenceClientGo()
 	extras := map[string][]string{}
 	for _, extra := range s.userExtras {
 		key, value, ok := strings.Cut(extra, "=")
