@@ -28,7 +28,7 @@ var ErrUnconfirmed = errors.New("RELEASE was sent, but may not have arrived")
 // Release releases a lease (RFC 2131, 4.4.6). It sends a RELEASE by unicast to the server, from the leased address,
 // whether or not the interface has that address. It sends nothing from that address afterwards. A RELEASE has no
 // answer, so Release waits until another device of this node transmits it, or until the next hop answers a later ARP
-// probe. The caller may then take the interface down at once. Release takes a second at most.
+// probe. The caller may then take the interface down at once. Release takes about a second at most.
 //
 // The client may be elsewhere on the network by now, and ARP replies to its hardware address would go there. So
 // Release asks the next hop from the hardware address of link's interface. The RELEASE itself comes from the client's.
@@ -93,7 +93,10 @@ func (r releaseSender) release(ctx context.Context, c conn, lease Lease) error {
 	if !IsHost(lease.Addr.Addr()) || !IsHost(lease.Server) || len(lease.HardwareAddr) != 6 {
 		return errors.New("lease without address, server or hardware address")
 	}
-	hop := neigh.Query{Conn: c, SenderMAC: r.senderMAC, SenderIP: r.senderIP, Target: lease.NextHop(), LikelyMAC: lease.ServerHW}
+	hop := neigh.Query{Conn: c, SenderMAC: r.senderMAC, SenderIP: r.senderIP, Target: lease.NextHop()}
+	if r.checkServer == nil { // OVN answers an ARP probe for its router only if it is a broadcast
+		hop.LikelyMAC = lease.ServerHW
+	}
 	err := hop.Resolve(ctx)
 	asked := "next hop " + hop.Target.String()
 	if err == nil && r.checkServer != nil {

@@ -346,3 +346,52 @@ func TestOVNRelayRelease(t *testing.T) {
 		})
 	}
 }
+
+// TestReleaseAfterLostProbes sends a RELEASE from a new port of the node, whose first frames get lost. The node's limit on
+// retransmissions applies, and no EgressWatch helps.
+func TestReleaseAfterLostProbes(t *testing.T) {
+	nodeHW := net.HardwareAddr{2, 0, 0, 0, 0, 0x0a}
+	for name, test := range map[string]struct {
+		isOVNRouter bool // it answers no unicast probe
+		lost        int
+		fallsSilent bool // once the RELEASE has been sent
+	}{
+		"OVN, one lost":           {isOVNRouter: true, lost: 1},
+		"OVN, two lost":           {isOVNRouter: true, lost: 2},
+		"OVN, three lost":         {isOVNRouter: true, lost: 3},
+		"OVN, silent afterwards":  {isOVNRouter: true, lost: 1, fallsSilent: true},
+		"VLAN, two lost":          {lost: 2},
+		"VLAN, three lost":        {lost: 3},
+		"VLAN, silent afterwards": {lost: 3, fallsSilent: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				isReleased := false
+				w := newWire(t, func(f sent) [][]byte {
+					isUnicast := f.frame[0] != 0xff
+					switch {
+					case f.dhcp != nil && f.dhcp.MessageType() == dhcpv4.MessageTypeRelease:
+						isReleased = true
+						return nil
+					case f.dhcp != nil:
+						return [][]byte{serverFrame(answer(f.dhcp.TransactionID, dhcpv4.MessageTypeNak, func(m *dhcpv4.DHCPv4) { m.ClientHWAddr = nodeHW }))}
+					case f.n < test.lost, test.isOVNRouter && isUnicast, test.fallsSilent && isReleased:
+						return nil
+					}
+					return arp(f, serverIP)
+				})
+				r, lease := releaseSender{senderMAC: nodeHW, senderIP: netip.IPv4Unspecified()}, granted(nil)
+				if test.isOVNRouter {
+					r, lease = proxyReleaseSender(nodeHW, lease)
+				}
+				var want error
+				if test.fallsSilent {
+					want = ErrUnconfirmed
+				}
+				if err := r.release(budgeted(t, 0), w, lease); !errors.Is(err, want) || !isReleased {
+					t.Errorf("sent %q, and got the error %v, want %v", w.kinds(), err, want)
+				}
+			})
+		})
+	}
+}

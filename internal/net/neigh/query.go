@@ -25,7 +25,7 @@ const (
 	ReplyWait = 100 * time.Millisecond
 	// ResolveTries is how many requests Query.Resolve sends at most.
 	ResolveTries = 4
-	// ConfirmTries is how many requests Query.Confirm sends at most.
+	// ConfirmTries is how often Query.Confirm waits in vain before it gives up.
 	ConfirmTries = 5
 )
 
@@ -106,19 +106,27 @@ func (q *Query) ResolveWith(ctx context.Context, policy Policy) error {
 // proves that all frames sent before the call have left too. The error is rawlink.ErrNoAnswer if there is no such reply.
 //
 // A reply doesn't say which request it answers, but a host answers each request once. So if there are more replies
-// than there were unanswered requests before the call, one of them answers a new request.
+// than there were unanswered requests before the call, one of them answers a new request. If those requests were lost, that
+// takes several new ones. So a reply costs no try, and the request after it is no retransmission, which the node's limit on
+// sent frames could skip.
 func (q *Query) Confirm(ctx context.Context, senderIP netip.Addr) error {
 	fresh := Query{Conn: q.Conn, SenderMAC: q.SenderMAC, SenderIP: senderIP, Target: q.Target, LikelyMAC: q.LikelyMAC, TargetMAC: q.TargetMAC}
 	outstanding := 0
 	if q.SenderIP == senderIP {
 		outstanding = q.requests.Sent() - q.replies
 	}
-	for range ConfirmTries {
-		if err := fresh.ask(ctx, ReplyWait); err != nil && !errors.Is(err, rawlink.ErrNoAnswer) {
+	for tries := 0; tries < ConfirmTries; {
+		before := fresh.replies
+		err := fresh.ask(ctx, ReplyWait)
+		switch {
+		case err != nil && !errors.Is(err, rawlink.ErrNoAnswer):
 			return err
-		}
-		if fresh.replies > outstanding {
+		case fresh.replies > outstanding:
 			return nil
+		case fresh.replies > before:
+			fresh.requests = rawlink.Retransmitter{}
+		default:
+			tries++
 		}
 	}
 	return rawlink.ErrNoAnswer
