@@ -272,12 +272,13 @@ type namedModel interface{ GetName() string }
 
 // identify returns the identity of a session's row.
 func identify(row any) identity {
-	if p, ok := row.(*packedPort); ok {
-		key := p.externalIDs.get(OwnerKey)
+	if packed, ok := row.(packedRow); ok {
+		uuid, name, ids := packed.keys()
+		key := ids.get(OwnerKey)
 		if key == "" {
-			key = lookupKey(p.externalIDs.toMap())
+			key = lookupKey(ids.toMap())
 		}
-		return identity{uuid: p.uuid, key: key, name: p.name}
+		return identity{uuid: uuid, key: key, name: name}
 	}
 	m := row.(rowModel)
 	id := identity{uuid: m.GetUUID(), key: lookupKey(m.GetExternalIDs()), name: idOf(m.GetExternalIDs())}
@@ -297,8 +298,9 @@ func handles(row any) []string {
 // the server has about itself.
 func owner(row any) string {
 	switch row := row.(type) {
-	case *packedPort:
-		return row.externalIDs.get(OwnerKey)
+	case packedRow:
+		_, _, ids := row.keys()
+		return ids.get(OwnerKey)
 	case rowModel:
 		return row.GetExternalIDs()[OwnerKey]
 	}

@@ -202,7 +202,7 @@ func (t *table) add(rows *Rows, stored any) header {
 
 // modelOf returns the model of a session's row, and its external_ids in a map that the caller may change.
 func modelOf(stored any) (rowModel, map[string]string) {
-	if packed, ok := stored.(*packedPort); ok {
+	if packed, ok := stored.(packedRow); ok {
 		m := packed.Unpack().(rowModel)
 		return m, m.GetExternalIDs()
 	}

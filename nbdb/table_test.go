@@ -85,6 +85,21 @@ func TestPackedPort(t *testing.T) {
 	}
 }
 
+// TestPackedRoute checks that packing keeps each monitored column of a static route, and what it is found by.
+func TestPackedRoute(t *testing.T) {
+	for _, r := range (&Rows{StaticRoutes: append(filledRows(t).StaticRoutes, StaticRoute{})}).records() {
+		want := r.model().(*nb.LogicalRouterStaticRoute)
+		want.UUID = *r.uuid
+		packed := packRoute(want)
+		if d := cmp.Diff(want, packed.Unpack()); d != "" {
+			t.Errorf("unpacked route (-want +got):\n%s", d)
+		}
+		if identify(packed) != identify(want) || owner(packed) != owner(want) {
+			t.Errorf("the packed route is %+v of %q, want %+v of %q", identify(packed), owner(packed), identify(want), owner(want))
+		}
+	}
+}
+
 // TestNameThatLooksLikeKey checks that a row is not taken for one of the group whose key is its name, or the other way round.
 func TestNameThatLooksLikeKey(t *testing.T) {
 	var db Fake

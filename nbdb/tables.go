@@ -98,6 +98,7 @@ var allTables = []*table{
 		storesParent: true,
 		selected:     true,
 		marked:       true,
+		pack:         packRoute,
 	},
 	{
 		name:         nb.GatewayChassisTable,

@@ -4,11 +4,19 @@
 package nbdb
 
 import (
+	"cmp"
 	"unique"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ovsdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/models/nb"
 )
+
+// packedRow is how a session with its own connection keeps a row of a table that grows with the cluster.
+type packedRow interface {
+	ovsdb.Packed
+	// keys returns what the row is found by. name is as in identity.
+	keys() (uuid, name string, externalIDs pairs)
+}
 
 // packedPort is how a session with its own connection keeps a port. It has only the monitored columns, and no maps,
 // since the smallest map has room for eight pairs. So it takes less than half the memory of the model.
@@ -59,11 +67,35 @@ func (p *packedPort) Unpack() any {
 	}
 }
 
+func (p *packedPort) keys() (uuid, name string, externalIDs pairs) {
+	return p.uuid, p.name, p.externalIDs
+}
+
+// packedRoute is like packedPort, for a static route. A layer3 network has one for each node.
+type packedRoute struct {
+	uuid, prefix, nextHop string
+	externalIDs           pairs
+}
+
+func packRoute(row any) ovsdb.Packed {
+	m := row.(*nb.LogicalRouterStaticRoute)
+	return &packedRoute{uuid: m.UUID, prefix: m.IPPrefix, nextHop: m.Nexthop, externalIDs: pairsOf(m.ExternalIDs)}
+}
+
+// Unpack returns the route's model, with a new map.
+func (r *packedRoute) Unpack() any {
+	return &nb.LogicalRouterStaticRoute{UUID: r.uuid, IPPrefix: r.prefix, Nexthop: r.nextHop, ExternalIDs: r.externalIDs.toMap()}
+}
+
+func (r *packedRoute) keys() (uuid, name string, externalIDs pairs) {
+	return r.uuid, cmp.Or(r.externalIDs.get(IDKey), r.externalIDs.get(OwnIDKey)), r.externalIDs
+}
+
 // pairs has the contents of a small map, in no order. It is nil for a nil map.
 type pairs []pair
 
 type pair struct {
-	key   unique.Handle[string] // nearly all ports have the same keys
+	key   unique.Handle[string] // nearly all rows of a table have the same keys
 	value string
 }
 
