@@ -105,8 +105,14 @@ func (p *Netns) RoutesFor(a state.Attachment, lease dhcp.Lease) (routes []dhcp.R
 	if err != nil {
 		return nil, nil, err
 	}
+	routes, omitted = attachmentRoutes(a, lease, kept)
+	return routes, omitted, nil
+}
+
+// attachmentRoutes is RoutesFor for a pod whose routes through other interfaces are kept.
+func attachmentRoutes(a state.Attachment, lease dhcp.Lease, kept map[netip.Prefix]bool) (routes []dhcp.Route, omitted []string) {
 	routes, omitted = podRoutes(&lease, a.DefaultRoute, kept)
-	return withRouteToOtherNodes(routes, a.Layer3, lease.Addr, kept), omitted, nil
+	return withRouteToOtherNodes(routes, a.Layer3, lease.Addr, kept), omitted
 }
 
 // withRouteToOtherNodes adds the route to the other nodes' subnets of a layer3 network, so that no scope needs option 121 for it.
@@ -273,8 +279,8 @@ func Reconfigure(a state.Attachment, old, now dhcp.Lease, save func(*ifconfig.Sn
 	if err != nil {
 		return nil, nil, err
 	}
-	before, omittedBefore := podRoutes(&old, a.DefaultRoute, kept)
-	routes, omitted = podRoutes(&now, a.DefaultRoute, kept)
+	before, omittedBefore := attachmentRoutes(a, old, kept)
+	routes, omitted = attachmentRoutes(a, now, kept)
 	if err := netns.leasedInterface(a, link, save).Change(leaseSettings(a, old, before), leaseSettings(a, now, routes)); err != nil {
 		return nil, nil, fmt.Errorf("interface %s: %w", a.IfName, err)
 	}

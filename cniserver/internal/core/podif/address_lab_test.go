@@ -35,6 +35,28 @@ func leaseOf(addr, gateway string, mtu int, routes ...string) dhcp.Lease {
 	return l
 }
 
+// TestReconfigureOnLayer3 corrects a scope whose mask has covered all nodes. The pod then needs the route to the other nodes.
+func TestReconfigureOnLayer3(t *testing.T) {
+	a := cnitest.EnterPod(t, 1400, 0)
+	a.Layer3.Subnets = netip.MustParsePrefix("10.50.0.0/16")
+	a.Layer3.Router = netip.MustParseAddr("10.50.1.1")
+	save := func(s *ifconfig.Snapshot) error {
+		a.Snapshot = s
+		return nil
+	}
+	var old dhcp.Lease
+	for _, addr := range []string{"10.50.1.7/16", "10.50.1.7/24"} {
+		now := leaseOf(addr, "10.50.1.1", 0)
+		if _, _, err := Reconfigure(a, old, now, save); err != nil {
+			t.Fatal(err)
+		}
+		if routes := cnitest.RunIP(t, "route"); strings.Contains(routes, "10.50.0.0/16 via 10.50.1.1") != (now.Addr.Bits() == 24) {
+			t.Errorf("with %s, the pod has the routes\n%s", addr, routes)
+		}
+		old = now
+	}
+}
+
 // TestReconfigure checks that a pod's interface follows each change
 // of its lease, with and without a metric for the lease's routes.
 func TestReconfigure(t *testing.T) {
