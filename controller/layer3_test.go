@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 )
 
 // layer3NAD returns overlayNAD with topology layer3. Its first gateway node is n2.
@@ -153,4 +154,16 @@ func TestLayer3NodeWithoutSubnet(t *testing.T) {
 	startBenchInZone(t, "n1", func(b *bench) {
 		b.wantProblem("with a pod", "node n1 has no subnet")
 	}, layer3NAD(`"n3":"192.0.2.64/27"`), threeNodes, podOfN1)
+}
+
+func TestLayer3AnswerNamesUnknownNodes(t *testing.T) {
+	for subnets, want := range map[string][]string{twoSubnets: nil, twoSubnets + `,"m2":"192.0.2.32/27"`: {"m2"}} {
+		startBenchInZone(t, "n1", func(b *bench) {
+			b.wantRouters("at first", 1)
+			answer := b.loop.answer(b.db, evidence.Question{Namespace: "ns", Pod: evidence.NoPod, NADKey: "ns/net", Network: &evidence.NetworkQuestion{Name: "net"}})
+			if got := answer.Network.UnknownNodes; !slices.Equal(got, want) {
+				t.Errorf("got the unknown nodes %q, want %q", got, want)
+			}
+		}, layer3NAD(subnets), threeNodes)
+	}
 }

@@ -185,6 +185,8 @@ func (w layer3World) testRouting(web, db overlayPod) {
 		w.waitForRenewal(p)
 	}
 
+	w.waitForReport(plain.node, w.traceArgs(plain.pod, 0), "the pod has no route to the physical network", "option 121", "nothing has failed")
+
 	w.t.Log("the route to the other nodes outlasts renewals, and CHECK accepts it")
 	w.waitForRenewal(plain)
 	w.assertPing(plain.netns, web.addr.String())
@@ -276,8 +278,11 @@ func (w layer3World) probeRoutedTOS(from, to overlayPod, tos int) string {
 }
 
 func (w layer3World) testRefusals() {
+	routed := w.podWithStaticAddresses("default", "routed", 2, "", "")
+	routed.Annotations[podnet.SelectionAnnotation] = `[{"name": "lan", "default-route": ["10.50.2.1"]}]`
 	for pod, want := range map[*corev1.Pod]string{
-		w.machineOnLAN("vm").Start("node2"):                                "layer3, which doesn't support virtual machines",
+		routed:                              "that of node node3 is 10.50.3.1",
+		w.machineOnLAN("vm").Start("node2"): "layer3, which doesn't support virtual machines",
 		w.podWithStaticAddresses("default", "static", 1, "10.50.2.20", ""): "layer3, which doesn't support static addresses",
 		w.podWithStaticAddresses("default", "nowhere", 0, "", ""):          "node node1 has no subnet",
 	} {
@@ -309,6 +314,9 @@ func (w layer3World) testReturnOnAnotherNode() {
 }
 
 func (w layer3World) testNodeSubnetEdits(pods []overlayPod) {
+	w.setNodeSubnets(map[string]string{"nod1": "10.50.1.0/24", "node2": "10.50.2.0/24", "node3": "10.50.3.0/24"})
+	w.waitForReport(0, w.traceNetworkArgs("lan"), "names nod1, but the cluster has no such node")
+
 	w.setNodeSubnets(map[string]string{"node1": "10.50.1.0/24", "node2": "10.50.2.0/24", "node3": "10.50.3.0/24"})
 	w.waitForNetworkVerdicts("lan", "failed ok ok")
 	w.waitForReport(0, w.traceNetworkArgs("lan"), "on node node1", "has no scope for the node's subnet, 10.50.1.0/24")

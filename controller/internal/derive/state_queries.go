@@ -4,6 +4,7 @@
 package derive
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -126,8 +127,13 @@ func (st *State) AwaitsRelease(k rowgroup.Key, existing nbdb.Rows) bool {
 // DescribeNetwork returns what "trace network" needs to know before it asks the nodes.
 func (st *State) DescribeNetwork(network string) *evidence.ControllerNetwork {
 	out := &evidence.ControllerNetwork{NodePorts: slices.Sorted(st.in.Rows.NodePortsByNetwork.Get(network))}
-	if st.networks.Transits.ConfOf(network) != nil {
+	if conf := st.networks.Transits.ConfOf(network); conf != nil {
 		out.NodePorts = st.networks.Transits.UsedBy(network)
+		for _, node := range slices.Sorted(maps.Keys(conf.DHCP.Relay.NodeSubnets)) {
+			if st.in.Objects.IsNodeMissing(node) {
+				out.UnknownNodes = append(out.UnknownNodes, node)
+			}
+		}
 	}
 	out.WorkloadNodes = st.workloadNodes(network)
 	for _, r := range st.ranges.ForNetwork(network) {

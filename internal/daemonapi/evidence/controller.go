@@ -166,6 +166,8 @@ type ControllerNetwork struct {
 	NodePorts []string `json:"nodePorts,omitempty"`
 	// WorkloadNodes are the nodes on which a pod or VM is attached to the network. Older controllers leave them out.
 	WorkloadNodes []string `json:"workloadNodes,omitempty"`
+	// UnknownNodes are the names in ipam.relay.nodeSubnets that no Node has.
+	UnknownNodes []string `json:"unknownNodes,omitempty"`
 	// Static says that the network has ranges for static addresses. Gateway is the IPv4 gateway of one of them.
 	Static  bool       `json:"static,omitempty"`
 	Gateway netip.Addr `json:"gateway,omitzero"`

@@ -58,6 +58,8 @@ type Node struct {
 	Address netip.Prefix `json:"address,omitzero"`
 	// LacksSubnetRoute says that a pod has that address, but that none of its routing tables has a route for the subnet.
 	LacksSubnetRoute bool `json:"lacksSubnetRoute,omitempty"`
+	// LacksSiteRoute says that a pod on a layer2 or layer3 network has no route that leads out of that network.
+	LacksSiteRoute bool `json:"lacksSiteRoute,omitempty"`
 	// Check is the result of a CNI CHECK, and Lease the current lease. Dropped is another address that a guest has
 	// lately used. Each is nil if there is none, or if the daemon is of a version that doesn't say.
 	Check   *Check   `json:"check,omitempty"`

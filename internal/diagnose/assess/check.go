@@ -49,6 +49,10 @@ func checkInterface(a *attachment) Result {
 		return warning(podevent.NoSubnetRoute, "the pod has no route for its subnet %s, so its packets to that subnet take another route or are lost", a.Node.Address.Masked()).
 			advise("unless that is intended, add the route to the pod's interface again, or " + a.recreate())
 	}
+	if a.Node.LacksSiteRoute {
+		return warning(podevent.CheckWarned, "the pod has no route to the physical network through this interface, so it can reach and answer only the pods of this network").
+			advise(a.siteRouteRemedy())
+	}
 	return ok("the interface and its Open vSwitch port are intact")
 }
 

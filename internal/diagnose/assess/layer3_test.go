@@ -54,3 +54,14 @@ func TestRefusedAddressOfAnotherScope(t *testing.T) {
 		}
 	}
 }
+
+func TestTraceWarnsOfMissingSiteRoute(t *testing.T) {
+	for _, lacks := range []bool{false, true} {
+		e := healthyOverlay()
+		e.Node.LacksSiteRoute = lacks
+		text := tracerow.Text(Diagnose(now, *e))
+		if strings.Contains(text, "no route to the physical network") != lacks || strings.Contains(text, "all in order") == lacks {
+			t.Errorf("want a warning: %t\n%s", lacks, text)
+		}
+	}
+}

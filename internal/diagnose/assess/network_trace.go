@@ -11,6 +11,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/observer"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/uplink"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
@@ -323,7 +324,7 @@ func compareNodes(now time.Time, network *NetworkFacts, nodes []CheckedNode) *co
 
 func (c *comparedNetwork) checkWhole(nodes []CheckedNode) []NetworkCheck {
 	a := c.whole
-	checks := []NetworkCheck{a.placed(finding.PlaceNetwork, checkNetwork(a).showing("")), a.placed(finding.PlaceController, c.checkController().showing(""))}
+	checks := []NetworkCheck{a.placed(finding.PlaceNetwork, c.withUnknownNodes(checkNetwork(a)).showing("")), a.placed(finding.PlaceController, c.checkController().showing(""))}
 	if r, isUnchecked := a.uncheckedSouthbound(); isUnchecked {
 		checks = append(checks, a.placed(finding.PlaceSouthbound, r.showing("")))
 	}
@@ -340,6 +341,16 @@ func (c *comparedNetwork) checkWhole(nodes []CheckedNode) []NetworkCheck {
 		checks = append(checks, a.placed(finding.PlaceServer, r.showing("")))
 	}
 	return checks
+}
+
+// withUnknownNodes adds the names in ipam.relay.nodeSubnets that no Node has to the result of checkNetwork, unless that has a fault.
+func (c *comparedNetwork) withUnknownNodes(r Result) Result {
+	network := c.fromController()
+	if r.Verdict != OK || network == nil || len(network.UnknownNodes) == 0 {
+		return r
+	}
+	return warning(podevent.CheckWarned, "ipam.relay.nodeSubnets names %s, but the cluster has no such node", plaintext.FirstFew(network.UnknownNodes, 10)).
+		advise("if a name is misspelled, or its node is gone for good, " + c.whole.changeNetwork("ipam.relay.nodeSubnets"))
 }
 
 func (c *comparedNetwork) checkController() Result {

@@ -239,6 +239,14 @@ func (l overlay) scopeRemedy() string {
 		l.router.Subnet(), l.router.Gateway.Addr())
 }
 
+// siteRouteRemedy is the advice for a pod that has no route out of its layer2 or layer3 network.
+func (a *attachment) siteRouteRemedy() string {
+	if a.isStatic() {
+		return "unless that is intended, set default-route in the pod's network selection"
+	}
+	return "unless that is intended, have the DHCP server send routes to your other subnets in option 121; then wait for the renewal, or " + a.recreate()
+}
+
 // isLeasedElsewhere reports whether the server has leased the pod an address of another subnet than its own.
 func (l overlay) isLeasedElsewhere(a *attachment) bool {
 	subnet, leased := l.router.Subnet(), a.entry.Leased().Addr()

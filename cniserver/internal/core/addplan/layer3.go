@@ -5,6 +5,7 @@ package addplan
 
 import (
 	"fmt"
+	"net/netip"
 
 	"github.com/containernetworking/cni/pkg/types"
 
@@ -34,7 +35,25 @@ func checkLayer3(a *state.Add, in Input) error {
 		// Remedy: Remove `ips` from the pod's network selection, or run the pod on the node whose subnet has the address.
 		return invalidRequest(in.Pod, selection.Blame(fmt.Errorf("ips in the network selection asks for %s, but node %s has the subnet %s", a.RequiredAddr, in.node.name, subnet)))
 	}
+	if gateway := gatewayOutside(subnet, in.Request.element.DefaultRoute); gateway.IsValid() {
+		// Error: default-route in the network selection names …, but on this layer3 network each node has its own router
+		// Remedy: Remove `default-route`, and [give the pod its routes in another way](../guides/layer3.md#routes).
+		return invalidRequest(in.Pod, selection.Blame(fmt.Errorf("default-route in the network selection names %s, but on this layer3 network each node has its own router, and that of node %s is %s: "+
+			"remove default-route, and have the DHCP server send routes in option 121, or make this the pod's default network", gateway, in.node.name, a.Layer3.Router)))
+	}
 	return nil
+}
+
+// gatewayOutside returns an IPv4 gateway of the field default-route that is not in a subnet, or else the zero Addr. After the ADD,
+// Multus would fail to add a route through it, and say only that the network is unreachable.
+func gatewayOutside(subnet netip.Prefix, gateways []string) netip.Addr {
+	for _, text := range gateways {
+		gateway, _ := netip.ParseAddr(text) // podnet.FindRequest has checked it
+		if gateway.Is4() && !subnet.Contains(gateway) {
+			return gateway
+		}
+	}
+	return netip.Addr{}
 }
 
 // needsSharedSubnet names the feature of an ADD that needs one subnet on all nodes, or returns "" if it has none.

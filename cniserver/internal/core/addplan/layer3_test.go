@@ -50,3 +50,21 @@ func TestPlanOnLayer3Rejects(t *testing.T) {
 		}
 	}
 }
+
+func TestDefaultRouteOnLayer3(t *testing.T) {
+	for gateway, want := range map[string]string{
+		"10.50.1.1": "",
+		"10.50.2.1": "names 10.50.2.1, but on this layer3 network each node has its own router, and that of node n1 is 10.50.1.1",
+	} {
+		in := layer3Input(podnet.SelectionAnnotation, `[{"name": "lan", "default-route": ["`+gateway+`"]}]`)
+		var err error
+		in.Request.element, in.Request.Request, err = in.Request.selections.For("ns/lan", "net1")
+		if err != nil {
+			t.Fatal(err)
+		}
+		a, _, err := Plan(in)
+		if want == "" && (err != nil || !a.DefaultRoute) || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
+			t.Errorf("%s: got the error %v, want %q", gateway, err, want)
+		}
+	}
+}

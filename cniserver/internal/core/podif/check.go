@@ -183,7 +183,27 @@ func CheckAddressInPod(a state.Attachment, lease dhcp.Lease) error {
 // LacksRouteVia reports whether a pod is known to have no route through an IPv4 gateway. It reads all tables, because later
 // plugins and the pod itself can add routes. A guest's routes are unknown.
 func LacksRouteVia(a state.Attachment, gateway netip.Addr) bool {
-	if a.IsVM() || !gateway.Is4() {
+	return gateway.Is4() && lacksRoute(a, func(r netlink.Route) bool { return r.Gw.Equal(gateway.AsSlice()) })
+}
+
+// LacksSiteRoute reports whether a pod with an address on a layer2 or layer3 network is known to have no route out of that network.
+func LacksSiteRoute(a state.Attachment, addr netip.Prefix) bool {
+	network := cmp.Or(a.Layer3.Subnets, addr.Masked())
+	return a.Segment().IsRouted() && addr.Addr().Is4() && lacksRoute(a, func(r netlink.Route) bool { return leadsOutOf(network, r) })
+}
+
+// leadsOutOf reports whether a route leads through a gateway in a network to addresses outside of it.
+func leadsOutOf(network netip.Prefix, r netlink.Route) bool {
+	if r.Dst == nil || !network.Contains(netdev.AddrFrom(r.Gw)) {
+		return false
+	}
+	dst, _ := netdev.PrefixFrom(*r.Dst)
+	return dst.Bits() < network.Bits() || !network.Contains(dst.Addr())
+}
+
+// lacksRoute reports whether a pod is known to have no IPv4 route that matches. One with several next hops may.
+func lacksRoute(a state.Attachment, matches func(netlink.Route) bool) bool {
+	if a.IsVM() {
 		return false
 	}
 	netns, err := OpenNetns(a.Netns)
@@ -192,7 +212,7 @@ func LacksRouteVia(a state.Attachment, gateway netip.Addr) bool {
 	}
 	defer netns.Close()
 	routes, err := netns.RouteListFiltered(netlink.FAMILY_V4, &netlink.Route{Table: unix.RT_TABLE_UNSPEC}, netlink.RT_FILTER_TABLE)
-	return err == nil && !slices.ContainsFunc(routes, func(r netlink.Route) bool { return r.Gw.Equal(gateway.AsSlice()) || len(r.MultiPath) > 0 })
+	return err == nil && !slices.ContainsFunc(routes, func(r netlink.Route) bool { return matches(r) || len(r.MultiPath) > 0 })
 }
 
 // LacksSubnetRoute reports whether a pod is known to have an IPv4 address on its interface, but no route for the address's subnet.

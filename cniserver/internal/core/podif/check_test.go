@@ -37,3 +37,25 @@ func TestServesSubnet(t *testing.T) {
 		}
 	}
 }
+
+func TestLeadsOutOf(t *testing.T) {
+	for _, test := range []struct {
+		dst, gateway string
+		want         bool
+	}{
+		{"0.0.0.0/0", "10.50.1.1", true},
+		{"10.1.192.0/24", "10.50.1.1", true},
+		{"10.50.0.0/15", "10.50.1.1", true},
+		{"10.50.0.0/16", "10.50.1.1", false},
+		{"10.50.1.0/24", "", false},
+		{"0.0.0.0/0", "10.244.0.1", false},
+	} {
+		_, dst, err := net.ParseCIDR(test.dst)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := leadsOutOf(netip.MustParsePrefix("10.50.0.0/16"), netlink.Route{Dst: dst, Gw: net.ParseIP(test.gateway)}); got != test.want {
+			t.Errorf("%s via %q: got %v, want %v", test.dst, test.gateway, got, test.want)
+		}
+	}
+}

@@ -177,6 +177,7 @@ func (c *Collector) Answer(ctx context.Context, q evidence.Question) (n evidence
 	if lease, ok := c.leases.Get(a); attached && ok {
 		n.Address = lease.Addr
 		n.LacksSubnetRoute = podif.LacksSubnetRoute(a, lease.Addr)
+		n.LacksSiteRoute = podif.LacksSiteRoute(a, lease.Addr)
 		// Don't send probes from a guest's address: the guest would receive the replies, and mistake them for replies
 		// to its own requests.
 		packet := q.Packet && lease.Addr.IsValid()

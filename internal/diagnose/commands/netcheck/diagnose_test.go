@@ -21,6 +21,8 @@ const (
 	staticConfig   = `"topology": "localnet", "ipam": {"type": "dhcp", "ipv4": "static"}`
 	layer2Config   = `"topology": "layer2", "subnets": "10.1.0.0/24", "ipam": {"type": "dhcp", "relay": ` +
 		`{"server": "10.1.9.2", "address": "10.2.0.50/24", "nextHop": "10.2.0.1", "nodes": ["node1", "node2"]}}`
+	layer3Config = `"topology": "layer3", "subnets": "10.1.0.0/16", "ipam": {"type": "dhcp", "relay": {"server": "10.9.0.2", "address": "10.2.0.50/24", ` +
+		`"nextHop": "10.2.0.1", "nodes": ["node1", "node2"], "nodeSubnets": {"nod3": "10.1.0.0/24"}}}`
 )
 
 var gateway = netip.MustParseAddr("10.2.0.1")
@@ -182,6 +184,8 @@ func TestDiagnose(t *testing.T) {
 		{"layer2, small tunnel", layer2Config, []change{on(3, func(a *evidence.Node) { a.Network.Tunnel.MTU = 1450 })}, "ok ok failed", "of the network behind it to 1458", true},
 		{"layer2, wrong scope", layer2Config, []change{everywhere(servers(offer("10.1.9.2", "10.1.0.7/16")))}, "failed failed failed", "wrong subnet mask", true},
 		{"layer2, no pod yet", layer2Config, []change{everywhere(noServer), func(n *Network, _ []Node) { n.Controller.Network.NodePorts = nil }}, "ok ok ok", "start a pod on the network", false},
+		{"layer3, misspelled node", layer3Config, []change{everywhere(noServer), func(n *Network, _ []Node) { n.Controller.Network.UnknownNodes = []string{"nod3"} }},
+			"ok ok warning", "ipam.relay.nodeSubnets names nod3, but the cluster has no such node", false},
 		{"layer2, no active gateway", layer2Config, []change{func(n *Network, _ []Node) { n.Controller.Uplink.Gateways[0].Active = false }}, "ok ok ok", "FAILED: gateway node", true},
 	} {
 		t.Run(test.name, func(t *testing.T) {
