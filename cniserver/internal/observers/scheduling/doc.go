@@ -17,7 +17,7 @@
 // daemon may have ended long ago, and idle nodes write no heartbeat. So a node that hears nothing does this:
 //
 //  1. It finds a node that claims to be answered, the reference node, and publishes a challenge for it.
-//  2. The reference node tests the segment, and replaces its proof if it is answered and has had no silence of its own just before.
+//  2. The reference node tests the segment, and replaces its proof if it is answered steadily and has had no silence of its own just before.
 //  3. The node asks the reference node's peer, and hears nothing.
 //  4. Both repeat that. The node is then cut off, unless that peer may be another rack's gateway (see tester.needsNeighbor).
 //

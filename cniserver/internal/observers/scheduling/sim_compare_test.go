@@ -7,6 +7,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"net/netip"
 	"sync"
 	"testing"
@@ -19,6 +20,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/seed"
 )
 
 func TestNodeWithoutVLANNeverOffers(t *testing.T) {
@@ -82,6 +84,31 @@ func TestDeadSiteWithholdsNothing(t *testing.T) {
 		c.checkNeverWithheld()
 		c.join("new").await(offered, 65*time.Second)
 	})
+}
+
+// TestBusyGatewayChangesNoNode has no DHCP server, and a gateway that answers only some of all nodes' probes.
+func TestBusyGatewayChangesNoNode(t *testing.T) {
+	for _, oneIn := range []int{2, 3, 6} {
+		t.Run(fmt.Sprint("one in ", oneIn), func(t *testing.T) {
+			simulate(t, 2, func(c *simCluster) {
+				for i := range 4 {
+					c.join(fmt.Sprint(i))
+				}
+				_, b := c.healthyPair()
+				c.DHCP.SetPaused(true)
+				random := rand.New(rand.NewPCG(seed.FromEnv(t), uint64(oneIn)))
+				relieve := c.Gateway.Discard(func([]byte) bool { return random.IntN(oneIn) > 0 })
+				time.Sleep(2 * time.Hour)
+				if written := c.api.takeUsage().written; len(written) > 0 {
+					c.t.Fatalf("node %s has changed: %v", written[0].Name, written[0].Annotations)
+				}
+				relieve()
+				time.Sleep(testInterval)
+				b.cut()
+				b.await(noderesource.CutOff, toWithhold)
+			})
+		})
+	}
 }
 
 func TestStaleReportsDoNotHideReferenceNode(t *testing.T) {

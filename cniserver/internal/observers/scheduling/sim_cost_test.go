@@ -71,7 +71,7 @@ func TestCostOfFaultInLargeCluster(t *testing.T) {
 		_, b := c.healthyPair()
 		b.cut()
 		b.await(noderesource.CutOff, toWithhold)
-		if usage := c.api.takeUsage(); len(usage.written) > 1 || usage.leaseWrites > 2*comparisons+2 || usage.listedNodes > 2*pageSize {
+		if usage := c.api.takeUsage(); len(usage.written) > 1 || usage.leaseWrites > 2*comparisons+2 || usage.listedNodes > 2*pageSize+comparisons {
 			t.Errorf("the fault took %d writes of Nodes and %d of Leases, and %d objects were read", len(usage.written), usage.leaseWrites, usage.listedNodes)
 		}
 	})

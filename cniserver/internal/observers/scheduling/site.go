@@ -26,6 +26,9 @@ const (
 	// pollInterval is the time between two polls of a segment, while the node polls at most segmentsPerInterval.
 	pollInterval        = 31 * time.Second
 	segmentsPerInterval = 60
+	// A node passes a challenge only if its peer leaves at most one of steadyProbes unanswered. A busy host that answers only some
+	// of all nodes' probes would otherwise seem to answer one node and not another.
+	steadyProbes = 8
 )
 
 var (
@@ -109,7 +112,7 @@ type answer struct {
 }
 
 // test asks the hosts, then looks for others, and at last asks the neighbor, until one answers.
-func (s *site) test(ctx context.Context, on state.Segment, hosts []probe.Neighbor, neighbor noderesource.Peer) answer {
+func (s *site) test(ctx context.Context, on state.Segment, hosts []probe.Neighbor, neighbor noderesource.Peer, isChallenged bool) answer {
 	turns := s.tests
 	if len(hosts) == 0 {
 		turns = s.searches
@@ -126,6 +129,9 @@ func (s *site) test(ctx context.Context, on state.Segment, hosts []probe.Neighbo
 		if q.err == nil && q.best.result == outcome.Failed {
 			s.askNeighbor(ctx, &q, sender, neighbor)
 		}
+		if q.err == nil && isChallenged && q.best.peer.Addr.IsValid() {
+			q.best.isProof, q.err = answersSteadily(ctx, sender, q.host)
+		}
 	})
 	if err := cmp.Or(err, q.err); err != nil {
 		if ctx.Err() == nil {
@@ -136,12 +142,27 @@ func (s *site) test(ctx context.Context, on state.Segment, hosts []probe.Neighbo
 	return q.best
 }
 
+// answersSteadily reports whether a host answers nearly every probe.
+func answersSteadily(ctx context.Context, sender *probe.NodeSender, host probe.Neighbor) (bool, error) {
+	hasMissed := false
+	for range steadyProbes {
+		isAnswered, err := sender.Passes(ctx, forPolls, host, 0)
+		if err != nil || !isAnswered && hasMissed {
+			return false, err
+		}
+		hasMissed = hasMissed || !isAnswered
+	}
+	return true, nil
+}
+
 // inquiry is a test that is under way.
 type inquiry struct {
 	on        state.Segment
 	workloads Workloads
 	best      answer
-	err       error
+	// host is who has given the best answer.
+	host probe.Neighbor
+	err  error
 }
 
 func (q *inquiry) run(ctx context.Context, sender *probe.NodeSender, hosts []probe.Neighbor, client net.HardwareAddr) {
@@ -183,6 +204,7 @@ func (q *inquiry) record(from probe.Neighbor, peer noderesource.Peer) bool {
 	}
 	q.best.isProof = true
 	q.best.peer = peer
+	q.host = from
 	return true
 }
 

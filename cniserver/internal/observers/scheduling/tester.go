@@ -23,7 +23,7 @@ import (
 const (
 	// settleTime is how long a fault or a repair must last to count. Tests are settleInterval apart meanwhile.
 	settleTime     = 30 * time.Second
-	settleInterval = 10 * time.Second
+	settleInterval = 8 * time.Second
 	// A repair must last twice as long after each relapse, up to longestProbation. A fault is no relapse after relapseTime.
 	longestProbation = 8 * time.Minute
 	relapseTime      = 30 * time.Minute
@@ -204,7 +204,7 @@ func (t *tester) isTestDue() bool {
 func (t *tester) test(ctx context.Context, referencePeer noderesource.Peer) outcome.Result {
 	isChallenged := t.isChallenged() // A proof must not be older than its challenge.
 	_, hop := t.cfg.Workloads.Summary(t.on)
-	a := t.site.test(ctx, t.on, hostsOf(t.peer, referencePeer, peerOf(hop)), t.neighbor)
+	a := t.site.test(ctx, t.on, hostsOf(t.peer, referencePeer, peerOf(hop)), t.neighbor, isChallenged)
 	if ofWorkloads, _ := t.cfg.Workloads.Summary(t.on); ofWorkloads == outcome.Passed {
 		a.result = outcome.Passed // The switch may drop only probes.
 	}
