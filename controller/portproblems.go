@@ -51,6 +51,7 @@ func (l *loop) problemsToRecord(k rowgroup.Key) []entryproblem.Problem {
 		if p.Reason == ReasonRefused {
 			// Each write makes the port due. So an error that differs at each attempt would defeat the backoff.
 			problems[i].Message = "the northbound database rejects the port's rows; the pod's Events and trace show the error"
+			problems[i].AtRisk = l.state.PortStillWorks(k)
 		}
 	}
 	if why := l.outages[l.state.NetworkOf(k)]; why != "" && l.state.Exists(k) {

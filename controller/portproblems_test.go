@@ -126,6 +126,25 @@ func TestRejectedRowsAreRecorded(t *testing.T) {
 	}, fixture.NAD)
 }
 
+func TestRejectedRowsAreOnlyARiskWhileThePortWorks(t *testing.T) {
+	startWithSouthbound(t, func(b *bench, _ *southboundFake) {
+		b.db.setUp(t, port1, true)
+		b.pending.addAll()
+		synctest.Wait()
+		b.db.refuseGroup(rowgroup.KindPort)
+		for _, addr := range []string{"192.0.2.1/24", "192.0.2.2/24"} {
+			b.m.set(t, strings.Replace(fixture.Pod("p1", mac1, addr), `"ipam_mode"`, `"dhcp":{"client_id":"00aa"},"ipam_mode"`, 1))
+			time.Sleep(maxRetry)
+			b.wantRecorded("while rejected", "p1", ReasonRefused)
+			for _, p := range entryproblem.Controller.Read(b.m.Pod("ns", "p1").Annotations[podnet.Annotation])["ns/net"].Problems {
+				if hasSameAddress := addr == "192.0.2.1/24"; p.AtRisk != hasSameAddress {
+					t.Errorf("with %s the problem is %+v", addr, p)
+				}
+			}
+		}
+	}, fixture.NAD, fixture.Pod("p1", mac1, "192.0.2.1/24"))
+}
+
 func TestOutageOfGatewaysIsRecorded(t *testing.T) {
 	startWithSouthbound(t, func(b *bench, _ *southboundFake) {
 		b.setChassis("n1 one net", "n2 two other")

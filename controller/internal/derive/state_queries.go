@@ -5,6 +5,7 @@ package derive
 
 import (
 	"maps"
+	"net/netip"
 	"slices"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -44,6 +45,17 @@ func (st *State) HasSwitch(network string) bool {
 
 // PortUp reports whether the northbound database says that OVN has bound a port.
 func (st *State) PortUp(k rowgroup.Key) bool { return st.in.Rows.Get(k).Bound }
+
+// PortStillWorks reports whether a port is bound, and its existing row has all addresses of its entry.
+func (st *State) PortStillWorks(k rowgroup.Key) bool {
+	row := st.in.Rows.Get(k)
+	_, e, ok := st.in.Objects.EntryOf(k)
+	if !ok || !row.Bound || row.Disabled || row.MAC != e.MAC {
+		return false
+	}
+	addrs := e.ClientAddresses().Addrs()
+	return len(addrs) > 0 && !slices.ContainsFunc(addrs, func(a netip.Addr) bool { return !row.HasAddr(a) })
+}
 
 // PortGroups returns the keys of the port groups and other member lists that contain port k itself, and not just its
 // addresses.

@@ -130,6 +130,9 @@ func (a *attachment) usualRemedy(reason string) string {
 // impactOf returns the impact of a fault. What only puts a running workload at risk keeps a new one from starting.
 func (a *attachment) impactOf(reason string) finding.Impact {
 	impact := finding.RowOf(reason).Impact
+	if slices.ContainsFunc(a.record.PortProblems, func(p entryproblem.Problem) bool { return p.Reason == reason && p.AtRisk }) {
+		impact = finding.AtRisk
+	}
 	if impact == finding.AtRisk && a.isStarting() || reason == podevent.RenewalNotSent && !a.hasUsableAddress() {
 		return finding.Outage
 	}
