@@ -151,8 +151,9 @@ func (s *Server) observeSite(o *observers, on observedDatapath) {
 		Node: s.cfg.NodeName, ClusterID: s.cfg.ClusterID, OnlyOnRequest: !s.isOn(observer.SiteProbes),
 		Ports: s.ports, Links: s.links, Prober: s.prober, Pods: s.pods,
 		IsSound: o.inspector.IsSound, Announce: s.announcer.Repeat, LacksRouteVia: on.lacksRouteVia, NodeEvent: s.cfg.NodeEvent, Log: s.log,
-		AskRelay: func(ctx context.Context, on state.Segment) outcome.Result { return o.evidence.AskRelay(ctx, on) },
-		Changed:  s.problems.InspectSoon,
+		AskRelay:    func(ctx context.Context, on state.Segment) outcome.Result { return o.evidence.AskRelay(ctx, on) },
+		FindServers: func(ctx context.Context, on state.Segment) []netip.Addr { return o.evidence.FindServers(ctx, on) },
+		Changed:     s.problems.InspectSoon,
 	})
 	h := s.hooks
 	h.Checks = append(h.Checks, o.site.SurveyCheck())

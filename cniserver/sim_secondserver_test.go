@@ -155,6 +155,7 @@ func (b *simBed) plugInHomeRouter(subnet oracle.Subnet) (undo func()) {
 	b.hearSiteAlone(outsiders)
 	own := subnet.Host(oracle.HomeRouterHost)
 	router := b.AddDHCPServer(own.MAC, subnet.OnLink(own.Addr), own.Addr)
+	router.Reserve(surveyMAC, subnet.Host(oracle.FirstSpareHost+23).Addr)
 	router.Reserve(victim.MAC, subnet.Host(oracle.FirstSpareHost+22).Addr)
 	b.delayOffers(pingTime)
 	outsiders[router] = subnet.Host(oracle.FirstSpareHost + 21).Addr
@@ -185,7 +186,14 @@ func (s *simulation) startOverUntil(w *simWorkload, gateway netip.Addr) {
 // addRouter connects a DHCP server that names itself as the gateway.
 func (s *simulation) addRouter(own string) *simnet.DHCPServer {
 	prefix := netip.MustParsePrefix(own)
-	return s.AddDHCPServer(s.NewMAC(), prefix, prefix.Addr())
+	return s.addOpenServer(prefix, prefix.Addr())
+}
+
+// addOpenServer connects a DHCP server that answers the node's search too.
+func (s *simulation) addOpenServer(own netip.Prefix, gateway netip.Addr) *simnet.DHCPServer {
+	server := s.AddDHCPServer(s.NewMAC(), own, gateway)
+	server.Reserve(surveyMAC, own.Addr().Next().Next())
+	return server
 }
 
 // addGuestOf starts a guest that gets an offer from a router too.
@@ -213,30 +221,51 @@ func (s *simulation) checkNeverBlamed(w *simWorkload) {
 	}
 }
 
+// blame says whom the finding about a second server is about, or is "" without one.
+func (s *simulation) blame(w *simWorkload) finding.Kind {
+	return s.serverFindingIn(s.podOf(w)).Subject.Kind
+}
+
+func (s *simulation) checkNoOutage(workloads ...*simWorkload) {
+	s.t.Helper()
+	for _, w := range workloads {
+		for _, pod := range s.api.Versions(w.record.Pod) {
+			if f := s.serverFindingIn(pod); f.Impact == finding.Outage {
+				s.t.Fatalf("%s has had an outage: %s", pod.Name, f.Message())
+			}
+		}
+	}
+}
+
 // TestLeaseFromSecondServer starts a guest beside a second server, and then restarts the daemon.
 func TestLeaseFromSecondServer(t *testing.T) {
 	const foreign, sites = "192.168.1.1/24", "10.1.9.1/16"
 	onGateway := func(s *simulation) { s.DHCP.PretendRelay(s.Gateway.Addr()) }
+	behindRelay := func(s *simulation) { s.DHCP.PretendRelay(serverBehindRelay) }
 	for name, test := range map[string]struct {
-		router      string
-		prepare     func(*simulation)
-		hasNeighbor bool
+		// gateway is a separate host that the second server names, or "".
+		router, gateway string
+		prepare         func(*simulation)
+		hasNeighbor     bool
 		// restarts says that the neighbor is older than the daemon, which so has not heard the site's server alone.
 		restarts, isSiteFaster bool
 		// hasOutsiders says that the node has heard the site's server answer several more clients.
 		hasOutsiders bool
-		want         finding.Impact
+		want         finding.Kind
 	}{
-		"first workload":                       {router: foreign, want: finding.Outage},
-		"first workload, site's subnet":        {router: sites, want: finding.Outage},
-		"first workload, relay":                {router: sites, prepare: func(s *simulation) { s.DHCP.PretendRelay(serverBehindRelay) }, want: finding.Outage},
-		"two routers":                          {router: foreign, prepare: onGateway, want: finding.AtRisk},
+		"first workload":                       {router: foreign, want: finding.Segment},
+		"first workload, site's subnet":        {router: sites, want: finding.Segment},
+		"first workload, relay":                {router: sites, prepare: behindRelay, want: finding.Workload},
+		"separate gateway":                     {router: foreign, gateway: "192.168.1.254", want: finding.Segment},
+		"separate gateway, neighbor":           {router: foreign, gateway: "192.168.1.254", hasNeighbor: true, want: finding.Workload},
+		"separate gateway, site's subnet":      {router: sites, gateway: "10.1.9.254", hasNeighbor: true, want: finding.Workload},
+		"two routers":                          {router: foreign, prepare: onGateway, want: finding.Segment},
 		"two routers share a subnet":           {router: sites, prepare: onGateway},
-		"two routers, neighbor":                {router: foreign, prepare: onGateway, hasNeighbor: true, want: finding.Outage},
+		"two routers, neighbor":                {router: foreign, prepare: onGateway, hasNeighbor: true, want: finding.Workload},
 		"two routers, site's subnet, neighbor": {router: sites, prepare: onGateway, hasNeighbor: true},
-		"two routers, site's subnet, newcomer": {router: sites, prepare: onGateway, hasNeighbor: true, hasOutsiders: true, want: finding.Outage},
-		"two routers, older neighbor":          {router: foreign, prepare: onGateway, hasNeighbor: true, restarts: true, want: finding.Outage},
-		"faster site":                          {router: foreign, isSiteFaster: true},
+		"two routers, site's subnet, newcomer": {router: sites, prepare: onGateway, hasNeighbor: true, hasOutsiders: true, want: finding.Workload},
+		"two routers, older neighbor":          {router: foreign, prepare: onGateway, hasNeighbor: true, restarts: true, want: finding.Workload},
+		"faster site behind a relay":           {router: foreign, prepare: behindRelay, isSiteFaster: true},
 		"faster site on the gateway":           {router: foreign, prepare: onGateway, hasNeighbor: true, isSiteFaster: true},
 		"server that is switched off":          {router: foreign, prepare: func(s *simulation) { s.DHCP.SetPaused(true) }},
 	} {
@@ -257,7 +286,12 @@ func TestLeaseFromSecondServer(t *testing.T) {
 					s.startDaemon()
 					time.Sleep(time.Second)
 				}
-				router := s.addRouter(test.router)
+				own := netip.MustParsePrefix(test.router)
+				gateway := own.Addr()
+				if test.gateway != "" {
+					gateway = s.AddHost(s.NewMAC(), netip.MustParseAddr(test.gateway)).Addr()
+				}
+				router := s.addOpenServer(own, gateway)
 				slower := s.DHCP
 				if test.isSiteFaster {
 					slower = router
@@ -269,54 +303,117 @@ func TestLeaseFromSecondServer(t *testing.T) {
 					s.checkNeverBlamed(w)
 					return
 				}
-				s.within(20*time.Second, "the finding", func() bool { return s.serverFindingIn(s.podOf(w)).Impact == test.want })
+				s.within(30*time.Second, "the finding", func() bool { return s.blame(w) == test.want })
 				found := s.serverFindingIn(s.podOf(w))
 				if text := found.Message(); !strings.Contains(text, router.Addr().String()+" (MAC address "+router.MAC.String()) {
 					s.t.Errorf("the finding doesn't name the server: %s", text)
 				}
-				s.checkFindingLasts(w, found, func() { router.SetPaused(true) })
+				s.checkFindingLasts(w, found)
+				router.SetPaused(true)
 				s.startOverUntil(w, s.Gateway.Addr())
-				s.within(20*time.Second, "the end of the finding", func() bool { return s.serverFindingIn(s.podOf(w)).Reason == "" })
+				s.within(2*time.Minute, "the end of the finding", func() bool { return s.blame(w) == "" })
+				s.checkNoOutage(w)
 			})
 		})
 	}
 }
 
-// checkFindingLasts restarts the daemon, and removes the second server. The workload still has its lease then.
-func (s *simulation) checkFindingLasts(w *simWorkload, want finding.Finding, removeServer func()) {
+// checkFindingLasts restarts the daemon while the second server runs.
+func (s *simulation) checkFindingLasts(w *simWorkload, want finding.Finding) {
 	s.t.Helper()
 	seen := len(s.api.Versions(w.record.Pod))
 	s.stopDaemon()
 	s.startDaemon()
-	time.Sleep(time.Minute)
-	if want.Impact == finding.Outage { // A risk gives way to the silent gateway.
-		removeServer()
-		time.Sleep(2 * time.Minute)
-	}
+	time.Sleep(5 * time.Minute)
 	for _, pod := range s.api.Versions(w.record.Pod)[seen:] {
 		if got := s.serverFindingIn(pod); got.Impact != want.Impact || got.Message() != want.Message() {
 			s.t.Fatalf("the finding has become %+v", got)
 		}
 	}
-	removeServer()
+}
+
+// TestUnpluggedSecondServerIsAnOutage takes the gateway from a guest that has the wrong lease, and brings it back.
+func TestUnpluggedSecondServerIsAnOutage(t *testing.T) {
+	simulate(t, 1, simnet.Noise{}, func(s *simulation) {
+		s.beginAdd()
+		defer s.checkNeverBlamed(s.addGuest())
+		s.DHCP.DelayOffers(pingTime)
+		router := s.addRouter("192.168.1.1/24")
+		w := s.addGuestOf(router)
+		hasOutage := func() bool {
+			return slices.ContainsFunc(assess.Recorded(assess.RecordOf(s.podOf(w), simNADKey, s.entryOf(w))), func(f finding.Finding) bool {
+				return f.Impact == finding.Outage && f.Causes[0].Name == finding.SecondServer.Name
+			})
+		}
+		s.within(30*time.Second, "the risk", func() bool { return s.blame(w) == finding.Workload && !hasOutage() })
+		router.SetPaused(true)
+		s.within(2*time.Minute, "the outage", hasOutage)
+		router.SetPaused(false)
+		s.within(time.Minute, "the end of the outage", func() bool { return s.blame(w) == finding.Workload && !hasOutage() })
+	})
+}
+
+// TestSiteServesOnlyKnownClients has a new daemon hear a home router before the site's, which ignores a laptop and the node.
+func TestSiteServesOnlyKnownClients(t *testing.T) {
+	for _, hasOlderGuest := range []bool{true, false} {
+		simulate(t, 1, simnet.Noise{}, func(s *simulation) {
+			s.DHCP.PretendRelay(s.Gateway.Addr())
+			s.DHCP.Ignore(surveyMAC)
+			if hasOlderGuest {
+				defer s.checkNeverBlamed(s.addGuest())
+			}
+			s.stopDaemon()
+			s.startDaemon()
+			s.beginAdd()
+			router := s.addRouter("192.168.1.1/24")
+			laptop := s.AddHost(s.NewMAC())
+			s.DHCP.Discard(func(frame []byte) bool { return slices.Equal(frame[6:12], laptop.MAC) })
+			router.Reserve(laptop.MAC, netip.MustParseAddr("192.168.1.9"))
+			laptop.StartOver()
+			time.Sleep(10 * time.Second)
+
+			healthy := s.addGuest()
+			s.DHCP.DelayOffers(pingTime)
+			victim := s.addGuestOf(router)
+			time.Sleep(10 * time.Minute)
+			s.checkNoOutage(healthy, victim)
+			want := []finding.Kind{finding.Segment, finding.Segment}
+			if hasOlderGuest {
+				want = []finding.Kind{"", finding.Workload}
+			}
+			if got := []finding.Kind{s.blame(healthy), s.blame(victim)}; !slices.Equal(got, want) {
+				s.t.Fatalf("the findings are about %q, want %q", got, want)
+			}
+			if a, b := s.serverFindingIn(s.podOf(healthy)), s.serverFindingIn(s.podOf(victim)); !hasOlderGuest && a.Message() != b.Message() {
+				s.t.Errorf("one fault has two messages:\n%s\n%s", a.Message(), b.Message())
+			}
+			s.DHCP.SetPaused(true)
+			s.within(time.Hour, "the end of the finding", func() bool { return s.blame(victim) == "" })
+		})
+	}
 }
 
 // TestRiskEndsWithSecondServer has a guest with the right lease, on a node that can't tell which of two routers is the site's.
 func TestRiskEndsWithSecondServer(t *testing.T) {
-	simulate(t, 2, simnet.Noise{}, func(s *simulation) {
-		s.DHCP.PretendRelay(s.Gateway.Addr())
-		router := s.addRouter("192.168.1.1/24")
-		router.DelayOffers(pingTime)
-		router.Reserve(surveyMAC, netip.MustParseAddr("192.168.1.9"))
-		w := s.addGuestOf(router)
-		s.within(20*time.Second, "the risk", func() bool { return s.serverFindingIn(s.podOf(w)).Impact == finding.AtRisk })
-		time.Sleep(5 * time.Minute)
-		if s.serverFindingIn(s.podOf(w)).Reason == "" {
-			s.t.Fatal("the risk has ended while the second server runs")
-		}
-		router.SetPaused(true)
-		s.within(2*time.Minute, "the end of the risk", func() bool { return s.serverFindingIn(s.podOf(w)).Reason == "" })
-	})
+	for _, isDaemonDown := range []bool{false, true} {
+		simulate(t, 1, simnet.Noise{}, func(s *simulation) {
+			s.DHCP.PretendRelay(s.Gateway.Addr())
+			router := s.addRouter("192.168.1.1/24")
+			router.DelayOffers(pingTime)
+			w := s.addGuestOf(router)
+			s.within(30*time.Second, "the risk", func() bool { return s.blame(w) == finding.Segment })
+			time.Sleep(2 * time.Hour)
+			if s.blame(w) == "" {
+				s.t.Fatal("the risk has ended while the second server runs")
+			}
+			router.SetPaused(true)
+			if isDaemonDown {
+				s.stopDaemon()
+				s.startDaemon()
+			}
+			s.within(3*time.Minute, "the end of the risk", func() bool { return s.blame(w) == "" })
+		})
+	}
 }
 
 // TestNewRouterReplacesServer moves a VLAN to a router that has a DHCP server of its own, while the old server still answers.
@@ -341,12 +438,9 @@ func TestNewRouterReplacesServer(t *testing.T) {
 		simulate(t, 1, simnet.Noise{}, func(s *simulation) {
 			router := start(s)
 			w := s.addGuestOf(router)
-			s.within(20*time.Second, "the finding", func() bool { return s.serverFindingIn(s.podOf(w)).Reason != "" })
+			s.within(30*time.Second, "the finding", func() bool { return s.blame(w) != "" })
 			s.DHCP.SetPaused(true)
-			for range 3 {
-				s.askAsOutsider(map[*simnet.DHCPServer]netip.Addr{router: netip.MustParseAddr("192.168.1.9")})
-			}
-			s.within(90*time.Second, "the end of the finding", func() bool { return s.serverFindingIn(s.podOf(w)).Reason == "" })
+			s.within(3*time.Minute, "the end of the finding", func() bool { return s.blame(w) == "" })
 		})
 	})
 }

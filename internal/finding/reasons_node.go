@@ -59,7 +59,7 @@ var nodeEvents = []Row{{
 	Meaning: "Another host uses the IP address of a pod or VM, so both may lose traffic.",
 	Remedy:  "Find the conflicting host by the MAC address in the message. Give the conflicting host a different IP address, or take the duplicate address out of the DHCP pool and recreate the pod.",
 }, {
-	Reason: podevent.DHCPServersDiffer, Subject: Segment, Impact: Outage, Event: "Warning", On: "Pod",
+	Reason: podevent.DHCPServersDiffer, Subject: Segment, Impact: AtRisk, Event: "Warning", On: "Node, Pod",
 	Place: PlaceServer, Traits: Measured, breaks: theWay,
 	Meaning: "[Two DHCP servers](diagnostics.md#a-second-dhcp-server) on the VLAN offer conflicting gateways or subnets.",
 	Remedy:  "Find the wrong DHCP server by the MAC address in the message, disconnect it, and restart the workloads that have its leases.",

@@ -73,16 +73,16 @@ func (w *world) plugInHomeRouter(netns string, own netip.Prefix, mac string) (se
 	return server, fmt.Sprintf("%s (MAC address %s", own.Addr(), mac)
 }
 
-// waitForWrongLease waits until all outputs blame a server for the lease of an address, and count some outages in all.
-func (w kubeWorld) waitForWrongLease(addr netip.Addr, server string, outages int) {
+// waitForWrongLease waits until all outputs blame a server for the lease of an address, and count some risks in all.
+func (w kubeWorld) waitForWrongLease(addr netip.Addr, server string, risks int) {
 	w.t.Helper()
 	const reason = "DHCPServersDiffer"
 	seen := "the lease is from DHCP server " + server
-	w.waitForFailure("health --full", "OUTAGE: "+reason, seen, finding.SecondServer.Text, fmt.Sprintf("(%d in outage)", outages))
+	w.waitForFailure("health --full", "AT RISK: "+reason, seen, finding.SecondServer.Text, fmt.Sprintf("(%d at risk)", risks))
 	w.waitForAdminReport([]string{"status", addr.String(), "-o", "json"}, reason, seen, finding.SecondServer.Name)
-	w.waitForAdminReport(append([]string{"trace", addr.String()}, w.socketArgs(0)...), "OUTAGE: "+reason, seen)
-	w.waitForReport(0, w.traceLANArgs(), "OUTAGE: "+reason, "the lease is from DHCP server")
-	series := regexp.MustCompile(fmt.Sprintf(`(?m)^ovn_dhcp_ipam_findings\{.*impact="outage".*reason="%s".*\} %d$`, reason, outages))
+	w.waitForAdminReport(append([]string{"trace", addr.String()}, w.socketArgs(0)...), "AT RISK: "+reason, seen)
+	w.waitForReport(0, w.traceLANArgs(), "AT RISK: "+reason, "the lease is from DHCP server")
+	series := regexp.MustCompile(fmt.Sprintf(`(?m)^ovn_dhcp_ipam_findings\{.*impact="at-risk".*reason="%s".*\} %d$`, reason, risks))
 	if metrics := w.getFromNodeDaemon("/metrics"); !series.MatchString(metrics) {
 		w.t.Errorf("no metric matches %s:\n%s", series, metrics)
 	}

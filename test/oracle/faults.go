@@ -84,8 +84,10 @@ func (s Site) blindSpot(w Workload) string {
 	}
 	losesPings := w.Subnet.Gateway == PinglessGateway || !slices.ContainsFunc(s.Workloads, canPing)
 	switch {
-	case s.Fault.isOneOf(CablePulled, UplinkSetDown, UplinkShrunk, ForeignServer, ServerInSubnet):
+	case s.Fault.isOneOf(CablePulled, UplinkSetDown, UplinkShrunk):
 		return ""
+	case s.Fault.isOneOf(ForeignServer, ServerInSubnet):
+		return "the home router answers, so the node sees only the risk that two servers differ"
 	case !w.Subnet.IsRouted():
 		return "the subnet has no gateway to ask"
 	case isAboutSize && w.Subnet.Gateway == SmallGateway:

@@ -17,7 +17,7 @@ import (
 // Score counts the workloads that a fault has harmed, and what a command has said about them.
 type Score struct {
 	Harmed int
-	// Seen have an outage. For First, the true cause is the first candidate, and for Single the only one.
+	// Seen have an outage, or a risk if they have a home router's lease. For First, the true cause is the first candidate, and for Single the only one.
 	Seen, First, Single int
 }
 
@@ -74,6 +74,9 @@ func (t *Trial) Count(command string, found Findings) {
 func (t *Trial) addTo(s Score, found []finding.Finding) Score {
 	s.Harmed++
 	i := slices.IndexFunc(found, isOutage)
+	if t.Site.Fault.isOneOf(ForeignServer, ServerInSubnet) {
+		i = slices.IndexFunc(found, func(f finding.Finding) bool { return f.Impact == finding.AtRisk })
+	}
 	if i < 0 {
 		return s
 	}

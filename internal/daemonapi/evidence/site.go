@@ -67,7 +67,7 @@ type NodeNetwork struct {
 	HasLeases bool `json:"hasLeases,omitempty"`
 	// Unleased counts the workloads on the node and segment that need a lease, and get none.
 	Unleased int `json:"unleased,omitempty"`
-	// WrongLease is the problem of a workload on the node and segment whose lease is from the wrong DHCP server, or nil.
+	// WrongLease is the problem of a workload on the node and segment whose lease may be from the wrong DHCP server, or nil.
 	WrongLease *entryproblem.Problem `json:"wrongLease,omitempty"`
 }
 

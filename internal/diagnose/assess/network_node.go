@@ -293,7 +293,10 @@ func (n networkNode) checkServers() NetworkCheck {
 		return failed(podevent.OpenVSwitchUnavailable, "the node can't send on the network: %s", problem).
 			advise("check that ovn-controller is running on the node, and see its log").showing("")
 	case n.found().WrongLease != nil:
-		r := resultOf(n.pod.problemFinding(*n.found().WrongLease)).alsoSeen("a workload on the node has that lease, and status -A --problems names it")
+		r := n.pod.differingServers(*n.found().WrongLease)
+		if n.found().WrongLease.IsOwn {
+			r = r.alsoSeen("a workload on the node has that lease, and status -A --problems names it")
+		}
 		return r.showing(describeHosts(serverAddresses(n.servers())))
 	case len(n.servers()) > 0:
 		return n.checkOffers().showing(describeHosts(serverAddresses(n.servers())))

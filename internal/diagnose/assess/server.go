@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/leaserules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/trunk"
@@ -34,10 +35,19 @@ func checkServers(a *attachment) Result {
 	}
 	for _, p := range a.record.NodeProblems {
 		if p.Reason == podevent.DHCPServersDiffer { // The node has heard more than one survey can show.
-			return resultOf(a.problemFinding(p))
+			return a.differingServers(p)
 		}
 	}
 	return a.unlessGuestIsStatic(a.afterLoss(a.servers()))
+}
+
+// differingServers returns the result for a node's problem with two DHCP servers. It fails if a lease seems to be the wrong one's.
+func (a *attachment) differingServers(p entryproblem.Problem) Result {
+	r := resultOf(a.problemFinding(p))
+	if p.IsOwn {
+		r.Verdict = Failed
+	}
+	return r
 }
 
 // afterLoss adds to a failure at the DHCP server that the lease is lost, if it is.

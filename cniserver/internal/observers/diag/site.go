@@ -57,6 +57,16 @@ func (c *Collector) AskRelay(ctx context.Context, on state.Segment) outcome.Resu
 	return outcome.Of(len(found.Servers) > 0)
 }
 
+// FindServers returns the DHCP servers that offer the node an address on a segment.
+func (c *Collector) FindServers(ctx context.Context, on state.Segment) (offering []netip.Addr) {
+	for _, server := range c.surveyor.dhcpServersOn(ctx, on).Servers {
+		if server.Offer.IsValid() {
+			offering = append(offering, server.Address)
+		}
+	}
+	return offering
+}
+
 // findHoldersServer finds out whether a server that ignores strangers serves the node's workloads. Behind a relay, or for guests,
 // no DHCPINFORM shows that, but a waiting workload's last ADD may have.
 func (c *Collector) findHoldersServer(ctx context.Context, on state.Segment) *evidence.Reply {

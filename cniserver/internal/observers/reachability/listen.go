@@ -177,10 +177,11 @@ func (s *subnet) noteCaller(now time.Time, m *member) {
 	m.askedInVain = m.asked
 }
 
-// awaitsCaller reports whether a caller's silence is the only sign of an outage. The caller may give up, so only an answer ends that.
+// awaitsCaller reports whether a caller's silence is the only sign of an outage. The caller may give up during the outage,
+// so that outlasts its requests. But it may also have been switched off, so the outage doesn't wait for its answer for ever.
 func (s *subnet) awaitsCaller() bool {
 	e := s.accepted
-	return e != nil && e.Caller == outcome.Failed && !e.missesGateway() && s.isCutOff()
+	return e != nil && e.Caller == outcome.Failed && !e.missesGateway() && s.isCutOff() && time.Since(s.caller.last) < evidenceLasts
 }
 
 // recallCaller continues such an outage of a member, after a restart or a change of its gateway. caller may be the zero Addr.

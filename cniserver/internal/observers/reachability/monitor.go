@@ -42,6 +42,8 @@ type Config struct {
 	Announce func(key string)
 	// AskRelay reports whether a DHCP server answers the node on a segment.
 	AskRelay func(context.Context, state.Segment) outcome.Result
+	// FindServers returns the DHCP servers that offer the node an address when it asks in the same way.
+	FindServers func(context.Context, state.Segment) []netip.Addr
 	// LacksRouteVia reports whether a workload is known not to use a gateway. It may be nil.
 	LacksRouteVia func(state.Attachment, netip.Addr) bool
 	// Changed is called when Monitor.ResultOf has a new result for an attachment.
@@ -333,7 +335,7 @@ func (s *subnet) inherit(now time.Time, m *member, report sitereport.Report, pro
 		s.examineSoon(now)
 	}
 	if m.lease.Address.IsValid() {
-		s.segment.servers.inherit(m.lease.Address, entryproblem.Problem{})
+		s.segment.servers.inherit(now, m.lease.Address, entryproblem.Problem{})
 	}
 	for _, p := range problems {
 		if p.SilentPeer == m.peer() && s.last == nil {
@@ -348,7 +350,8 @@ func (s *subnet) inherit(now time.Time, m *member, report sitereport.Report, pro
 			}
 			m.isolation.raise(now)
 		case podevent.DHCPServersDiffer:
-			s.segment.servers.inherit(p.Server, p)
+			p.AtRisk = true // Older daemons have recorded an outage.
+			s.segment.servers.inherit(now, p.Server, p)
 		case podevent.DuplicateAddress:
 			if p.Causes == finding.MACInUse.Name {
 				m.outsideUses = outsideUses{count: usesOfDouble, last: now}

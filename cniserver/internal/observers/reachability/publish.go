@@ -129,7 +129,29 @@ func (s *subnet) takeChanges() (changed []string, events []event) {
 		m.published = r
 		changed = append(changed, key)
 	}
-	return changed, append(events, s.takeNodeEvents(anyMember)...)
+	return changed, slices.Concat(events, s.takeNodeEvents(anyMember), s.segment.takeServersEvent())
+}
+
+// takeServersEvent returns the one Event that is due if two DHCP servers differ, and no workload is to blame.
+func (g *segment) takeServersEvent() []event {
+	var due *member
+	for _, s := range g.subnets {
+		for _, m := range s.members {
+			switch p := m.published.Problem; {
+			case p.Reason != podevent.DHCPServersDiffer || p.IsOwn:
+			case p.Message == g.serversWarning:
+				return nil
+			default:
+				due = m
+			}
+		}
+	}
+	if due == nil {
+		g.serversWarning = ""
+		return nil
+	}
+	g.serversWarning = due.published.Problem.Message
+	return []event{{due.Attachment, true, corev1.EventTypeWarning, podevent.DHCPServersDiffer, fmt.Sprintf("%s: %s", due.Segment(), g.serversWarning)}}
 }
 
 // takeNodeEvents returns the Events for a change of the subnet's judgement. An outage that gives way to a note has ended too.

@@ -31,7 +31,7 @@ func TestLatestAnswerOfAServerCounts(t *testing.T) {
 	for i, router := range []byte{2, 3, 1, 2} {
 		l.hear(time.Now(), offerOf(byte(i), 1, 1))
 		l.hear(time.Now(), offerOf(byte(i), 2, router))
-		if r, hasRival := l.rivalryOf(lease); hasRival != (router != 1) || hasRival && r.Other.Gateway != hostAddr(router) {
+		if r, hasRival := l.rivalryOf(time.Now(), lease); hasRival != (router != 1) || hasRival && r.Other.Gateway != hostAddr(router) {
 			t.Errorf("offer %d has the gateway %v, but the rival is %+v", i, hostAddr(router), r.Other)
 		}
 	}

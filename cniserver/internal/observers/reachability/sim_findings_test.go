@@ -151,6 +151,13 @@ func TestOnlyALivingNeighborShowsAnOutage(t *testing.T) {
 			client.Ping(w.Addr())
 		}
 		s.checkHarm(podevent.SiteUnreachable, "has kept asking", w)
+
+		client.SetPaused(true)
+		time.Sleep(evidenceLasts / 2)
+		s.checkHarm(podevent.SiteUnreachable, "has kept asking", w)
+		s.node.Drop(nil)
+		time.Sleep(evidenceLasts/2 + time.Minute)
+		s.checkHarm("", "", w)
 	})
 }
 

@@ -28,6 +28,8 @@ const (
 	settleTime = 2 * time.Second
 	// quietTime is longer than the pause between the probes of other nodes.
 	quietTime = 35 * time.Second
+	// evidenceLasts is how long a finding may rest on something that the node has overheard, and can't test again.
+	evidenceLasts = time.Hour
 	// maxOutsideHosts is how many outside hosts are remembered.
 	maxOutsideHosts = 3
 )
@@ -288,6 +290,8 @@ type segment struct {
 	// lastArrival is when ARP last arrived on the VLAN, or else when the node began to listen. It is zero if the node doesn't.
 	lastArrival time.Time
 	servers     *serverLog
+	// serversWarning is the message of the last Event on the Node about DHCP servers that differ, while that lasts.
+	serversWarning string
 }
 
 // scope says which workloads of a segment share a measurement: those with the same next hop, or without one, those with the same

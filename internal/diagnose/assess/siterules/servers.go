@@ -14,8 +14,8 @@ import (
 )
 
 // Healthy sites have several DHCP servers too. The servers of a failover pair or a split scope name the same gateway. The subnets of
-// a superscope or a renumbering have a router that is not their server, or one device serves them all, or they are routed to each
-// other. A home router differs in all of that: it names itself as the gateway, and it doesn't lead to the site.
+// a superscope or a renumbering are served by one device, or routed to each other, or one of them is isolated. Any other difference
+// is a risk. It is never an outage, because it doesn't show that a workload loses traffic.
 
 // Seniority says whether a DHCP server has answered on a VLAN before another one did.
 type Seniority int
@@ -35,6 +35,11 @@ type Rivalry struct {
 	// IsNewcomer says that the other server has answered several clients before the lease's server was first heard. Unlike
 	// Seniority, that can't be due to one lost frame.
 	IsNewcomer bool
+	// LaterIsSelective says that the later server doesn't answer the node's search. It may serve only known clients, and so may
+	// have been there all along.
+	LaterIsSelective bool
+	// IsServerGone says that the lease's server has stopped answering.
+	IsServerGone bool
 	// LacksGateway says that the lease names no gateway, or one that has never answered.
 	LacksGateway bool
 	// AreRouted says that the workload gets through its gateway to the other server's subnet.
@@ -63,35 +68,70 @@ func isRelayed(s evidence.Server) bool {
 	return !s.Offer.Contains(s.Address) && !s.Offer.IsSingleIP() && !isOwnGateway(s)
 }
 
-// RivalryProblem returns the problem of a workload whose lease is from the wrong server, or the zero value. It is only a risk if
-// nothing shows which of the two servers is the site's, or if the lease's gateway may lead to the site.
+// RivalryProblem returns the risk of a workload whose lease may be from the wrong server, or the zero value. It is the workload's own
+// only if something shows that the other server is the site's. Otherwise it is the segment's, and alike for the leases of both.
 func RivalryProblem(r Rivalry) entryproblem.Problem {
-	// The site itself may have an isolated subnet, so a missing gateway counts only against a newcomer.
-	lacksGateway := r.LacksGateway && r.IsNewcomer && r.OtherGatewayAnswers && !isRelayed(r.Lease)
-	isSuspect := isOwnGateway(r.Lease) || lacksGateway
-	if !isSuspect || r.Seniority == Earlier || r.AreRouted || !Contradict(r.Lease, r.Other) {
+	if r.AreRouted || !Contradict(r.Lease, r.Other) || !r.mayHarm() || r.favors(r.Lease, r.Other, Earlier) {
 		return entryproblem.Problem{}
 	}
-	// Two routers of one subnet may each serve half of it, and name themselves. One missed offer must not make either a suspect.
-	shareSubnet := r.Lease.Offer.Overlaps(r.Other.Offer)
-	isLater := r.Seniority == Later && (r.IsNewcomer || !shareSubnet)
-	otherIsSites := isLater || isRelayed(r.Other) || r.OtherGatewayAnswers && !isOwnGateway(r.Other)
-	if !otherIsSites && (!isOwnGateway(r.Lease) || shareSubnet) {
+	j := Judgement{Reason: podevent.DHCPServersDiffer, Causes: []finding.Candidate{finding.SecondServer}}
+	switch {
+	case r.favors(r.Other, r.Lease, Later):
+		j.IsOwn = true
+		j.Evidence = fmt.Sprintf("the lease is from DHCP server %s, but the intended server seems to be %s", describeServer(r.Lease), describeServer(r.Other))
+	case r.IsServerGone:
 		return entryproblem.Problem{}
+	default:
+		both := []evidence.Server{r.Lease, r.Other}
+		slices.SortFunc(both, func(a, b evidence.Server) int { return a.Address.Compare(b.Address) })
+		j.Evidence = fmt.Sprintf("DHCP servers %s and %s answer the same clients, and the node can't tell which is the intended one",
+			describeServer(both[0]), describeServer(both[1]))
 	}
-	seen := fmt.Sprintf("the lease is from DHCP server %s, but the intended server seems to be %s", describeServer(r.Lease), describeServer(r.Other))
-	if !otherIsSites {
-		seen = fmt.Sprintf("the lease is from DHCP server %s, but %s answers the same clients, and the node can't tell which server is the intended one",
-			describeServer(r.Lease), describeServer(r.Other))
-	}
-	mayBeRouted := r.IsRouteUntested && !shareSubnet && !r.LacksGateway
-	if otherIsSites && mayBeRouted {
-		seen += "; the node could not test whether the two subnets are routed to each other"
-	}
-	p := Judgement{Reason: podevent.DHCPServersDiffer, Evidence: seen, Causes: []finding.Candidate{finding.SecondServer}, IsOwn: true}.Problem()
+	p := j.Problem()
 	p.Server = r.Lease.Address
-	p.AtRisk = !otherIsSites || mayBeRouted
+	p.AtRisk = true // Older commands take this reason for an outage.
 	return p
+}
+
+// mayHarm reports whether the lease may be worse than the other server's offer.
+func (r Rivalry) mayHarm() bool {
+	isNewcomer := r.IsNewcomer && !r.LaterIsSelective
+	shareSubnet := r.Lease.Offer.Overlaps(r.Other.Offer)
+	switch {
+	case isOwnGateway(r.Lease) && (isNewcomer || !shareSubnet && r.Seniority != Earlier):
+		return true
+	case !r.OtherGatewayAnswers:
+		return false
+	case r.LacksGateway: // The site itself may have an isolated subnet.
+		return isNewcomer && !isRelayed(r.Lease)
+	case isNewcomer:
+		return true
+	case shareSubnet: // Two routers may each serve half of it, and name themselves.
+		return !isOwnGateway(r.Lease) || !isOwnGateway(r.Other)
+	}
+	return !r.IsRouteUntested
+}
+
+// favors reports whether something shows that a is the site's server rather than b, and nothing speaks against that. ifFirst is
+// the Seniority with which a was there first. That b names itself as the gateway shows nothing, since many sites' routers do too.
+func (r Rivalry) favors(a, b evidence.Server, ifFirst Seniority) bool {
+	switch {
+	case isOwnGateway(a) && !isOwnGateway(b), isRelayed(b) && !isRelayed(a):
+		return false
+	case r.Seniority != Together && !r.LaterIsSelective:
+		return r.Seniority == ifFirst
+	}
+	return isRelayed(a) && !isRelayed(b)
+}
+
+// givenWrongLease returns the judgement on a silent gateway for a workload with a result of RivalryProblem, which may be zero.
+func (j Judgement) givenWrongLease(server entryproblem.Problem) Judgement {
+	if !server.IsOwn || !j.MayBe(finding.GatewayDown) {
+		return j
+	}
+	j.Evidence += "; " + server.Observation
+	j.Causes = append([]finding.Candidate{finding.SecondServer}, j.Causes[:min(len(j.Causes), 2)]...)
+	return j
 }
 
 // JudgeOffers returns the advice on the offers that one client has got, or the zero value if they fit a healthy site. It names a

@@ -27,7 +27,9 @@ func TestSecondServer(t *testing.T) {
 		"failover partner":               {second: offerFrom("10.1.0.3", mac, "10.1.0.100/24", "10.1.0.1")},
 		"split scope on the gateway":     {second: offerFrom("10.1.0.1", mac, "10.1.0.200/24", "10.1.0.1")},
 		"anycast relay":                  {second: offerFrom("10.1.0.2", mac, "10.1.0.100/24", "10.1.0.1")},
-		"superscope":                     {second: offerFrom("10.2.0.2", mac, "10.2.0.100/24", "10.2.0.1")},
+		"superscope":                     {second: offerFrom("10.2.0.2", mac, "10.2.0.100/24", "10.2.0.1"), isRouted: true},
+		"separate gateway that answers":  {second: offerFrom("10.2.0.2", mac, "10.2.0.100/24", "10.2.0.1"), wantsLeaseRejected: true},
+		"separate gateway in the subnet": {second: offerFrom("10.1.0.8", mac, "10.1.0.200/24", "10.1.0.9"), wantsLeaseRejected: true},
 		"superscope on one host":         {second: offerFrom("10.2.0.2", site.MAC, "10.2.0.100/24", "10.2.0.2")},
 		"relayed scope without gateway":  {second: offerFrom("10.9.0.2", mac, "10.2.0.100/24", ""), hasDeadGateway: true},
 		"new router that reaches it":     {second: offerFrom("10.2.0.1", mac, "10.2.0.100/24", "10.2.0.1"), isRouted: true, wantsAdvice: true},
@@ -41,36 +43,43 @@ func TestSecondServer(t *testing.T) {
 				t.Errorf("the offers give %+v", j)
 			}
 			r := Rivalry{Lease: test.second, Other: site, Seniority: Later, IsNewcomer: true, LacksGateway: test.hasDeadGateway, AreRouted: test.isRouted, OtherGatewayAnswers: true}
-			if p := RivalryProblem(r); (p.Reason != "") != test.wantsLeaseRejected || p.AtRisk {
+			if p := RivalryProblem(r); (p.Reason != "") != test.wantsLeaseRejected || p.AtRisk != test.wantsLeaseRejected || p.IsOwn != test.wantsLeaseRejected {
 				t.Errorf("its lease gives %+v", p)
 			}
-			for _, seniority := range []Seniority{Earlier, Together, Later} {
-				if p := RivalryProblem(Rivalry{Lease: site, Other: test.second, Seniority: seniority, LacksGateway: true, OtherGatewayAnswers: true}); p.Reason != "" {
-					t.Errorf("the site's lease gives %+v", p)
-				}
+			r = Rivalry{Lease: site, Other: test.second, Seniority: Earlier, AreRouted: test.isRouted, OtherGatewayAnswers: !test.hasDeadGateway}
+			if p := RivalryProblem(r); p.Reason != "" {
+				t.Errorf("the site's lease gives %+v", p)
 			}
 		})
 	}
 }
 
-// TestWeakEvidenceIsNoOutage has a lease from a router that was heard later than another one.
-func TestWeakEvidenceIsNoOutage(t *testing.T) {
-	first := offerFrom("10.1.0.1", "02:00:00:00:00:01", "10.1.0.100/24", "10.1.0.1")
+// TestBlameNeedsEvidence has a lease from a router, and the offer of another server whose gateway answers.
+func TestBlameNeedsEvidence(t *testing.T) {
+	router := offerFrom("10.1.0.1", "02:00:00:00:00:01", "10.1.0.100/24", "10.1.0.1")
 	inSubnet := offerFrom("10.1.0.2", "02:00:00:00:00:02", "10.1.0.200/24", "10.1.0.2")
 	foreign := offerFrom("10.2.0.1", "02:00:00:00:00:02", "10.2.0.100/24", "10.2.0.1")
+	separate := offerFrom("10.2.0.2", "02:00:00:00:00:02", "10.2.0.100/24", "10.2.0.1")
+	relayed := offerFrom("10.9.0.2", "02:00:00:00:00:02", "10.2.0.100/24", "10.2.0.1")
 	for name, test := range map[string]struct {
 		r                     Rivalry
-		wantsProblem, isARisk bool
+		wantsRisk, wantsBlame bool
 	}{
-		"one missed offer":        {r: Rivalry{Lease: inSubnet}},
-		"newcomer in the subnet":  {r: Rivalry{Lease: inSubnet, IsNewcomer: true, IsRouteUntested: true}, wantsProblem: true},
-		"ping without a reply":    {r: Rivalry{Lease: foreign}, wantsProblem: true},
-		"no ping":                 {r: Rivalry{Lease: foreign, IsRouteUntested: true}, wantsProblem: true, isARisk: true},
-		"no gateway for the ping": {r: Rivalry{Lease: foreign, IsRouteUntested: true, LacksGateway: true}, wantsProblem: true},
+		"one missed offer in the subnet":     {r: Rivalry{Other: inSubnet, Seniority: Later}},
+		"newcomer in the subnet":             {r: Rivalry{Other: inSubnet, Seniority: Later, IsNewcomer: true}, wantsRisk: true, wantsBlame: true},
+		"later":                              {r: Rivalry{Other: foreign, Seniority: Later}, wantsRisk: true, wantsBlame: true},
+		"later, for known clients only":      {r: Rivalry{Other: foreign, Seniority: Later, IsNewcomer: true, LaterIsSelective: true}, wantsRisk: true},
+		"earlier":                            {r: Rivalry{Other: foreign, Seniority: Earlier}},
+		"earlier than one for known clients": {r: Rivalry{Other: foreign, Seniority: Earlier, LaterIsSelective: true}, wantsRisk: true},
+		"together":                           {r: Rivalry{Other: foreign}, wantsRisk: true},
+		"together, and gone":                 {r: Rivalry{Other: foreign, IsServerGone: true}},
+		"together with a separate gateway":   {r: Rivalry{Other: separate}, wantsRisk: true},
+		"together with a relay":              {r: Rivalry{Other: relayed}, wantsRisk: true, wantsBlame: true},
+		"earlier than a relay":               {r: Rivalry{Other: relayed, Seniority: Earlier}, wantsRisk: true},
 	} {
-		test.r.Other = first
-		test.r.Seniority = Later
-		if p := RivalryProblem(test.r); (p.Reason != "") != test.wantsProblem || p.AtRisk != test.isARisk {
+		test.r.Lease = router
+		test.r.OtherGatewayAnswers = true
+		if p := RivalryProblem(test.r); (p.Reason != "") != test.wantsRisk || p.AtRisk != test.wantsRisk || p.IsOwn != test.wantsBlame {
 			t.Errorf("%s: got %+v", name, p)
 		}
 	}

@@ -43,8 +43,6 @@ func JudgeWorkload(w WorkloadProbes) (sitereport.Verdict, entryproblem.Problem) 
 	}
 	j := Judge(o)
 	switch {
-	case w.Server.Reason != "" && !w.Server.AtRisk: // The probes go to that server's gateway, and so say nothing about the site.
-		return sitereport.Unknown, w.Server
 	case j.Reason == podevent.SiteUnreachable && o.mayBeSendersFault() && !w.CanSend:
 		return sitereport.Unknown, entryproblem.Problem{}
 	case j.Reason == podevent.SiteUnreachable:
@@ -52,10 +50,10 @@ func JudgeWorkload(w WorkloadProbes) (sitereport.Verdict, entryproblem.Problem) 
 		return sitereport.Unreachable, w.Isolation
 	case w.Conflict.Reason != "":
 		return sitereport.Unknown, w.Conflict
-	case w.Server.Reason != "" && !j.IsHarmful():
+	case w.Server.Reason != "" && !j.IsHarmful(): // The gateway that answers may not lead to the site.
 		return sitereport.Unknown, w.Server
 	}
-	p := j.Problem()
+	p := j.givenWrongLease(w.Server).Problem()
 	if p.Reason != "" && o.Reply == outcome.Failed && o.HasAnswered && o.needsPeer() {
 		p.SilentPeer = o.Peer
 		p.SilentSince = o.SilentSince.UTC().Truncate(time.Second)

@@ -30,7 +30,7 @@ func TestConclusion(t *testing.T) {
 	podWaits := on(1, func(a *evidence.Node) { a.Network.Unleased = 1 })
 	noOffer := func(a *evidence.Node) { a.Servers.Servers = []evidence.Server{{Address: gateway}} }
 	wrongLease := on(1, func(a *evidence.Node) {
-		a.Network.WrongLease = &entryproblem.Problem{Reason: podevent.DHCPServersDiffer, Message: "the lease is from DHCP server 192.168.0.1"}
+		a.Network.WrongLease = &entryproblem.Problem{Reason: podevent.DHCPServersDiffer, IsOwn: true, Message: "the lease is from DHCP server 192.168.0.1"}
 	})
 	moved := on(3, func(a *evidence.Node) { a.MovedFrom = &uplink.Settings{PhysicalNetwork: "physnet"} })
 	for name, test := range map[string]struct {
