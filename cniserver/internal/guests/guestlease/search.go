@@ -31,14 +31,17 @@ import (
 const (
 	// longestSearch is how long the node goes on asking about a client that claims no other address.
 	longestSearch = time.Hour
+	// longestSearchAfterClaim is how long it goes on once the client has claimed another address. That client is cut off, so the
+	// search has to outlast an outage of the server.
+	longestSearchAfterClaim = 24 * time.Hour
 	// mostOffers limits the probes that other hosts can cause by posing as servers.
 	mostOffers = 4
 )
 
 // Search looks for a lease that a client has got unseen. It does no I/O, and the zero value looks for nothing.
 type Search struct {
-	// opened is when the node began to watch the client, or the zero Time if it knows the client's lease.
-	opened time.Time
+	// end is when the node gives up, or the zero Time if it knows the client's lease.
+	end time.Time
 	// earliest is when the next attempt may begin.
 	earliest time.Time
 	attempts int
@@ -65,7 +68,7 @@ type Attempt struct {
 // Open begins the search. The client may still be in its exchange, or be probing for the address.
 func (s *Search) Open(now time.Time) {
 	s.close()
-	s.opened = now
+	s.end = now.Add(longestSearch)
 	s.earliest = now.Add(OwnClientTime)
 }
 
@@ -82,7 +85,7 @@ func (s *Search) interrupt() {
 
 // NoteFrame records a client's frame before its state follows it.
 func (s *Search) NoteFrame(now time.Time, port watcher.State, seen watcher.Sighting) {
-	if s.opened.IsZero() {
+	if s.end.IsZero() {
 		return
 	}
 	switch seen := seen.(type) {
@@ -98,6 +101,7 @@ func (s *Search) NoteFrame(now time.Time, port watcher.State, seen watcher.Sight
 			// This proves nothing, because it may be the node's own announcement.
 		case !s.hasClaim:
 			s.hasClaim = true
+			s.end = now.Add(longestSearchAfterClaim)
 			s.attempts = 0
 			s.earliest = duetime.Earliest(s.earliest, now.Add(OwnClientTime))
 		}
@@ -114,8 +118,7 @@ func (s *Search) postpone(until time.Time) {
 func (s *Search) Due(port watcher.State) time.Time {
 	leavesItToOthers := port.Answered || port.StaticOnly || port.Chooses || port.Unseen || port.Second.Addr.IsValid()
 	needsNoLease := port.Absent || port.HasAdopted && !port.Lease.Addr.IsValid()
-	isGivenUp := !s.hasClaim && s.earliest.Sub(s.opened) > longestSearch
-	if s.cancel != nil || leavesItToOthers || needsNoLease || isGivenUp {
+	if s.cancel != nil || leavesItToOthers || needsNoLease || s.earliest.After(s.end) {
 		return time.Time{}
 	}
 	return s.earliest
@@ -138,7 +141,7 @@ func (s *Search) Begin(mac net.HardwareAddr, port watcher.State, identity string
 func (s *Search) Finish(now time.Time, t *Attempt) watcher.Sighting {
 	s.cancel = nil
 	switch {
-	case s.opened.IsZero():
+	case s.end.IsZero():
 		return nil
 	case t.found.Addr.IsValid():
 		s.close()
