@@ -55,7 +55,8 @@ type stillAllowedError struct {
 }
 
 func (e stillAllowedError) Error() string {
-	return fmt.Sprintf("the controller for node %s has yet to take %s from pod %s (attachment %s)", e.node, e.addr, e.holder.PodName(), e.holder.NADKey())
+	return fmt.Sprintf("pod %s (attachment %s) in another zone can still send from %s, so this pod waits until the controller for node %s has blocked that, or that pod has ended",
+		e.holder.PodName(), e.holder.NADKey(), e.addr, e.node)
 }
 
 // Admit returns an error if a client can't have an address on a network.
