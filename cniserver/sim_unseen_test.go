@@ -172,3 +172,19 @@ func TestIgnoredGuestsDelayNoOthers(t *testing.T) {
 		}
 	})
 }
+
+// TestUnseenArrivalIsFound has a target whose daemon returns long before KubeVirt reports anything.
+func TestUnseenArrivalIsFound(t *testing.T) {
+	for _, kind := range []clientKind{onceGuest, stationGuest} {
+		for copying, want := range map[time.Duration]bool{time.Second: true, 5 * time.Minute: false} {
+			quietGuest(kind).then(t, func(j *judge, c *client) {
+				j.migrate(c, migration{copying: copying, reporting: 5 * time.Minute, targetAway: 20 * time.Second})
+				j.elapse(25 * time.Second)
+				m := j.entryIn(j.api.Pod(c.pods[1].name)).Migration
+				if got := m != nil && m.Arrived; got != want {
+					j.t.Errorf("%s with a switchover after %v has arrived according to its entry: %t, want %t", kind, copying, got, want)
+				}
+			})
+		}
+	}
+}

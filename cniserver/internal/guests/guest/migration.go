@@ -25,6 +25,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/leaserules"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/neigh"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
@@ -38,6 +39,8 @@ const sourceTimeout = 500 * time.Millisecond
 type migration struct {
 	// awaited says that the node has not taken the guest over from another pod yet. hasArrived says that it is about to.
 	awaited, hasArrived bool
+	// mayHaveArrived says that no daemon has watched the port for a while, and that the node has yet to ask whether the guest is there.
+	mayHaveArrived bool
 	// lastEntry is the latest entry that the node has seen while it awaits the guest, or nil.
 	lastEntry *podnet.Entry
 	// cancelSwitchover ends the announcements that begin with the arrival. It is nil before that.
@@ -58,6 +61,23 @@ func (p *guestPort) markGuestArrived() {
 	if p.cancelTask != nil {
 		p.cancelTask()
 	}
+}
+
+// advanceArrivalCheck asks once by ARP whether the guest has arrived while no daemon ran. An idle guest doesn't announce itself
+// again, and KubeVirt can mark the pod more than a minute late.
+func (g *guestPorts) advanceArrivalCheck(p *guestPort, _ time.Time) time.Time {
+	if !p.mayHaveArrived || p.hasArrived || p.lastEntry == nil {
+		return time.Time{}
+	}
+	p.mayHaveArrived = false
+	addrs := portaddr.OfPort(*p.lastEntry, true).IPv4().Own().Addrs()
+	g.start(p, func(ctx context.Context, a state.Attachment) {
+		answers, _ := g.askGuest(ctx, probe.GuestQuestion{Path: probe.To(a), Addrs: addrs, Policy: neigh.GuestStations}) // An error leaves no answers.
+		if slices.ContainsFunc(addrs, func(addr netip.Addr) bool { return answers[addr] == probe.Yes }) {
+			g.finish(p, func(time.Time) { p.markGuestArrived() })
+		}
+	})
+	return time.Time{}
 }
 
 // resumeAfterMigration begins to follow the guest and its stations, after the annotation says that they have migrated here.

@@ -257,7 +257,7 @@ func (g *guestPorts) contain(work, key string, do func()) bool {
 func (g *guestPorts) runSteps(p *guestPort) time.Duration {
 	// Each step returns when it is next due, or the zero Time. The last one writes what the others have changed.
 	steps := []func(*guestPort, time.Time) time.Time{
-		g.advanceSwitchover, g.advanceMoveChecks, g.advanceDetour,
+		g.advanceArrivalCheck, g.advanceSwitchover, g.advanceMoveChecks, g.advanceDetour,
 		g.advanceAnnouncement, g.advanceLease, g.advanceRenewal, g.advanceSearch, g.advanceClaimCheck,
 		g.advanceAdoption, g.advanceKeptLease, g.advanceStations, g.advanceTask,
 	}

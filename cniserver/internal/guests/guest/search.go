@@ -13,7 +13,9 @@ import (
 )
 
 // noteGap records that no daemon may have watched the port's clients until now, so that each may have changed its lease.
+// An awaited guest may have arrived.
 func (p *guestPort) noteGap(now time.Time) {
+	p.mayHaveArrived = p.awaited
 	for name := range p.clients() {
 		p.client(now, name).Search.Open(now)
 	}
