@@ -81,24 +81,22 @@ func (u leaseUser) getsUnicastNAK() bool {
 }
 
 func TestAnsweredGuestKeepsRefusedAddress(t *testing.T) {
-	for name, earlier := range map[string]func(leaseUser){
-		"leased": func(leaseUser) {},
-		"overdue": func(u leaseUser) {
-			u.DHCP.SetPaused(true)
-			time.Sleep(answeredLeaseTime + time.Hour)
-			u.DHCP.SetPaused(false)
-		},
+	for name, test := range map[string]struct{ outage, keptFor time.Duration }{
+		"leased":  {keptFor: answeredLeaseTime / 2},
+		"overdue": {outage: answeredLeaseTime + time.Hour, keptFor: answeredLeaseTime / 4},
 	} {
 		simulateAnsweredGuest(t, name, func(u leaseUser) {
-			earlier(u)
+			u.DHCP.SetPaused(true)
+			time.Sleep(test.outage)
+			u.DHCP.SetPaused(false)
 			offered := u.awaitRefusal()
 			if !u.getsUnicastNAK() {
 				u.t.Error("the guest's renewal has got no NAK")
 			}
-			time.Sleep(answeredLeaseTime/4 - time.Minute)
+			time.Sleep(test.keptFor - 3*time.Minute)
 			u.checkNeverCutOff()
 			u.awaitLeaseProblems(u.vm, time.Second, podevent.DHCPRenewalEnded)
-			u.within(2*time.Minute, "the new address", func() bool { return u.entryOf(u.vm).Leased().Addr() == offered })
+			u.within(4*time.Minute, "the new address", func() bool { return u.entryOf(u.vm).Leased().Addr() == offered })
 		})
 	}
 }
@@ -167,7 +165,7 @@ func TestAnsweredGuestGetsNoNAKWithoutOffer(t *testing.T) {
 			u.t.Error("the guest has got a NAK")
 		}
 		u.checkNeverCutOff()
-		u.within(answeredLeaseTime/4+time.Minute, "the end of the address", func() bool { return !u.hasAddress() })
+		u.within(answeredLeaseTime/2+time.Minute, "the end of the address", func() bool { return !u.hasAddress() })
 	})
 }
 

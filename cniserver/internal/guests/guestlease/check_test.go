@@ -133,8 +133,9 @@ func TestRunAnswered(t *testing.T) {
 	}{
 		"a routine renewal doesn't depend on the guest": {age: half, site: site{isGone: true, hasRival: true}, refusedUntil: never},
 		"a silent server":                  {age: time.Hour, site: site{isSilent: true}, refusedUntil: never},
-		"a NAK":                            {age: half, site: site{nakFrom: ownServer}, refusedUntil: half + given},
-		"another server's NAK":             {age: half, site: site{nakFrom: otherServer}, refusedUntil: half + given},
+		"a NAK":                            {age: half, site: site{nakFrom: ownServer}, refusedUntil: time.Hour},
+		"a NAK at the expiry":              {age: time.Hour, site: site{nakFrom: ownServer}, refusedUntil: time.Hour + given},
+		"another server's NAK":             {age: half, site: site{nakFrom: otherServer}, refusedUntil: time.Hour},
 		"a further NAK":                    {age: half, wasRefused: true, site: site{nakFrom: ownServer}, refusedUntil: time.Hour},
 		"a refused address has a rival":    {age: half, wasRefused: true, site: site{nakFrom: ownServer, hasRival: true}, isLost: true, refusedUntil: never},
 		"a refused lease expires":          {age: time.Hour, wasRefused: true, site: site{isSilent: true}, isLost: true, refusedUntil: never},

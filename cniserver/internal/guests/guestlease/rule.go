@@ -241,15 +241,16 @@ type answeredFacts struct {
 }
 
 // decideRefused returns for how long a guest that OVN answers keeps an address that the server refuses. After a refusal OVN stops
-// answering, and the lease lasts for as long as one that OVN has given the guest just before. isKept is false if there is no refusal,
-// or if the guest can't keep the address.
+// answering. The server's lease still runs to its end, and at least for as long as one that OVN has given the guest just before.
+// isKept is false if there is no refusal, or if the guest can't keep the address.
 func decideRefused(now time.Time, f answeredFacts) (verdict dhcp.Verdict, isKept bool) {
 	refusal := f.refusal
 	refusal.Server = cmp.Or(refusal.Server, f.lease.Server) // A NAK need not name its server.
 	switch {
 	case f.why == watcher.EndedByRefusal && !f.lease.IsRefused() && refusal.Server.IsValid():
+		end := duetime.Latest(f.lease.Expires, now.Add(podapi.GuestLeaseTime(f.lease)))
 		// The next check comes soon, to look for another host with the address.
-		return dhcp.Verdict{Refusal: refusal, Expires: now.Add(podapi.GuestLeaseTime(f.lease)), NextCheck: now.Add(renewalInterval)}, true
+		return dhcp.Verdict{Refusal: refusal, Expires: end, NextCheck: now.Add(renewalInterval)}, true
 	case f.lease.IsRefused() && f.standing == standing.InForce && f.why != watcher.EndedByConflict:
 		return dhcp.Verdict{Refusal: refusal, Expires: f.lease.Expires, NextCheck: duetime.Earliest(now.Add(refusedInterval), f.lease.Expires)}, true
 	}

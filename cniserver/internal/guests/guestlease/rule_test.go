@@ -211,6 +211,8 @@ func TestDecideRefused(t *testing.T) {
 	wasRefused.Refusal = refusal
 	endsSoon := wasRefused
 	endsSoon.Expires = now.Add(time.Second)
+	expired := lease
+	expired.Acquired, expired.Expires = now.Add(-time.Hour), now
 	given, soon := now.Add(podapi.GuestLeaseTime(lease)), now.Add(renewalInterval)
 	for name, test := range map[string]struct {
 		facts answeredFacts
@@ -220,15 +222,15 @@ func TestDecideRefused(t *testing.T) {
 		"the server ignores the guest": {facts: answeredFacts{lease, standing.Overdue, watcher.EndedBySilence, dhcp.Refusal{}}},
 		"the first refusal": {
 			answeredFacts{lease, standing.InForce, watcher.EndedByRefusal, refusal},
-			dhcp.Verdict{Refusal: refusal, Expires: given, NextCheck: soon},
+			dhcp.Verdict{Refusal: refusal, Expires: lease.Expires, NextCheck: soon},
 		},
 		"the first refusal of an expired lease": {
-			answeredFacts{lease, standing.Overdue, watcher.EndedByRefusal, refusal},
+			answeredFacts{expired, standing.Overdue, watcher.EndedByRefusal, refusal},
 			dhcp.Verdict{Refusal: refusal, Expires: given, NextCheck: soon},
 		},
 		"a NAK that names no server": {
 			answeredFacts{lease, standing.InForce, watcher.EndedByRefusal, dhcp.Refusal{}},
-			dhcp.Verdict{Refusal: dhcp.Refusal{Server: ownServer}, Expires: given, NextCheck: soon},
+			dhcp.Verdict{Refusal: dhcp.Refusal{Server: ownServer}, Expires: lease.Expires, NextCheck: soon},
 		},
 		"no server is known": {facts: answeredFacts{serverless, standing.InForce, watcher.EndedByRefusal, dhcp.Refusal{}}},
 		"a further refusal doesn't prolong the lease": {
