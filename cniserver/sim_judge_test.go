@@ -143,8 +143,8 @@ type grant struct {
 	isSeen, isPending bool
 	// isDeclined says that the node has declined it.
 	isDeclined bool
-	// isObjectedTo says that a server has refused or ignored it since, before the judge took the client for its holder.
-	isObjectedTo bool
+	// isObjectedTo and isRefused are those of the ledger, for the time before the judge takes the client for the address's holder.
+	isObjectedTo, isRefused bool
 	// byNode is when a node has last been granted the address in the client's name.
 	byNode time.Time
 }
@@ -315,8 +315,8 @@ func (j *judge) readWire() {
 			delete(j.mayBeRecovering, serverOfNode{x.Server, c.home.node})
 		case x.Request == dhcpv4.MessageTypeRelease, !x.Objects:
 		case x.Addr != l.held:
-			if g, wasGranted := l.grants[x.Addr]; wasGranted && g.Server == x.Server {
-				g.isObjectedTo = true
+			if g, wasGranted := l.grants[x.Addr]; wasGranted && g.Server == x.Server && !g.isObjectedTo {
+				g.isObjectedTo, g.isRefused = true, x.Reply != dhcpv4.MessageTypeNone
 				l.grants[x.Addr] = g
 			}
 		case x.IsRecovering && l.awaitsRecovery:
@@ -375,9 +375,10 @@ func (j *judge) follow(c *client) {
 	if l.isCertain(addr) && time.Since(g.Granted) > writeTime {
 		l.known = g.Expires
 	}
-	isBacked := g.isSeen && !g.isObjectedTo && time.Now().Before(g.Expires) && !(l.held == addr && l.isObjectedTo) && !l.hasStartedOver
+	isBacked := g.isSeen && time.Now().Before(g.Expires) && !(l.held == addr && l.isObjectedTo) && !l.hasStartedOver
 	if j.lasts(writeTime, "pinned", c, !l.keeps && isBacked && isPinned && !c.isPaused && c.home.node.canAdd()) {
-		l.held, l.keeps, l.isObjectedTo, l.given = addr, true, false, own.Expires
+		l.held, l.keeps, l.given = addr, true, own.Expires
+		l.isObjectedTo, l.isRefused = g.isObjectedTo, g.isRefused
 	}
 	switch {
 	case addr != l.held:
