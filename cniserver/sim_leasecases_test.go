@@ -316,3 +316,61 @@ func TestLoneGuestChoosesItsLostAddress(t *testing.T) {
 		assertPinned("after a stray RELEASE")
 	})
 }
+
+// TestCloneDeclinesUnlessLeaseIsShared has a server that forgets its leases while the clone boots, and then gives it the original's address.
+func TestCloneDeclinesUnlessLeaseIsShared(t *testing.T) {
+	for name, test := range map[string]struct{ matchesClientID, isSilentAtFirst, hasZones bool }{
+		"by MAC address": {}, "by MAC address with zones": {hasZones: true}, "after an outage": {isSilentAtFirst: true}, "by client identifier": {matchesClientID: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := contest(onceGuest, simnet.Policy{LeaseTime: time.Hour, HasPool: true, MatchesClientID: test.matchesClientID})
+			h.hasZones = test.hasZones
+			h.clients[0].machineID, h.clients[1].machineID = 1, 1
+			h.clients[1].bootTime = 20 * time.Second
+			h.then(t, func(j *judge, original *client) {
+				held, clone := original.Addr(), j.clients[1]
+				j.start(clone, j.nodes[1])
+				j.dhcp.ForgetLeases()
+				j.setController(j.nodes[1].zone, false)
+				j.elapse(time.Minute)
+				if clone.Addr() != held {
+					j.t.Fatalf("the clone has %s, and not the original's %s", clone.Addr(), held)
+				}
+				if test.isSilentAtFirst {
+					j.dhcp.SetCondition(simnet.Silent, true)
+				}
+				j.setController(j.nodes[1].zone, true)
+				j.elapse(time.Minute)
+				j.dhcp.SetCondition(simnet.Healthy, true)
+				j.elapse(2 * time.Minute)
+				clone.Renew()
+				j.elapse(30 * time.Second)
+				j.assertHas(original, held, true)
+				if !test.matchesClientID {
+					j.assertHas(clone, held, false)
+					return
+				}
+				j.readWire()
+				if j.ledgers[clone].declines[held] > 0 || !slices.Contains(j.reasonsOf(clone), podevent.DHCPClientIDInUse) {
+					j.t.Errorf("the node has declined %v, and the clone's entry reports %v", j.ledgers[clone].declines, j.reasonsOf(clone))
+				}
+			})
+		})
+	}
+}
+
+// TestRefusalShortensNoLeaseOfAnsweredGuest has a migration, whose target learns of the refusal early in the lease.
+func TestRefusalShortensNoLeaseOfAnsweredGuest(t *testing.T) {
+	migrate := step{act: migrateGuest, migration: migration{copying: time.Second, reporting: time.Second}, wait: time.Minute}
+	h := historyOf([]clientKind{staticGuest}, step{act: deleteReservation}, migrate)
+	h.isAnswered, h.hasNoObservers = true, true
+	h.policy.LeaseTime = time.Hour
+	h.then(t, func(j *judge, c *client) {
+		j.elapse(55 * time.Minute)
+		j.assertUsable(c)
+		j.elapse(10 * time.Minute)
+		if c.works() {
+			j.t.Error("the guest has kept the refused address beyond its lease")
+		}
+	})
+}

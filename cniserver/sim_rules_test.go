@@ -241,11 +241,12 @@ func (j *judge) checkDecline(c *client, x simnet.Exchange) {
 		isUndecided := isAway || j.mayBeRecovering[serverOfNode{g.Server, other.home.node}] || g.Server != x.Server || j.history.learnsAll
 		return wasGranted && !isGone && (j.hasLease(other, x.Addr, lately) || lately.Before(l.given) || isUndecided || !x.IsReserved && other.Addr() == x.Addr)
 	})
-	isOfADD := j.ledgers[c].grants[x.Addr].byNode.After(lately) // The server has then leased the address twice, whatever the guest sends.
+	// After an ADD or with a reservation, the server has leased the address twice, whatever the guest sends.
+	isShared := x.IsLeased && !x.IsReserved && !j.ledgers[c].grants[x.Addr].byNode.After(lately)
 	switch {
 	case holder == nil:
 		j.fail("the node declines only an address that another client keeps", "it has declined %s for %s", j.nameOf(x.Addr), c.name)
-	case j.dhcp.Confuses(c.mac, holder.mac) && holder.Addr() == x.Addr && j.hasLease(holder, x.Addr, x.At) && !isOfADD:
+	case j.dhcp.Confuses(c.mac, holder.mac) && holder.Addr() == x.Addr && j.hasLease(holder, x.Addr, x.At) && isShared:
 		j.fail("the node declines no lease that another client shares", "it has declined %s for %s, which ends the lease of %s", j.nameOf(x.Addr), c.name, holder.name)
 	}
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/conflicts"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/leases"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/podapi"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/reconcile"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
@@ -98,19 +99,24 @@ func (o *ovnWaiter) declineOnConflict(ctx context.Context, a *state.Add, addr ne
 // A VM's ADD doesn't wait for the controller, and no probe would find a holder that is paused. So the node declines the lease
 // when the entry has a rejection, and gets the next one, usually before the guest has booted. It does the same for a running
 // guest or pod to which a server gives another address.
+//
+// If the holder has the guest's client identifier, as the original of a clone does, a DECLINE could end the lease of both. The node
+// then declines only if the server turns out to tell them apart.
 
 const (
 	// replacementWait is how long the node waits for the next lease. A server may ping the address for three seconds.
 	replacementWait = 5 * time.Second
 	// nextRejectionTime is about how long the controller takes to reject that lease too.
 	nextRejectionTime = 200 * time.Millisecond
-	// renewalPause is the time between two unanswered renewals of a rejected lease that has migrated here.
+	// renewalPause is the time between two unanswered questions to the server about a rejected lease.
 	renewalPause = time.Minute
 )
 
 // hasRejectedLease is also true while the record has a wait, whose rejection may have ended while the daemon was down.
 func (s *Attacher) hasRejectedLease(pod *corev1.Pod, a state.Attachment) bool {
-	isInUse := func(p entryproblem.Problem) bool { return p.Reason == podevent.AddressInUse || p.Fact.Address.Is4() }
+	isInUse := func(p entryproblem.Problem) bool {
+		return p.Reason == podevent.AddressInUse || p.Fact.Address.Is4() || p.Fact.ClientID != "" && a.GuestAsksServer()
+	}
 	return !a.HandoverSince.IsZero() || leases.MayDeclineAfterAdd(a) && slices.ContainsFunc(s.pods.ProblemsIn(pod, a.NADKey), isInUse)
 }
 
@@ -135,7 +141,7 @@ func (s *Attacher) checkRejectedLease(ctx context.Context, a state.Attachment) (
 		s.setHandoverSince(a, time.Time{})
 		return reconcile.Done, nil
 	}
-	rejection, err := s.pods.RejectionInEntry(ctx, a, lease.Addr.Addr())
+	rejection, err := s.pods.RejectionInEntry(ctx, a, lease)
 	if err != nil {
 		return reconcile.Done, err
 	}
@@ -153,6 +159,15 @@ func (s *Attacher) checkRejectedLease(ctx context.Context, a state.Attachment) (
 	if since := cmp.Or(a.HandoverSince, time.Now()); holder == holderLeaving && time.Since(since) < conflicts.DecisionTime {
 		s.setHandoverSince(a, since)
 		return reconcile.Done, reconcile.ErrNotYet
+	}
+	if rejection.MayShareLease {
+		switch s.guests.AskIfLeasedByMAC(ctx, a, lease) {
+		case probe.Unknown:
+			return renewalPause, nil
+		case probe.No:
+			s.setHandoverSince(a, time.Time{})
+			return reconcile.Done, nil
+		}
 	}
 	s.setHandoverSince(a, time.Time{})
 	conflict := &conflicts.Error{Addr: rejection.Address, Server: lease.Server, Problem: rejection.Text, Reserved: rejection.Reserved}

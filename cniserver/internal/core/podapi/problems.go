@@ -6,8 +6,8 @@ package podapi
 import (
 	"cmp"
 	"context"
+	"encoding/hex"
 	"errors"
-	"net/netip"
 	"slices"
 
 	"github.com/containernetworking/cni/pkg/types"
@@ -15,6 +15,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/cnierr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -30,6 +31,8 @@ type Rejection struct {
 	Reserved bool
 	// MayBeOver says that the answer is an older controller's Event, which remains after the conflict has ended.
 	MayBeOver bool
+	// MayShareLease says that a guest has leased the address with the holder's client identifier.
+	MayShareLease bool
 }
 
 // ProblemsIn returns the controller's problems in a pod's entry, as far as they can concern an ADD. pod may be nil.
@@ -60,14 +63,24 @@ func (r *Reader) RejectionOf(ctx context.Context, a *state.Add, wanted podevent.
 	return r.rejectionByOlderController(ctx, a, problems, wanted.Address), nil
 }
 
-// RejectionInEntry is RejectionOf for an IP address after the ADD. It reads no Events, which outlast their conflicts.
-func (r *Reader) RejectionInEntry(ctx context.Context, a state.Attachment, addr netip.Addr) (*Rejection, error) {
+// RejectionInEntry is RejectionOf for a lease after the ADD. It reads no Events, which outlast their conflicts.
+func (r *Reader) RejectionInEntry(ctx context.Context, a state.Attachment, lease dhcp.Lease) (*Rejection, error) {
 	pod, err := r.PodOf(ctx, a)
 	if err != nil {
 		return nil, err
 	}
 	problems := r.ProblemsIn(pod, a.NADKey)
-	return cmp.Or(rejectionAmong(problems, podevent.Fact{Address: addr}), rejectionWithoutFacts(problems, addr)), nil
+	addr := lease.Addr.Addr()
+	rejection := cmp.Or(rejectionAmong(problems, podevent.Fact{Address: addr}), rejectionWithoutFacts(problems, addr))
+	if rejection != nil || !a.GuestAsksServer() {
+		return rejection, nil
+	}
+	shared := rejectionAmong(problems, podevent.Fact{ClientID: hex.EncodeToString(lease.ClientID)})
+	if shared == nil || shared.Holder == (podevent.Holder{}) {
+		return nil, nil
+	}
+	// The controller names no address, so that no node declines it unasked.
+	return &Rejection{Fact: podevent.Fact{Attachment: shared.Attachment, Address: addr, Holder: shared.Holder}, Text: shared.Text, MayShareLease: true}, nil
 }
 
 func rejectionAmong(problems []entryproblem.Problem, wanted podevent.Fact) *Rejection {

@@ -9,11 +9,15 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/leases"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/guests/guestlease"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/duetime"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/dhcpidentity"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/dhcpreply"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
 )
 
@@ -48,6 +52,28 @@ func (g *Tracker) DeclinableLease(ctx context.Context, a state.Attachment) (leas
 		g.ports.update(a.Key(), read)
 	}
 	return lease, ok && !lease.Acquired.IsZero() && lease.Server.IsValid() && !duetime.IsDue(g.keeper.Now(), lease.Expires), false
+}
+
+// AskIfLeasedByMAC finds out whether the servers have leased an address to a guest's MAC address, whatever its client identifier.
+// They then offer the address under another identifier too. The answer is Unknown if no server offers anything.
+func (g *Tracker) AskIfLeasedByMAC(ctx context.Context, a state.Attachment, lease dhcp.Lease) probe.Answer {
+	const hardwareTypeEthernet = 1
+	options := dhcpidentity.Decode(lease.GuestIdentity)
+	// A request without any identifier would not do, because every server then falls back on the MAC address.
+	options[dhcpidentity.ClientID] = append([]byte{hardwareTypeEthernet}, a.HardwareAddr()...)
+	answer := probe.Unknown
+	ctx = dhcpreply.Observe(ctx, func(r dhcpreply.Reply) {
+		switch {
+		case !r.Addr.IsValid():
+		case r.Addr != lease.Addr.Addr():
+			answer = probe.No
+		case answer == probe.Unknown:
+			answer = probe.Yes
+		}
+	})
+	withoutAddress := dhcp.Lease{GuestIdentity: dhcpidentity.Encode(options)}
+	_, _ = g.RenewLease(ctx, a, leases.GuestRequest{MAC: a.HardwareAddr(), Lease: withoutAddress}) // After an error there are no offers.
+	return answer
 }
 
 // Decline sends the DECLINE for a DeclinableLease. isBound says that the guest has taken the lease, and so has to ask for the

@@ -76,6 +76,8 @@ type Exchange struct {
 	IsRecovering bool
 	// IsReserved says that Addr is reserved for the client.
 	IsReserved bool
+	// IsLeased says that the server's record of Addr is for the client, or for one that it takes for the same.
+	IsLeased bool
 }
 
 // Service is a DHCP server or a pair of them, for whose few addresses clients compete.
@@ -93,7 +95,7 @@ type Service struct {
 	declined  map[netip.Addr]bool
 	pinged    map[netip.Addr]pingResult
 	exchanges []Exchange
-	// latest has the identity in each MAC address's latest DISCOVER or REQUEST.
+	// latest has the identity in each MAC address's latest REQUEST, or in its Client's latest DISCOVER.
 	latest map[string]identity
 }
 
@@ -343,10 +345,11 @@ func (d *Service) answer(s *server, request *dhcpv4.DHCPv4) {
 	if d.MatchesClientID {
 		client.clientID = string(request.Options.Get(dhcpv4.OptionClientIdentifier))
 	}
-	if x.Request == dhcpv4.MessageTypeDiscover || x.Request == dhcpv4.MessageTypeRequest {
+	if x.Request == dhcpv4.MessageTypeDiscover && x.IsByClient || x.Request == dhcpv4.MessageTypeRequest {
 		d.latest[x.Client] = client
 	}
 	x.IsReserved = d.reserved[x.Client] == x.Addr
+	x.IsLeased = d.leases[x.Addr].client.matches(client)
 	offer := d.offerFor(client, x.Addr)
 	if serves && x.Request == dhcpv4.MessageTypeDiscover && d.needsPing(client, offer) && !time.Now().Before(d.pinged[offer].expires) {
 		d.ping(s, offer, func() { d.answer(s, request) })
@@ -369,17 +372,16 @@ func (d *Service) answer(s *server, request *dhcpv4.DHCPv4) {
 // decide changes the leases, and returns the type and the address of the reply.
 func (d *Service) decide(x Exchange, client identity, isSelected bool) (dhcpv4.MessageType, netip.Addr) {
 	offer := d.offerFor(client, x.Addr)
-	isOwn := d.leases[x.Addr].client.matches(client)
 	switch {
 	case x.Request == dhcpv4.MessageTypeDiscover && offer.IsValid():
 		return dhcpv4.MessageTypeOffer, offer
-	case x.Request == dhcpv4.MessageTypeRelease && isOwn:
+	case x.Request == dhcpv4.MessageTypeRelease && x.IsLeased:
 		delete(d.leases, x.Addr)
-	case x.Request == dhcpv4.MessageTypeDecline && isOwn:
+	case x.Request == dhcpv4.MessageTypeDecline && x.IsLeased:
 		delete(d.leases, x.Addr)
 		d.declined[x.Addr] = true
 	case x.Request != dhcpv4.MessageTypeRequest:
-	case !x.Objects && (isOwn || isSelected || !d.NeedsLease):
+	case !x.Objects && (x.IsLeased || isSelected || !d.NeedsLease):
 		delete(d.leases, d.leaseOf(client))
 		d.leases[x.Addr] = binding{client, x.At.Add(d.LeaseTime)}
 		return dhcpv4.MessageTypeAck, x.Addr

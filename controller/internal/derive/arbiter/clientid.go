@@ -47,7 +47,7 @@ func (arb *Arbiter) clientIDProblems(e input.Entry, network string) []problem.Pr
 }
 
 // clientIDInUse returns the problem of a client that shares its identifier with the holder of a lease. Its facts name no
-// address, because the node would decline that, and so end the holder's lease.
+// address, because the node would decline that without asking the server first, and so might end the holder's lease.
 func clientIDInUse(e input.Entry, network string, holder rowgroup.Key) problem.Problem {
 	id, _ := hex.DecodeString(e.EffectiveClientID()) // the message shows only the part that can be decoded
 	message := fmt.Sprintf("DHCP client identifier %q is in use on network %q by pod %s (attachment %s): the server may give both the same lease",
