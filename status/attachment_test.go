@@ -147,7 +147,7 @@ func TestWorks(t *testing.T) {
 		"advice only in an Event":   {nil, leased, ofController(podevent.StaticRangeMismatch), true, "note:StaticRangeMismatch"},
 		"drops with their Event":    {nil, leased + recorded("node_problems", podevent.PortSecurityDropped, false), ofNode(podevent.PortSecurityDropped), false, "PortSecurityDropped"},
 		"link down":                 {nil, leased + recorded("node_problems", podevent.InterfaceBroken, false), nil, false, "InterfaceBroken"},
-		"lost, with other advice":   {nil, `"dhcp":{"state":"lost"}`, ofNode(podevent.DHCPRouteOmitted), false, "note:DHCPRouteOmitted DHCPLeaseLost"},
+		"lost, with other advice":   {nil, `"dhcp":{"state":"lost"}`, ofNode(podevent.DHCPRouteOmitted), false, "DHCPLeaseLost note:DHCPRouteOmitted"},
 		"guest after a failed ADD":  {guest, open, ofNode(podevent.FailedCreatePodSandBox), true, ""},
 		"guest is unconfirmed":      {guest, open, ofNode(podevent.PortSecurityOpen), true, "note:PortSecurityOpen"},
 		"idle NIC of a bond":        {guest, `"dhcp":{"state":"open"}`, ofNode(podevent.StartedWithoutLease), true, ""},
@@ -250,8 +250,8 @@ func TestVirtualIPOutlastsLease(t *testing.T) {
 
 func TestFaultOfNodeComesBeforeKubeletError(t *testing.T) {
 	var a Attachment
-	a.AddFindings([]Finding{{Reason: podevent.FailedCreatePodSandBox}})
-	a.AddFindings([]Finding{{Reason: podevent.NodeDaemonNotReady, Subject: finding.Subject{Kind: finding.Node}}})
+	a.AddFindings([]Finding{{Reason: podevent.FailedCreatePodSandBox, Impact: finding.Outage}})
+	a.AddFindings([]Finding{{Reason: podevent.NodeDaemonNotReady, Impact: finding.Outage, Subject: finding.Subject{Kind: finding.Node}}})
 	if a.Findings[0].Reason != podevent.NodeDaemonNotReady || a.Problems[0].Reason != podevent.NodeDaemonNotReady {
 		t.Errorf("got %+v and %+v", a.Findings, a.Problems)
 	}

@@ -12,7 +12,6 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
 // Problem is something that was reported on a pod, or that follows from its annotation.
@@ -28,7 +27,7 @@ type Problem struct {
 // Finding is a Problem with its subject, impact, observations, causes and remedies. status.schema.json describes it.
 type Finding = finding.Finding
 
-// AddFindings adds findings to the attachment, and a Problem for each.
+// AddFindings adds findings to the attachment, and a Problem for each. Causes come before their consequences.
 func (a *Attachment) AddFindings(findings []Finding) {
 	a.Audit.reconsider(findings)
 	for _, f := range findings {
@@ -43,21 +42,20 @@ func (a *Attachment) AddFindings(findings []Finding) {
 		}
 		a.Problems = append(a.Problems, p)
 	}
-	if slices.ContainsFunc(findings, func(f Finding) bool { return f.Subject.Kind == finding.Node }) {
-		a.putKubeletErrorLast()
-	}
+	a.sortProblems()
 }
 
-// putKubeletErrorLast lets a fault of the node come before the kubelet's error, which only follows from it.
-func (a *Attachment) putKubeletErrorLast() {
-	rank := func(reason string) int {
-		if reason == podevent.FailedCreatePodSandBox {
-			return 1
+// sortProblems puts the findings, and their problems, into the order that all commands have. Problems without a finding come last.
+func (a *Attachment) sortProblems() {
+	assess.SortFindings(a.Findings)
+	position := func(p Problem) int {
+		i := slices.IndexFunc(a.Findings, func(f Finding) bool { return f.Reason == p.Reason && f.Message() == p.Message })
+		if i < 0 {
+			return len(a.Findings)
 		}
-		return 0
+		return i
 	}
-	slices.SortStableFunc(a.Findings, func(x, y Finding) int { return rank(x.Reason) - rank(y.Reason) })
-	slices.SortStableFunc(a.Problems, func(x, y Problem) int { return rank(x.Reason) - rank(y.Reason) })
+	slices.SortStableFunc(a.Problems, func(x, y Problem) int { return position(x) - position(y) })
 }
 
 // MaxProblems is how many problems are kept of all pods together.

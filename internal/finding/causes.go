@@ -51,6 +51,17 @@ var (
 	ReturnRoute   = Candidate{"return-route", "the physical network has no route back", "check your router's route to the network's subnet"}
 )
 
+// These are the causes that several networks of a node can share.
+var (
+	missingUplinkCauses = []Candidate{NoUplink, UplinkDown, UplinkUnusable}
+	nodeCauses          = append([]Candidate{UplinkMTU, BridgeVLAN, BridgeFlow, Stalled}, missingUplinkCauses...)
+	switchPortCauses    = []Candidate{SwitchPort, MACFilter, Reflection}
+)
+
+func (c Cause) isAmong(candidates []Candidate) bool {
+	return slices.ContainsFunc(candidates, func(other Candidate) bool { return other.Name == c.Name })
+}
+
 // MeasuredCauses are those whose names an entry can have.
 var MeasuredCauses = []Candidate{
 	NoUplink, UplinkDown, UplinkUnusable, UplinkMTU, BridgeVLAN, BridgeFlow, Stalled,

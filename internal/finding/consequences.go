@@ -12,6 +12,7 @@ const (
 	theADD     parts = 1 << iota
 	theUpdates       // of OVN, which a port that works can do without
 	thePort          // the logical port and its binding
+	theRow           // of the logical port, without which OVN doesn't install the Open vSwitch port
 	theInterface
 	theUplink
 	theWay // from the node to the gateway and the DHCP server
@@ -32,12 +33,15 @@ func (r Row) Explains(effect Row) bool {
 // that. A finding explains nothing that is worse than itself, so leaving consequences out never hides an outage.
 func (f Finding) Origin(others []Finding) (origin Finding, isConsequence bool) {
 	for _, other := range others {
-		isAsBad := other.Impact == Outage || other.Impact == AtRisk && f.Impact != Outage
-		if isAsBad && RowOf(other.Reason).Explains(RowOf(f.Reason)) {
+		if other.isAsBadAs(f) && RowOf(other.Reason).Explains(RowOf(f.Reason)) {
 			return other, true
 		}
 	}
 	return Finding{}, false
+}
+
+func (f Finding) isAsBadAs(other Finding) bool {
+	return f.Impact == Outage || f.Impact == AtRisk && other.Impact != Outage
 }
 
 // WithoutConsequences returns those findings about one attachment that follow from no other. Of two that explain each other,
@@ -51,4 +55,85 @@ func WithoutConsequences(findings []Finding) []Finding {
 		}
 	}
 	return roots
+}
+
+// PutCausesFirst moves each finding before those that can follow from it, and otherwise keeps the order. The findings may be
+// about different subjects. Two that explain each other stay as they are.
+func PutCausesFirst(findings []Finding) {
+	candidates := possibleCauses(findings)
+	given := slices.Clone(findings)
+	isVisited := make([]bool, len(given))
+	sorted := findings[:0]
+	var visit func(int)
+	visit = func(i int) {
+		if isVisited[i] {
+			return
+		}
+		isVisited[i] = true
+		for _, j := range candidates[given[i].Reason] {
+			if !isVisited[j] && given[j].isAsBadAs(given[i]) && given[j].reaches(given[i].Subject) {
+				visit(j)
+			}
+		}
+		sorted = append(sorted, given[i])
+	}
+	for i := range given {
+		visit(i)
+	}
+}
+
+// possibleCauses returns, for each reason among some findings, the indexes of those whose reason explains it.
+func possibleCauses(findings []Finding) map[string][]int {
+	rows := map[string]Row{}
+	for _, f := range findings {
+		rows[f.Reason] = RowOf(f.Reason)
+	}
+	candidates := map[string][]int{}
+	for reason, effect := range rows {
+		for i, f := range findings {
+			if cause := rows[f.Reason]; cause.Explains(effect) && !effect.Explains(cause) {
+				candidates[reason] = append(candidates[reason], i)
+			}
+		}
+	}
+	return candidates
+}
+
+// reaches reports whether a fault can harm a subject. A field that is empty in one of the subjects separates nothing.
+func (f Finding) reaches(s Subject) bool {
+	agree := func(a, b string) bool { return a == b || a == "" || b == "" }
+	own := f.Subject
+	sharesNode := agree(own.Node, s.Node)
+	sharesNetwork := agree(own.Network, s.Network)
+	switch {
+	case own.Kind == Node:
+		return sharesNode
+	case own.Kind == Network:
+		return sharesNetwork
+	case own.Kind != Workload:
+		return sharesNode && (sharesNetwork || f.IsOfNode())
+	case own.Namespace == s.Namespace && own.Name == s.Name:
+		return sharesNetwork
+	}
+	return sharesNetwork && RowOf(f.Reason).breaks&theIdentity != 0 // The workload that keeps the identity may notice the other.
+}
+
+// IsOfNode reports whether the likeliest fault is in a node or its switch port, so that one repair can serve several networks.
+func (f Finding) IsOfNode() bool {
+	if len(f.Causes) == 0 {
+		return RowOf(f.Reason).Has(OfNode)
+	}
+	return f.Causes[0].isAmong(nodeCauses) || f.Causes[0].isAmong(switchPortCauses)
+}
+
+// CutsOffBridge reports whether a fault is certain to stop all of a node's frames on one physical network, whatever their VLAN.
+func (f Finding) CutsOffBridge() bool {
+	row := RowOf(f.Reason)
+	if f.Impact != Outage || !row.Has(CutsOff) {
+		return false
+	}
+	if len(f.Causes) == 0 {
+		return row.Has(OfNode)
+	}
+	return !slices.ContainsFunc(f.Causes, func(c Cause) bool { return !c.isAmong(missingUplinkCauses) })
 }

@@ -30,7 +30,7 @@ type Row struct {
 	breaks, followsFrom parts
 	// Meaning and Remedy are Markdown, with links relative to the generated page. A rule may give a more specific remedy.
 	Meaning, Remedy string
-	// GuestRemedy replaces Remedy for a VM, unless it is empty.
+	// GuestRemedy replaces Remedy for a VM, unless it is empty. It is not needed if they differ only in "recreate the pod".
 	GuestRemedy string
 }
 
@@ -65,6 +65,8 @@ const (
 	// WhileLeased means that a DHCP client's problem ends when it loses its address, and WhileUnleased when it gets one.
 	WhileLeased
 	WhileUnleased
+	// OfNode means that the fault is repaired on the node, once for all of its networks.
+	OfNode
 )
 
 // Table returns the rows of all reasons.
@@ -95,9 +97,12 @@ func (r Row) Has(trait Traits) bool { return r.Traits&trait != 0 }
 
 // ForGuest returns the row with the Remedy that fits a VM.
 func (r Row) ForGuest() Row {
-	r.Remedy = cmp.Or(r.GuestRemedy, r.Remedy)
+	r.Remedy = cmp.Or(r.GuestRemedy, forGuest.Replace(r.Remedy))
 	return r
 }
+
+// forGuest keeps a remedy from deleting a VM's pod, which KubeVirt may not create again.
+var forGuest = strings.NewReplacer("Recreate the pod", "Restart the VM", "recreate the pod", "restart the VM")
 
 // Step returns the Remedy for a terminal, for a finding that has only a message to go by.
 func (r Row) Step() string {

@@ -7,9 +7,9 @@ import "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 
 var checkFindings = []Row{{
 	Reason: podevent.InterfaceBroken, Subject: Workload, Impact: Outage,
-	Place: PlaceInterface, Rechecked: ByNode, Traits: CutsOff, breaks: theInterface,
+	Place: PlaceInterface, Rechecked: ByNode, Traits: CutsOff, breaks: theInterface, followsFrom: theRow,
 	Meaning: "The pod's interface or its Open vSwitch port is down, missing or modified.",
-	Remedy:  "Recreate the pod, or repair its network interface or Open vSwitch port. `trace` shows what is wrong with them.",
+	Remedy:  "Repair the interface or Open vSwitch port that `trace` names. If that fails, recreate the pod.",
 }, {
 	Reason: podevent.RenewalNotSent, Subject: Workload, Impact: AtRisk,
 	Place: PlaceLease, Rechecked: ByNode, breaks: theWay, followsFrom: theInterface,
@@ -36,8 +36,9 @@ var checkFindings = []Row{{
 	Remedy:  "Check ovn-controller and `ovn-bridge-mappings` on the gateway nodes, or list other nodes in the NAD's `ipam.relay.nodes`.",
 }, {
 	Reason: podevent.NetworkNotFound, Subject: Network, Impact: AtRisk, Place: PlaceNetwork, breaks: theUpdates,
-	Meaning: "The pod asks for a NAD that doesn't exist.",
-	Remedy:  "Create the NAD, or correct its name in the pod's annotation `k8s.v1.cni.cncf.io/networks`.",
+	Meaning:     "The pod asks for a NAD that doesn't exist.",
+	Remedy:      "Create the NAD, or correct its name in the pod's annotation `k8s.v1.cni.cncf.io/networks`.",
+	GuestRemedy: "Create the NAD, or correct `networkName` in the VM.",
 }, {
 	Reason: podevent.NodeDaemonNotReady, Subject: Node, Impact: AtRisk, Place: PlaceDaemon, Rechecked: ByNode, breaks: theADD,
 	Meaning: "The node daemon on the pod's node is missing or [not ready](../operations/monitoring.md#ovndhcpdependencyfailing).",
@@ -49,8 +50,8 @@ var checkFindings = []Row{{
 	Remedy:  "Read the log and the Events of the controller's pod.",
 }, {
 	Reason: podevent.DaemonNotReady, Subject: Daemon, Impact: AtRisk,
-	Meaning: "Another daemon, such as the one for Services, is down or not ready.",
-	Remedy:  "Correct [the cause that `health` names](../operations/troubleshooting.md#the-daemons-dont-start).",
+	Meaning: "An optional daemon of ovn-dhcp-ipam, such as `ovn-dhcp-ipam-services`, is down or not ready.",
+	Remedy:  "Read the log and the Events of [that daemon's pod](../operations/troubleshooting.md#the-daemons-dont-start).",
 }, {
 	Reason: podevent.NodeNotReady, Subject: Node, Impact: Outage, Place: PlaceDaemon, Rechecked: ByNode, breaks: anyPart,
 	Meaning: "The Node is not ready, so its workloads are down, or their state is unknown.",
@@ -134,15 +135,16 @@ var checkFindings = []Row{{
 }, {
 	Reason: podevent.FirstLeaseSlow, Subject: Workload, Impact: Advice, followsFrom: anyPart,
 	Meaning: "The pod waited ten seconds or more for its first lease.",
-	Remedy:  "Make the node's switch port an edge port (portfast), so that it forwards as soon as the link is up.",
+	Remedy:  "Look for the pod's first requests in the DHCP server's log. If they are missing, make the node's switch port an edge port (portfast).",
 }, {
 	Reason: podevent.RestartNeeded, Subject: Workload, Impact: Outage, breaks: theAddress,
-	Meaning: "The NAD or the pod's annotations have changed in a way that doesn't apply to a running pod.",
-	Remedy:  "Recreate the pod, or restart the VM.",
+	Meaning:     "The NAD or the pod's annotations have changed in a way that doesn't apply to a running pod.",
+	Remedy:      "Recreate the pod.",
+	GuestRemedy: "Restart the VM.",
 }, {
 	Reason: podevent.NetworkMoved, Subject: Network, Impact: Advice,
 	Meaning: "An edit of the NAD has moved the running pod or VM to another VLAN or physical network.",
-	Remedy:  "Check that the nodes' switch ports have the NAD's new VLAN. If the NAD's new VLAN has another subnet, recreate the pod or restart the VM.",
+	Remedy:  "Check that the nodes' switch ports have the NAD's new VLAN. If the NAD's new VLAN has another subnet, restart the workload.",
 }, {
 	Reason: podevent.StationNotBound, Subject: Workload, Impact: Advice, followsFrom: anyPart,
 	Meaning: "A [DHCP client behind a VM's NIC](../guides/appliances.md#bridge-further-stations), such as a nested VM, has no access to the network.",

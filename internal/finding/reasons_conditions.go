@@ -12,11 +12,11 @@ var networkConditions = []Row{{
 }, {
 	Reason: podevent.NetworkAttachmentDefinitionDeleted, Status: "False", On: "ClusterUserDefinedNetwork",
 	Meaning: "One of the network's NADs was deleted, and has not been recreated yet.",
-	Remedy:  "Delete the pods that use the deleted NAD. To have a deleted NAD recreated, take its namespace out of the ClusterUserDefinedNetwork's `namespaceSelector`, and then put it back.",
+	Remedy:  "When their workloads can stop, delete the pods that still use the NAD. To have a deleted NAD recreated, take its namespace out of the ClusterUserDefinedNetwork's `namespaceSelector`, and then put it back.",
 }, {
 	Reason: podevent.NetworkAttachmentDefinitionSyncError, Status: "False", On: "ClusterUserDefinedNetwork",
 	Meaning: "The controller can't create or update one of the network's NADs.",
-	Remedy:  "Read the message that `kubectl describe clusteruserdefinednetwork` shows. Look for an unrelated NAD with the same name as the ClusterUserDefinedNetwork, which is the usual cause.",
+	Remedy:  "Correct what the message names. The usual cause is an unrelated NAD with the same name as the ClusterUserDefinedNetwork.",
 }, {
 	Reason: podevent.NetworkNotServed, Status: "False", On: "ClusterUserDefinedNetwork",
 	Meaning: "ovn-dhcp-ipam doesn't support this kind of ClusterUserDefinedNetwork.",

@@ -17,17 +17,18 @@ var portEvents = []Row{{
 	Remedy:  "Check the spelling of the NAD's name in the object that has the Event. If the NAD is invalid, `kubectl ovn-dhcp health` says why.",
 }, {
 	Reason: podevent.NameCollision, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod, NetworkAttachmentDefinition",
-	Place: PlacePort, Rechecked: ByController, breaks: thePort,
+	Place: PlacePort, Rechecked: ByController, breaks: thePort | theRow,
 	Meaning: "Two networks or two pod interfaces would get the same name in OVN, for example because one is called `a-b` and the other `a.b`.",
-	Remedy:  "Rename one of the networks or NADs whose names collide.",
+	Remedy:  "Rename the newer of the networks or NADs whose names collide.",
 }, {
 	Reason: podevent.MACAddressInUse, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
-	Place: PlacePort, Rechecked: ByController, Traits: LacksAddress, breaks: thePort,
-	Meaning: "The pod can't use the network, because its MAC address belongs to another pod or host.",
-	Remedy:  "Change or remove `mac` in the pod's annotation `k8s.v1.cni.cncf.io/networks`, or `macAddress` in the VM. If a rolling update duplicated the MAC address, set the Deployment's `strategy.type` to `Recreate`.",
+	Place: PlacePort, Rechecked: ByController, Traits: LacksAddress, breaks: thePort | theRow | theIdentity,
+	Meaning:     "The pod can't use the network, because its MAC address belongs to another pod or host.",
+	Remedy:      "Change or remove `mac` in the pod's annotation `k8s.v1.cni.cncf.io/networks`. If a rolling update duplicated the MAC address, set the Deployment's `strategy.type` to `Recreate`.",
+	GuestRemedy: "Change or remove `macAddress` in the VM, and in the template of its VirtualMachinePool if it has one. Then restart the VM.",
 }, {
 	Reason: podevent.DHCPClientIDInUse, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
-	Place: PlacePort, Rechecked: ByController, breaks: thePort | theIdentity,
+	Place: PlacePort, Rechecked: ByController, breaks: thePort | theRow | theIdentity,
 	Meaning:     "Another workload on the network has the same DHCP client identifier. A pod then can't start, and a VM can't use the other's leased address.",
 	Remedy:      "Use `fromArg` in the NAD's `ipam.provide` to give each pod its own DHCP client identifier. If a rolling update duplicated the client identifier, set the Deployment's `strategy.type` to `Recreate`.",
 	GuestRemedy: "Give a [cloned VM's guest](../guides/virtual-machines.md#clone-a-vm) a new machine-id or DUID, and restart the guest.",
@@ -50,7 +51,7 @@ var portEvents = []Row{{
 	Reason: podevent.AddressRefused, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
 	Place: PlaceAddress, Rechecked: ByController, breaks: theAddress,
 	Meaning: "The controller has rejected the address of a pod or VM, for example a lease outside the `subnets` of a [layer2 network](../guides/layer2.md).",
-	Remedy:  "Correct the guest's static address, or the DHCP server's pool.",
+	Remedy:  "Correct the workload's static address, or the DHCP server's pool.",
 }, {
 	Reason: podevent.StaticRangeMismatch, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod",
 	Meaning: "A running pod has an address, or a privilege such as routing, that no NetworkGrant allows, so its next start may fail.",
@@ -77,12 +78,12 @@ var portEvents = []Row{{
 	Remedy:  "Check that ovn-controller is running on the node, and read its log. Open vSwitch's `system-id` must be the node's name, or the value of the Node's annotation `k8s.ovn.org/node-chassis-id`.",
 }, {
 	Reason: podevent.TunnelKeysExhausted, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
-	Place: PlacePort, Rechecked: ByController, breaks: thePort,
+	Place: PlacePort, Rechecked: ByController, breaks: thePort | theRow,
 	Meaning: "The network has [as many ports as OVN allows](limits.md#ports-per-network).",
 	Remedy:  "Put new pods on a network that has free ports. To raise OVN's limit of ports per network, remove `vxlan` from every node's `ovn-encap-type`.",
 }, {
 	Reason: podevent.NorthboundRefused, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod, NetworkAttachmentDefinition, MultiNetworkPolicy, NetworkQoS",
-	Place: PlacePort, Rechecked: ByController, breaks: thePort,
+	Place: PlacePort, Rechecked: ByController, breaks: thePort | theRow,
 	Meaning: "OVN's northbound database has rejected the controller's changes for the object.",
 	Remedy:  "Fix the database error that the message quotes.",
 }, {

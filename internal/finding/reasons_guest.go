@@ -13,7 +13,7 @@ var guestEvents = []Row{{
 	Reason: podevent.PortSecurityDropped, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
 	Place: PlaceDrops, Rechecked: ByNode, Traits: WhileUnleased | Incident | Enforcement,
 	Meaning: "OVN drops packets that the pod or VM sends from an address that it may not use, such as one without a lease.",
-	Remedy:  "Correct the address in the guest's configuration.",
+	Remedy:  "Correct the address that is configured inside the workload.",
 }, {
 	Reason: podevent.AddressAdopted, Subject: Workload, Impact: Advice, Event: "Normal", On: "Pod",
 	Meaning: "The static address inside a VM's guest is now [reserved for that VM](../guides/import-vms.md).",
@@ -73,7 +73,7 @@ var guestEvents = []Row{{
 	Reason: podevent.ForeignMACDropped, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
 	Place: PlaceDrops, Rechecked: ByNode, Traits: Incident | Enforcement,
 	Meaning: "OVN drops frames that the pod or VM sends with a MAC address other than its own.",
-	Remedy:  "Look for a bridge, bond or nested VM in the guest. A NetworkGrant can [allow additional MAC addresses](../guides/appliances.md#bridge-further-stations).",
+	Remedy:  "Look for a bridge, bond or nested VM in the workload. A NetworkGrant can [allow additional MAC addresses](../guides/appliances.md#bridge-further-stations).",
 }, {
 	Reason: podevent.VirtualMACDropped, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
 	Place: PlaceDrops, Rechecked: ByNode, Traits: Incident | Enforcement,

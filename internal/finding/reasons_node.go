@@ -9,7 +9,7 @@ var nodeEvents = []Row{{
 	Reason: podevent.DHCPServerSilent, Subject: Segment, Impact: Outage, Event: "Warning", On: "Pod",
 	Place: PlaceServer, Rechecked: ByNode, breaks: theServer, followsFrom: onTheNode | theWay,
 	Meaning: "[No DHCP server answers](diagnostics.md#why-no-dhcp-server-answers) on the pod's network.",
-	Remedy:  "If the network has never worked, check its `vlanID` and the node's switch port. If the network used to work, check that the DHCP server and its relay are running.",
+	Remedy:  "Check the DHCP server, its relay and the node's switch port. If the network has never worked, check its `vlanID`.",
 }, {
 	Reason: podevent.NoDHCPOffer, Subject: Segment, Impact: Outage, Event: "Warning", On: "Pod",
 	Place: PlaceServer, Rechecked: ByNode, breaks: theServer, followsFrom: onTheNode | theWay,
@@ -22,9 +22,9 @@ var nodeEvents = []Row{{
 	Remedy:  "Correct what the error names; the container runtime tries again by itself. The [list of CNI errors](errors.md) gives a remedy for each error.",
 }, {
 	Reason: podevent.NoBridgeMapping, Subject: Segment, Impact: Outage, Event: "Warning", On: "Pod",
-	Place: PlaceMapping, Rechecked: ByNode, Traits: CutsOff, breaks: theUplink,
+	Place: PlaceMapping, Rechecked: ByNode, Traits: CutsOff | OfNode, breaks: theUplink,
 	Meaning: "The pod's node has no Open vSwitch bridge for the physical network that the NAD names.",
-	Remedy:  "Correct `physicalNetworkName` in the NAD, or add that physical network to the node's `ovn-bridge-mappings`.",
+	Remedy:  "Add the physical network to the node's `ovn-bridge-mappings`, as on the nodes that have it. Correct the NAD's `physicalNetworkName` only if no node has it, because running pods follow that edit.",
 }, {
 	Reason: podevent.DHCPAddressChanged, Subject: Workload, Impact: Advice, Event: "Normal", On: "Pod",
 	Meaning: "The pod or VM has got a new address, or has regained a lost one.",
@@ -70,7 +70,7 @@ var nodeEvents = []Row{{
 }, {
 	Reason: podevent.DHCPMTUTooLarge, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod",
 	Meaning: "The DHCP server announces a larger MTU than the network has, so VMs may lose large packets.",
-	Remedy:  "Raise `mtu` in the NAD, or lower option 26 on the DHCP server.",
+	Remedy:  "Lower option 26 on the DHCP server. Raise the NAD's `mtu` only if all uplinks and switches allow it.",
 }, {
 	Reason: podevent.DHCPOptionIgnored, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod",
 	Meaning: "The node has ignored a DHCP option with an [invalid value](dhcp-servers.md#unusual-and-faulty-replies), and uses the rest of the lease.",
@@ -121,7 +121,7 @@ var nodeEvents = []Row{{
 	Meaning: "The node is near or at [OVN's limit of ports on one VLAN](limits.md#ports-per-node).",
 	Remedy:  "Run new pods on nodes that have fewer ports. If the message says that OVN's port limit is unknown, check the node daemon's `--ovn-run-dir`, or set `--max-ports`.",
 }, {
-	Reason: podevent.NodeBacklogTooSmall, Subject: Segment, Impact: AtRisk, Event: "Warning", On: "Pod",
+	Reason: podevent.NodeBacklogTooSmall, Subject: Segment, Impact: AtRisk, Event: "Warning", On: "Pod", Traits: OfNode,
 	Meaning: "The node's sysctl `net.core.netdev_max_backlog` is [too small for its number of pods](limits.md#the-kernels-backlog), so pods can miss broadcasts.",
 	Remedy:  "Set `net.core.netdev_max_backlog` on the node to the value in the message.",
 }, {
@@ -133,7 +133,7 @@ var nodeEvents = []Row{{
 	Reason: podevent.FiltersNotInstalled, Subject: Workload, Impact: AtRisk, Event: "Warning", On: "Pod",
 	Place: PlaceFilters, Rechecked: ByNode,
 	Meaning: "The pod runs without some of the [nftables rules](../operations/security.md#where-the-rules-apply) that restrict what it may send, because the kernel rejects them.",
-	Remedy:  "Remove `hostUsers: false` from the pod, or give the node Linux 5.16 or later with nftables.",
+	Remedy:  "Give the node Linux 5.16 or later with nftables. If a pod has `hostUsers: false`, removing that also helps.",
 }, {
 	Reason: podevent.PodNetworksRestored, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod", Traits: Incident,
 	Meaning: "Another program changed the pod's `pod-networks` annotation, and the node daemon has restored it.",

@@ -46,6 +46,8 @@ func TestWithoutConsequences(t *testing.T) {
 		"DHCPLeaseLost LargePacketsLost":                "DHCPLeaseLost LargePacketsLost",
 		"ControllerNotReady PortNotBound":               "ControllerNotReady PortNotBound",
 		"NetworkUnusable DHCPLeaseOverdue":              "NetworkUnusable DHCPLeaseOverdue",
+		"InterfaceBroken MACAddressInUse":               "MACAddressInUse",
+		"InterfaceBroken IPFamilyTurnedOff":             "InterfaceBroken IPFamilyTurnedOff",
 		"NotAttached FailedCreatePodSandBox":            "NotAttached",
 	} {
 		var findings []Finding
@@ -67,6 +69,63 @@ func TestNoRemedyOnlyRefersElsewhere(t *testing.T) {
 	for reason, row := range Rows() {
 		if row.Subject != "" && refersElsewhere.MatchString(row.Step()) {
 			t.Errorf("the remedy of %s doesn't begin with what to do: %s", reason, row.Step())
+		}
+	}
+}
+
+func TestPutCausesFirst(t *testing.T) {
+	// A finding is written as reason@pod@node@network.
+	for given, want := range map[string]string{
+		"DuplicateAddress@a@1@lan DHCPClientIDInUse@a@1@lan":                  "DHCPClientIDInUse DuplicateAddress",
+		"DuplicateAddress@a@1@lan DHCPClientIDInUse@b@2@lan":                  "DHCPClientIDInUse DuplicateAddress",
+		"DuplicateAddress@a@1@lan DHCPClientIDInUse@b@2@dmz":                  "DuplicateAddress DHCPClientIDInUse",
+		"DHCPLeaseLost@a@1@lan SiteUnreachable@@1@lan NoBridgeMapping@@1@lan": "NoBridgeMapping SiteUnreachable DHCPLeaseLost",
+		"DHCPLeaseLost@a@1@lan SiteUnreachable@@2@lan":                        "DHCPLeaseLost SiteUnreachable",
+		"DHCPLeaseLost@a@1@lan InterfaceBroken@b@1@lan":                       "DHCPLeaseLost InterfaceBroken",
+		"NotAttached@a@1@lan FailedCreatePodSandBox@a@1@lan":                  "NotAttached FailedCreatePodSandBox",
+		"PortNotBound@a@1@lan InternalError@a@1@lan":                          "PortNotBound InternalError",
+	} {
+		var findings []Finding
+		for _, text := range strings.Fields(given) {
+			fields := strings.Split(text, "@")
+			row := RowOf(fields[0])
+			findings = append(findings, Finding{Reason: row.Reason, Impact: row.Impact, Subject: Subject{Kind: row.Subject, Name: fields[1], Node: fields[2], Network: fields[3]}})
+		}
+		PutCausesFirst(findings)
+		var got []string
+		for _, f := range findings {
+			got = append(got, f.Reason)
+		}
+		if strings.Join(got, " ") != want {
+			t.Errorf("%s are sorted as %s, want %s", given, got, want)
+		}
+	}
+}
+
+func TestRemediesFitVMs(t *testing.T) {
+	forPods := regexp.MustCompile(`recreate the pod|Deployment|fromArg|k8s.v1.cni.cncf.io/networks`)
+	for reason, row := range Rows() {
+		if step := row.ForGuest().Step(); row.Subject != "" && forPods.MatchString(step) {
+			t.Errorf("%s has advice for a pod: %s", reason, step)
+		}
+	}
+}
+
+func TestFaultOfOneNodeChangesNoNetworkFirst(t *testing.T) {
+	changesNetwork := regexp.MustCompile(`NAD|vlanID|physicalNetworkName|network's mtu|the pod\b`)
+	firstStep := regexp.MustCompile(`^.*?(\. |, or |; |$)`)
+	steps := []string{RowOf("InterfaceBroken").Step()}
+	for _, row := range Table() {
+		if row.Subject == Segment || row.Subject == Node {
+			steps = append(steps, row.Step())
+		}
+	}
+	for _, cause := range MeasuredCauses {
+		steps = append(steps, cause.Remedy)
+	}
+	for _, step := range steps {
+		if changesNetwork.MatchString(firstStep.FindString(step)) {
+			t.Errorf("this remedy doesn't begin with a safe step: %s", step)
 		}
 	}
 }

@@ -48,7 +48,7 @@ func (a *attachment) addFailure() Result {
 	switch {
 	case add.Reason != "":
 		reason = add.Reason
-		remedy = finding.RowOf(reason).Step()
+		remedy = a.usualRemedy(reason)
 	case add.NodeFull:
 		reason = podevent.ManyPortsOnNode
 		remedy = movePods
@@ -56,7 +56,7 @@ func (a *attachment) addFailure() Result {
 		remedy = a.requestAdvice()
 	case add.Step == evidence.StepAwaitOVN && !quotesProblems(add):
 		reason = podevent.PortNotBound
-		remedy = finding.RowOf(reason).Step()
+		remedy = a.usualRemedy(reason)
 	case add.Step == evidence.StepCheckSite:
 		remedy = "repair this node's connection to the network; the migration then goes on by itself"
 	case add.Step == evidence.StepClaimStatic:
@@ -74,7 +74,7 @@ func (a *attachment) addFailure() Result {
 	case add.InvalidConfig:
 		remedy = "correct the annotation or the network that the error names; after you have changed an annotation, " + a.recreate()
 	default:
-		remedy = finding.RowOf(reason).Step()
+		remedy = a.usualRemedy(reason)
 	}
 	return failed(reason, "%s", seen).advise(remedy)
 }
@@ -126,10 +126,16 @@ func (a *attachment) leaseOfAdd() Result {
 		return a.unansweredAdd(exchange)
 	case a.add.Error == "":
 		return failed(podevent.NotAttached, "the pod has been asking for an address for %v", a.now.Sub(a.add.Began).Round(time.Second)).advise(searchLog)
-	case a.siteAnswers(): // The switch port forwards.
+	case a.siteAnswers(), a.Node != nil && a.Node.HasSurveyed() && len(offersOf(a.Node.Servers.Servers)) == 0: // A port that was slow to forward explains neither.
 		return failed(podevent.NotAttached, "%s", a.add.Error).advise(searchLog)
 	}
-	return failed(podevent.NotAttached, "%s", a.add.Error).advise(searchLog + ". If the next try succeeds, " + a.layout.hints().slowLease)
+	return failed(podevent.NotAttached, "%s", a.add.Error).advise(a.explainSlowLease())
+}
+
+// explainSlowLease returns the remedy for requests that had no answer at first. Only the server knows whether they have reached it.
+func (a *attachment) explainSlowLease() string {
+	return a.checkServerLog(entryproblem.Problem{}) + ", which says why the first requests got no offer, such as a full pool. Only if it lacks them, " +
+		a.layout.hints().slowLease
 }
 
 // surveyKnowsBetter reports whether a trace has newer facts about the server than the ADD. An offer to the node doesn't show

@@ -211,3 +211,18 @@ func TestForgedEventOfAnAdd(t *testing.T) {
 		}
 	}
 }
+
+func TestFullPoolGetsNoAdviceAboutPortfast(t *testing.T) {
+	for _, hasOffer := range []bool{false, true} {
+		e := healthy()
+		if !hasOffer {
+			e.Node.Servers.Servers = nil
+		}
+		e.Node.Reachability = nil
+		a := attachmentOf(now, *e)
+		a.add = &evidence.Add{Step: evidence.StepAcquireLease, Error: "no lease"}
+		if got := a.addFailure().Advice(); strings.Contains(got, "portfast") != hasOffer || !strings.HasPrefix(got, "look for ") {
+			t.Errorf("with an offer to the node: %t, the advice is %q", hasOffer, got)
+		}
+	}
+}

@@ -75,7 +75,7 @@ func ruleOf(name dependency.Name) (dependencyRule, int) {
 }
 
 // SortFindings puts daemons that don't run and failed dependencies first, since they can cause faults on other nodes too, and then
-// the worst findings.
+// the worst findings. Among those, a cause comes before its consequences. All commands list findings in this order.
 func SortFindings(findings []finding.Finding) {
 	rank := func(f finding.Finding) int {
 		switch {
@@ -89,7 +89,11 @@ func SortFindings(findings []finding.Finding) {
 		_, position := ruleOf(dependency.Name(f.Dependency))
 		return position
 	}
+	if len(findings) < 2 {
+		return
+	}
 	finding.SortByImpact(findings)
+	finding.PutCausesFirst(findings)
 	slices.SortStableFunc(findings, func(a, b finding.Finding) int { return cmp.Compare(rank(a), rank(b)) })
 }
 
@@ -118,6 +122,9 @@ func (d *Daemons) OptionalRisks() (risks []finding.Finding) {
 		f := ofDependencies(podevent.DaemonNotReady, "pod "+pod.Name, failed)
 		f.Subject = finding.Subject{Kind: finding.Daemon, Name: pod.App}
 		f.Impact = finding.AtRisk
+		if harm, isKnown := withoutOptionalDaemon[pod.App]; isKnown {
+			f.Observations = append(f.Observations, finding.Observation{Text: "until it is ready, " + harm})
+		}
 		risks = append(risks, f)
 	}
 	return risks

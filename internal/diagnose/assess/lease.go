@@ -108,7 +108,7 @@ func (a *attachment) presentLease() Result {
 			advise("check that the DHCP server is running").withImpact(finding.AtRisk)
 	case a.Node != nil && a.Node.Add != nil && a.Node.Add.Leased >= forwardingDelay:
 		return warning(podevent.FirstLeaseSlow, "%s, but the first lease took %v", a.lease(), a.Node.Add.Leased.Round(time.Second)).
-			advise("nothing if the network or its server was repaired meanwhile; otherwise " + a.layout.hints().slowLease)
+			advise("nothing if the network or its server was repaired meanwhile; otherwise " + a.explainSlowLease())
 	case d.Answer != nil:
 		return ok("%s; OVN answers the guest", a.lease())
 	case ipv6 != "":
@@ -173,10 +173,11 @@ func (a *attachment) requestChanged() bool {
 
 // requestAdvice is the remedy for a request that the controller has not granted.
 func (a *attachment) requestAdvice() string {
-	const (
-		forAddresses  = "ask for a free address of a range that names the pod's namespace, or have an administrator grant one (docs/guides/static-addresses.md); " + finding.RemedyForRollingUpdate
-		forPrivileges = "ask only for privileges that are granted to the pod's namespace, and that it can use: see docs/guides/appliances.md"
-	)
+	const forPrivileges = "ask only for privileges that are granted to the pod's namespace, and that it can use: see docs/guides/appliances.md"
+	forAddresses := "ask for a free address of a range that names the pod's namespace, or have an administrator grant one (docs/guides/static-addresses.md)"
+	if !a.hasGuest() {
+		forAddresses += "; " + finding.RemedyForRollingUpdate
+	}
 	request, _ := selection.Parse(a.Subject.Annotations, a.Subject.Namespace).StaticRequest(a.NADKey) // nil after an error
 	switch {
 	case request == nil || request.Appliance == nil:

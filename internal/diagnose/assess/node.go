@@ -350,6 +350,10 @@ func (a *attachment) judgeBottleneck(b evidence.Bottleneck) Result {
 }
 
 func checkFilterError(a *attachment) Result {
+	remedy := "give the node Linux 5.16 or later with the modules nf_tables, nft_limit, nft_dup_netdev and nft_fwd_netdev (docs/operations/security.md#the-nodes-filters)"
+	if !a.hasGuest() {
+		remedy = "recreate the pod without hostUsers: false, if it has that; otherwise " + remedy
+	}
 	return failed(podevent.FiltersNotInstalled, "the interface lacks some of the node's filters: %s", a.Node.FilterError).
-		advise("recreate the pod without hostUsers: false, if it has that; otherwise give the node Linux 5.16 or later with the modules nf_tables, nft_limit, nft_dup_netdev and nft_fwd_netdev (docs/operations/security.md#the-nodes-filters)")
+		advise(remedy)
 }

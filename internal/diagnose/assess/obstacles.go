@@ -26,6 +26,13 @@ const (
 	withoutNode       = "its workloads are down or in an unknown state"
 )
 
+// withoutOptionalDaemon says the same for each of the other daemons.
+var withoutOptionalDaemon = map[string]string{
+	"ovn-dhcp-ipam-services": "the EndpointSlices of Services on DHCP networks may be out of date",
+	"ovn-dhcp-ipam-crd":      "the CRD of NetworkGrant may be missing or out of date",
+	"ovn-dhcp-ipam-dhcp":     "the CNI plugin dhcp may neither get nor renew leases",
+}
+
 // because returns the result with the cause and the remedy of an obstacle.
 func (r Result) because(o *kuberules.Obstacle) Result {
 	r.Causes = []finding.Cause{o.Cause}
@@ -188,6 +195,9 @@ func sharedFault(obstacles []kuberules.Obstacle, consequences []finding.Finding)
 		observed = fmt.Sprintf("%d pods are not ready, such as %s", len(obstacles), example.Pod)
 	case node != "":
 		subject = finding.Subject{Kind: finding.Node, Name: node, Node: node}
+	}
+	if harm, isKnown := withoutOptionalDaemon[example.App]; isKnown && reason == podevent.DaemonNotReady {
+		observed += ", so " + harm
 	}
 	r := failed(reason, "%s%s", observed, harmOf(consequences)).because(example).withImpact(finding.AtRisk)
 	r.Subject = subject

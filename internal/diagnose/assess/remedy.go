@@ -52,7 +52,7 @@ func (a *attachment) mapBridge(node, physicalNetwork string) string {
 	if a.Subject == nil { // "trace network" prints one remedy for all nodes with the fault.
 		where = "the node"
 	}
-	return fmt.Sprintf("on %s, map it to an existing bridge: ovs-vsctl set Open_vSwitch . external_ids:ovn-bridge-mappings=EXISTING,%s:BRIDGE (if NMState manages the mappings, add it there). If the name is wrong, %s",
+	return fmt.Sprintf("on %s, map it to an existing bridge: ovs-vsctl set Open_vSwitch . external_ids:ovn-bridge-mappings=EXISTING,%s:BRIDGE (if NMState manages the mappings, add it there). Only if no node has that physical network, %s",
 		where, plaintext.Argument(physicalNetwork, "PHYSICAL_NETWORK"), a.changeNetwork("physicalNetworkName"))
 }
 
@@ -74,7 +74,7 @@ func (a *attachment) reachDaemon() string {
 	if nadconfig.StandardType(a.PluginType) {
 		return fmt.Sprintf("%s. If it is running, compare its --plugin-type with the network's type, %q, and change the NAD's type to the daemon's", running, a.PluginType)
 	}
-	return fmt.Sprintf("if %q is not the daemon's --plugin-type, %s. Otherwise, %s", a.PluginType, a.changeNetwork("type"), running)
+	return fmt.Sprintf("%s. If it is running, and %q is not the daemon's --plugin-type, %s", running, a.PluginType, a.changeNetwork("type"))
 }
 
 // UngrantedRequest returns the static addresses and privileges that a pod asks for and doesn't have, or nil. With it in the

@@ -32,7 +32,8 @@ import (
 func TestRemediesForTypos(t *testing.T) {
 	for want, change := range map[string]func(*evidence.Evidence){
 		`check that "ovn-dhcp-ipam node" is running`: func(e *evidence.Evidence) { e.Node = nil },
-		`if "ovn-dchp" is not the daemon's --plugin-type, correct type`: func(e *evidence.Evidence) {
+		`check that "ovn-dhcp-ipam node" is running there: see its log, and the nodeSelector and tolerations of its DaemonSet. ` +
+			`If it is running, and "ovn-dchp" is not the daemon's --plugin-type, correct type`: func(e *evidence.Evidence) {
 			e.NADConfig = strings.Replace(lan, e.PluginType, "ovn-dchp", 1)
 			e.PluginType = "ovn-dchp"
 			e.Node = nil

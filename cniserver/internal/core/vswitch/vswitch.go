@@ -112,7 +112,7 @@ func (v *Switch) PhysicalBridge(ctx context.Context, physicalNetwork string) (st
 	bridge, ok := mappedBridge(mappings, physicalNetwork)
 	if !ok {
 		// Error: physicalNetworkName: Invalid value: …: no bridge is mapped to it
-		// Remedy: Correct `physicalNetworkName` in the NAD, or add that physical network to the node's `ovn-bridge-mappings`.
+		// Remedy: Add the physical network to the node's `ovn-bridge-mappings`, as on the nodes that have it. Correct the NAD's `physicalNetworkName` only if no node has it, because running pods follow that edit.
 		return "", fmt.Errorf("physicalNetworkName: Invalid value: %q: no bridge is mapped to it in external_ids:ovn-bridge-mappings=%q of this node's Open_vSwitch table", physicalNetwork, mappings)
 	}
 	if _, err := findBridge(s, bridge); err != nil {

@@ -64,6 +64,7 @@ func (c Cluster) networks(faults []finding.Finding) []NetworkHealth {
 		n.count(attachments, problems)
 		networks = append(networks, n)
 	}
+	networks = append(networks, networksWithoutNAD(faults)...)
 	slices.SortFunc(networks, func(a, b NetworkHealth) int {
 		return cmp.Or(slices.Compare(b.weight(), a.weight()), cmp.Compare(a.Name, b.Name), slices.Compare(a.NADs, b.NADs))
 	})

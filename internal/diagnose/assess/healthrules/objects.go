@@ -59,7 +59,7 @@ func (h *Health) addObjects(c Cluster) {
 	isEnforced := !slices.ContainsFunc(h.Findings, func(f finding.Finding) bool { return c.Daemons.PolicyDoubt(f.Subject.Node) != "" })
 	for _, o := range c.Objects {
 		switch {
-		case o.Kind != "ClusterUserDefinedNetwork":
+		case o.Kind != userDefinedKind:
 			h.addObjectWithConditions(c, o, isEnforced)
 		case o.Invalid != nil:
 			h.Findings = append(h.Findings, o.findingOf(podevent.InvalidGrant, o.Invalid.Error()))

@@ -112,7 +112,7 @@ func (l *lister) causesInKubernetes(ofAll bool) (warnings []string) {
 		}
 	}
 	if len(warnings) > most {
-		return append(warnings[:most], fmt.Sprintf("the daemons have %d more faults, which health lists", len(warnings)-most))
+		return append(warnings[:most], fmt.Sprintf("the daemons have %d more faults, which health --full lists", len(warnings)-most))
 	}
 	return warnings
 }

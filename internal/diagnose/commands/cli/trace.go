@@ -11,6 +11,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -74,6 +75,7 @@ func checkAttachments(ctx context.Context, from cluster, d daemons, o traceOptio
 	}
 	placement := d.readPlacement(ctx, pod)
 	aboutLabels := conncheck.Question{PluginType: d.pluginType, Labels: selectorLabels(ctx, d.api, d.namespace)}
+	readPods := sync.OnceValue(func() *assess.Daemons { return d.readPodsAndNodes(ctx) })
 	var traces []traceview.Attachment
 	for _, key := range keys {
 		e, err := collectCurrent(ctx, from, d, pod, key, o.packet)
@@ -87,7 +89,7 @@ func checkAttachments(ctx context.Context, from cluster, d daemons, o traceOptio
 		collectForRemedies(ctx, from, d, &e)
 		e.Compared = compareServers(ctx, d, e)
 		now := time.Now()
-		checks := assess.TraceWithPods(now, e, d.podsIfNeeded(ctx, e))
+		checks := assess.TraceWithPods(now, e, d.podsIfNeeded(e, readPods))
 		var packets assess.Results
 		if o.packet {
 			packets = assess.Complete(now, e, append(o.tools.follow(ctx, assess.Packets(e)), assess.CheckInbound(e)...))
@@ -110,9 +112,9 @@ func report(traces []traceview.Attachment, output outputFormat) (err error) {
 	if output.isDocument() {
 		return errors.Join(output.print(traces), err)
 	}
-	for _, t := range traces {
+	for i, t := range traces {
 		printLine(os.Stdout, "pod %s, network %s", t.Pod, t.Network)
-		fmt.Print(t.Text(time.Now(), outputWidth()))
+		fmt.Print(t.TextAfter(traces[:i], time.Now(), outputWidth()))
 	}
 	return err
 }

@@ -110,11 +110,16 @@ func collect(ctx context.Context, from cluster, d daemons, pod *corev1.Pod, key 
 }
 
 // podsIfNeeded returns what Kubernetes knows about the daemons if one of them has not answered or lacks a dependency, and else nil.
-func (d daemons) podsIfNeeded(ctx context.Context, e evidence.Evidence) *assess.Daemons {
+func (d daemons) podsIfNeeded(e evidence.Evidence, read func() *assess.Daemons) *assess.Daemons {
 	isInOrder := e.Node != nil && e.Controller != nil && len(e.Node.Dependencies.InError()) == 0
 	if isInOrder || d.usesSockets() || d.hidden != nil {
 		return nil
 	}
+	return read()
+}
+
+// readPodsAndNodes returns what Kubernetes knows about the daemons, or nil. It lists all Nodes, so a trace calls it at most once.
+func (d daemons) readPodsAndNodes(ctx context.Context) *assess.Daemons {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	h, err := readHealth(ctx, d.api, d.namespace, nil)

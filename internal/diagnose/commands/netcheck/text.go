@@ -25,11 +25,12 @@ const (
 // Text returns the report for a terminal: each finding once, a row for each node, and which checks have not passed. With onlyProblems, the
 // table leaves out the nodes that have passed or were skipped.
 func (r Report) Text(onlyProblems bool, width int) string {
-	var notes, findings, verdicts string
+	var notes, verdicts string
+	var findings []finding.Finding
 	for _, p := range r.problems() {
 		isFinding := p.Verdict == assess.Failed || p.Verdict == assess.Warning
 		if isFinding {
-			findings += finding.Text([]finding.Finding{p.finding()}, r.time, width)
+			findings = append(findings, p.finding())
 		} else {
 			notes += p.note(width)
 		}
@@ -37,8 +38,9 @@ func (r Report) Text(onlyProblems bool, width int) string {
 			verdicts += plaintext.Wrap("", p.heading(), width)
 		}
 	}
+	assess.SortFindings(findings)
 	header := line("network %s (%s)", r.Network, r.Source) + line("%s, MTU %d", r.checked.Location, r.MTU)
-	parts := []string{header, strings.TrimPrefix(findings, "\n"), r.table(onlyProblems), notes, r.needs(width), verdicts + r.summary()}
+	parts := []string{header, strings.TrimPrefix(finding.Text(findings, r.time, width), "\n"), r.table(onlyProblems), notes, r.needs(width), verdicts + r.summary()}
 	return strings.Join(slices.DeleteFunc(parts, func(part string) bool { return part == "" }), "\n")
 }
 

@@ -66,8 +66,14 @@ func (t Attachment) isStartingUnchecked() bool {
 }
 
 // Text returns the trace for a terminal: the findings, and then the checks.
-func (t Attachment) Text(now time.Time, width int) string {
-	text := findingsText(t.Assessment, now, width) + checkLines(t.folded(t.shown(tracerow.Relevant(t.Findings))), t.Assessment, width)
+func (t Attachment) Text(now time.Time, width int) string { return t.TextAfter(nil, now, width) }
+
+// TextAfter is Text below the traces of the pod's other attachments. Its checks only refer to a finding that those have printed.
+func (t Attachment) TextAfter(earlier []Attachment, now time.Time, width int) string {
+	news := slices.DeleteFunc(slices.Clone(t.Assessment), func(f finding.Finding) bool {
+		return slices.ContainsFunc(earlier, func(other Attachment) bool { return other.has(f) })
+	})
+	text := findingsText(news, now, width) + checkLines(t.folded(t.shown(tracerow.Relevant(t.Findings))), t.Assessment, width)
 	if packets := t.shown(t.Packets); len(packets) > 0 {
 		text += "packets from the pod's interface\n" + checkLines(packets, t.Assessment, width)
 	}
@@ -81,6 +87,14 @@ func (t Attachment) Text(now time.Time, width int) string {
 		text += plaintext.Wrap("note: ", note, width)
 	}
 	return text + t.recordedLine(width) + t.unaskedLine() + t.summary()
+}
+
+// has reports whether a trace has the same fault of a node or daemon as another attachment's.
+func (t Attachment) has(f finding.Finding) bool {
+	isShared := f.Subject.Kind == finding.Node || f.IsOfNode() || f.Dependency != "" || f.Reason == podevent.ControllerNotReady
+	return isShared && slices.ContainsFunc(t.Assessment, func(own finding.Finding) bool {
+		return own.Reason == f.Reason && own.Impact == f.Impact && own.Message() == f.Message() && own.Advice() == f.Advice()
+	})
 }
 
 // findingsText returns findings and the heading of the checks below them, or "" if there is no finding.
