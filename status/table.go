@@ -236,11 +236,13 @@ func (t *table) row(a Attachment) []string {
 	}
 	problems = append(problems, a.Audit.olderFindings(t.now())...)
 	problems = append(problems, a.turnedOffNotes()...)
-	row = append(row, strings.Join(problems, ", "))
 	for i := range row {
 		row[i] = cmp.Or(podnet.Printable(row[i]), "-")
 	}
-	return row
+	for i := range problems { // The limit on the length is for each, so that long messages hide no other problem.
+		problems[i] = podnet.Printable(problems[i])
+	}
+	return append(row, cmp.Or(strings.Join(problems, ", "), "-"))
 }
 
 // turnedOff takes the place of a value that a disabled observer would have found. It has no space, so that the columns can be split.

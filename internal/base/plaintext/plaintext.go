@@ -58,17 +58,6 @@ func Shorten(text string, limit int) string {
 	return strings.ToValidUTF8(text[:headEnd], "") + omission + strings.ToValidUTF8(text[tailStart:], "")
 }
 
-// CutEnd returns the Line of a text without what exceeds a width in characters. A command stays whole, or is left out.
-func CutEnd(text string, width int) string {
-	text = Line(text)
-	runes := []rune(text)
-	if len(runes) <= width {
-		return text
-	}
-	end, _ := commandAround(text, len(string(runes[:width-1])))
-	return text[:end] + omission
-}
-
 // command matches a command within a message. A part of one can do something else than the whole, so this package neither
 // cuts nor wraps it. A message must end it with a double quote, a bracket or a punctuation mark.
 var command = regexp.MustCompile(`\b(?:kubectl|virtctl|ovs-vsctl|ovn-trace --\S+)(?: (?:'[^']*'|\.|[^\s"'();]*[^\s"'();,.:]))+`)

@@ -80,12 +80,11 @@ func TestCommandIsNeverDivided(t *testing.T) {
 		text := prose + "; " + fmt.Sprintf(message, whole) + ";" + prose
 		before, after, _ := strings.Cut(text, whole)
 		for limit := 3; limit <= len(text); limit++ {
-			for _, got := range []string{Shorten(text, limit), CutEnd(text, limit)} {
-				head, tail, _ := strings.Cut(got, omission)
-				isLeftOut := strings.HasPrefix(before, head) && strings.HasSuffix(after, tail)
-				if len([]rune(got)) > limit || !isLeftOut && !strings.Contains(got, whole) {
-					t.Fatalf("with the limit %d: %s", limit, got)
-				}
+			got := Shorten(text, limit)
+			head, tail, _ := strings.Cut(got, omission)
+			isLeftOut := strings.HasPrefix(before, head) && strings.HasSuffix(after, tail)
+			if len([]rune(got)) > limit || !isLeftOut && !strings.Contains(got, whole) {
+				t.Fatalf("with the limit %d: %s", limit, got)
 			}
 		}
 		if got := Wrap("", text, 20); !strings.Contains(got, whole) || strings.Contains(got, prose[1:]) {

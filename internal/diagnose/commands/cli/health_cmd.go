@@ -32,6 +32,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/commands/kubeuser"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/commands/netcheck"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/grants/staticrange"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/source/kubestatus"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/status"
 )
@@ -64,7 +65,7 @@ $ health --wait --timeout 10m`),
 	c.output.add(cmd, "Output `format`: json or yaml, which include all networks and problems (default: text)")
 	flags := cmd.Flags()
 	flags.BoolVarP(&c.allNamespaces, "all-namespaces", "A", false, "Check all namespaces and the NetworkGrants (the default without -n)")
-	flags.BoolVar(&c.full, "full", false, "Print all networks and problems, even if they don't fit one screen")
+	flags.BoolVar(&c.full, "full", false, "Print each case of a problem, and what doesn't fit the terminal")
 	flags.BoolVar(&c.wait, "wait", false, "Repeat the check until the cluster is healthy")
 	flags.DurationVar(&c.timeout, "timeout", 5*time.Minute, "Give up after this `duration`")
 	source.addDaemonNamespace(cmd, "the daemons' pods")
@@ -136,7 +137,7 @@ func (c *healthCommand) report(h healthview.Result) (err error) {
 		}
 		return errors.Join(c.output.print(h), err)
 	}
-	fmt.Print(healthview.Screen{Health: h.Health, Version: sourceVersion, Now: time.Now(), Width: outputWidth(), Full: c.full}.Text())
+	fmt.Print(healthview.Screen{Health: h.Health, Version: sourceVersion, Now: time.Now(), Width: outputWidth(), Height: outputHeight(), Full: c.full}.Text())
 	return err
 }
 
@@ -285,7 +286,7 @@ func (c *healthCollector) readObjects(ctx context.Context) {
 		return
 	}
 	c.miss("NetworkGrants", c.api.EachWithConditions(ctx, v1alpha1.NetworkGrantKind, "", add))
-	err = c.api.EachClusterNetwork(ctx, func(network *unstructured.Unstructured) { add(network, nil) })
+	err = c.api.EachClusterNetwork(ctx, func(network *unstructured.Unstructured) { add(network, kubestatus.ConditionsOf(network)) })
 	if !apierrors.IsNotFound(err) {
 		c.miss("ClusterUserDefinedNetworks", err)
 	}

@@ -62,7 +62,7 @@ func TestHintsForMissingRights(t *testing.T) {
 		"capture pod/web":                        "pods/exec",
 		"capture pod/web --daemon-namespace net": "pods/exec",
 		"bundle " + t.TempDir() + "/b.tar.gz":    "add -n NAMESPACE",
-		"health":                                 "in all, see --full): ClusterUserDefinedNetworks: no permission",
+		"health":                                 "not read: ClusterUserDefinedNetworks: no permission",
 	} {
 		wantSaid(t, line+" --kubeconfig "+os.DevNull+" --server "+server.URL, want)
 	}

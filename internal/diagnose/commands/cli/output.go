@@ -133,3 +133,13 @@ func outputWidth() int {
 	}
 	return min(max(width, narrowest), widest)
 }
+
+// outputHeight returns how many lines fit on the terminal above an error and the prompt, or 0 if the output goes elsewhere.
+func outputHeight() int {
+	const lowest, reserved = 24, 2
+	_, height, err := term.GetSize(int(os.Stdout.Fd()))
+	if err != nil || height == 0 {
+		return 0
+	}
+	return max(height, lowest) - reserved
+}

@@ -48,11 +48,13 @@ func wordingOf(message string) string {
 	return strings.Join(words, " ")
 }
 
-// group has the findings of one fault on one network.
+// group has the findings of one fault on one network, or on all networks if the fault is that of a node.
 type group struct {
 	fault
-	// network is nil for findings that belong to none, such as those of a node.
-	network  *healthrules.NetworkHealth
+	// network is that of the first finding. It is nil for findings that belong to none, such as those of a daemon.
+	network *healthrules.NetworkHealth
+	// networks has the names of those of all findings.
+	networks sets.Set[string]
 	findings []finding.Finding
 	// repeats counts the earlier groups with the same fault.
 	repeats int
@@ -74,17 +76,30 @@ func groupFindings(h healthrules.Health) (groups []group) {
 		own := faultOf(f)
 		network := networks[podnet.NADName(f.Subject.Network)]
 		i := slices.IndexFunc(groups, func(g group) bool {
-			return g.network == network && g.fault == own || repeatsController(g.findings[0], f)
+			return g.network == network && g.fault == own || repeatsController(g.findings[0], f) || repeatsNodeFault(g.findings[0], f)
 		})
 		if i < 0 {
 			i = len(groups)
-			groups = append(groups, group{fault: own, network: network, repeats: counts[own]})
+			groups = append(groups, group{fault: own, network: network, networks: sets.New[string](), repeats: counts[own]})
 			counts[own]++
 		}
-		groups[i].findings = append(groups[i].findings, f)
+		groups[i].add(f, network)
 	}
 	slices.SortStableFunc(groups, func(a, b group) int { return cmp.Or(a.rank()-b.rank(), a.repeats-b.repeats) })
 	return takeTurns(groups)
+}
+
+// add adds a finding. What a node has recorded becomes the example, rather than an Event, which a pod's owner can write.
+func (g *group) add(f finding.Finding, network *healthrules.NetworkHealth) {
+	if network != nil {
+		g.networks.Insert(network.Name)
+	}
+	if g.kind != finding.Workload || f.Subject.Kind == finding.Workload {
+		g.findings = append(g.findings, f)
+		return
+	}
+	g.kind = f.Subject.Kind
+	g.findings = slices.Insert(g.findings, 0, f)
 }
 
 // takeTurns keeps one namespace from filling the screen, since its users can write Events with any reason.
@@ -98,7 +113,7 @@ func takeTurns(groups []group) []group {
 			turns[namespace]++
 		}
 	}
-	const share = shownGroups - 1
+	const share = 2 // About so many groups fit on a screen.
 	slices.SortStableFunc(groups, func(a, b group) int {
 		return cmp.Or(a.turn/share-b.turn/share, a.rank()-b.rank(), max(a.turn, a.repeats)-max(b.turn, b.repeats))
 	})
@@ -119,25 +134,79 @@ func (g group) rank() int {
 	return 2
 }
 
-func (g group) heading() string {
-	subjects := sets.New[string]()
-	for _, f := range g.findings {
-		subjects.Insert(f.Subject.String())
+// subjects returns whom a group is about, beginning with its example.
+func (g group) subjects() (subjects []string) {
+	if len(g.findings) > 1 && repeatsController(g.findings[0], g.findings[1]) {
+		return []string{finding.Subject{Kind: finding.Daemon, Name: podevent.ControllerComponent}.String()}
 	}
-	first := g.findings[0].Subject
-	whom := first.String()
-	switch {
-	case len(subjects) == 1:
-	case repeatsController(g.findings[0], g.findings[1]):
-		whom = finding.Subject{Kind: finding.Daemon, Name: podevent.ControllerComponent}.String()
-	default:
+	seen := sets.New[string]()
+	for _, f := range g.findings {
+		subject := f.Subject.String()
+		if len(g.networks) > 1 && f.Subject.Kind == finding.Segment {
+			subject = "node " + f.Subject.Node
+		}
+		if !seen.Has(subject) {
+			seen.Insert(subject)
+			subjects = append(subjects, subject)
+		}
+	}
+	return subjects
+}
+
+func (g group) heading() string {
+	subjects := g.subjects()
+	whom := subjects[0]
+	if len(subjects) > 1 {
 		whom = fmt.Sprintf("%d cases, such as %s", len(subjects), whom)
 	}
 	heading := fmt.Sprintf("%s: %s (%s)", g.impact.Heading(), g.reason, whom)
-	if g.network == nil || first.Kind == finding.Network || first.Kind == finding.Segment {
+	switch {
+	case len(g.networks) > 1:
+		return heading + " on networks " + strings.Join(sets.List(g.networks), ", ")
+	case g.network == nil, g.kind == finding.Network, g.kind == finding.Segment:
 		return heading
 	}
 	return heading + " on network " + g.network.Name
+}
+
+// example returns the finding that stands for the group. It includes what the same node has seen on the other networks.
+func (g group) example() finding.Finding {
+	example := g.findings[0]
+	for _, f := range g.findings[1:] {
+		if len(g.networks) < 2 || f.Subject.Kind != finding.Segment || f.Subject.Node != example.Subject.Node {
+			continue
+		}
+		for _, o := range f.Observations {
+			if !slices.ContainsFunc(example.Observations, func(known finding.Observation) bool { return known.Text == o.Text }) {
+				example.Observations = append(slices.Clip(example.Observations), o)
+			}
+		}
+	}
+	return example
+}
+
+// cases divides a group into those of its subjects. A node's fault on several networks is one case.
+func (g group) cases() (cases []group) {
+	ofNode := map[string]int{}
+	for _, f := range g.findings {
+		isShared := f.Subject.Kind == finding.Segment && f.IsOfNode()
+		i, isKnown := ofNode[f.Subject.Node]
+		if !isShared || !isKnown {
+			i = len(cases)
+			cases = append(cases, group{fault: faultOf(f), networks: sets.New[string]()})
+		}
+		if isShared {
+			ofNode[f.Subject.Node] = i
+			cases[i].networks.Insert(f.Subject.Network)
+		}
+		cases[i].findings = append(cases[i].findings, f)
+	}
+	return cases
+}
+
+// repeatsNodeFault reports whether two findings need the same repair of a node, whatever their networks.
+func repeatsNodeFault(a, b finding.Finding) bool {
+	return a.Reason == b.Reason && a.Impact == b.Impact && a.IsOfNode() && b.IsOfNode() && a.Advice() == b.Advice()
 }
 
 // repeatsController reports whether two nodes have the same finding about one central controller, whatever its impact on each.

@@ -46,7 +46,7 @@ func TestOneNamespaceDoesNotFillTheScreen(t *testing.T) {
 			h.Findings = append(h.Findings, about("shop", reason, finding.Outage))
 		}
 		h.Findings = append(h.Findings, others...)
-		if got := strings.Join(reasonsOf(groupFindings(h)[:shownGroups]), " "); got != want {
+		if got := strings.Join(reasonsOf(groupFindings(h)[:3]), " "); got != want {
 			t.Errorf("the screen shows %s, want %s", got, want)
 		}
 	}

@@ -1,18 +1,20 @@
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package healthview prints the result of "health" on one screen.
+// Package healthview prints the result of "health".
 package healthview
 
 import (
 	"cmp"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"text/tabwriter"
 	"time"
+	"unicode/utf8"
 
 	"k8s.io/apimachinery/pkg/util/sets"
 
@@ -20,14 +22,8 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/healthrules"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/kuberules"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
-
-// healthLines is the most lines that health prints, unless the causes and one network need more. On a terminal of 24,
-// that leaves room for its error and the prompt.
-const healthLines = 22
 
 // Screen is the text of health.
 type Screen struct {
@@ -36,56 +32,67 @@ type Screen struct {
 	Version string
 	Now     time.Time
 	Width   int
-	// Full lifts the limits on the number and the length of lines.
+	// Height is the number of lines that the text should fit into, or 0 if there is no limit, as in a pipe.
+	Height int
+	// Full lifts that limit, prints each case of a fault, and adds the daemons' dependencies.
 	Full bool
 }
 
 // Text returns the findings, the summary and the table of networks.
 func (s Screen) Text() string {
-	head := slices.Concat(s.warnings(), s.summary(), s.prerequisites(), s.cutEnds(s.turnedOff()), s.unchecked(), s.resources())
-	unread := s.listed("not read", s.Unread)
-	for i, line := range unread {
-		unread[i] = s.fit(line, s.Width) // An error has its cause at the end.
+	unlimited := s
+	unlimited.Height = 0
+	whole := unlimited.parts()
+	if s.Full || s.Height == 0 {
+		return textOf(whole)
 	}
-	lists := slices.Concat(s.listed("pending", s.Pending), unread, s.unmeasured(), s.dependencies())
-	const frame = 4 // These are two empty lines, the table's header, and the line with further reasons.
-	problems := s.problems(healthLines - frame - len(head) - len(s.Networks) - len(lists))
-	head = append(head, s.cutEnds(lists)...)
-	var b strings.Builder
-	if len(problems) > 0 {
-		b.WriteString(strings.Join(problems, "\n") + "\n")
-		head = slices.Insert(head, 0, "")
-	}
-	if s.Full && len(s.Findings) > 0 {
-		b.WriteString(strings.TrimPrefix(finding.Text(s.Findings, s.Now, s.Width), "\n") + "\n")
-	}
-	for _, line := range append(head, s.networks(healthLines-len(problems)-len(head))...) {
-		b.WriteString(s.fit(line, s.Width) + "\n")
-	}
-	return b.String()
+	parts := s.parts()
+	return s.fit(parts, wordsOf(parts) != wordsOf(whole))
 }
 
-// fit makes a text printable, and no longer than width.
-func (s Screen) fit(text string, width int) string {
-	text = plaintext.Line(text)
-	if s.Full || len([]rune(text)) <= width {
-		return text
+// isBrief reports whether long lists are only counted.
+func (s Screen) isBrief() bool { return s.Height > 0 && !s.Full }
+
+// parts returns all that there is to print, in its order on the screen.
+func (s Screen) parts() []part {
+	findings := s.findings()
+	if len(findings) > 0 {
+		findings = append(findings, part{rank: always, lines: []string{""}})
 	}
-	return plaintext.Shorten(text, width)
+	notes := func(name string, lines []string) []part {
+		return []part{{rank: toActOn, name: name, lines: s.wrapped(lines)}}
+	}
+	return slices.Concat(
+		findings,
+		notes("warnings", s.warnings()),
+		s.summary(),
+		[]part{{rank: settings, name: "settings", lines: s.wrapped(s.prerequisites())}},
+		notes("what was not checked", slices.Concat(s.turnedOff(), s.unchecked())),
+		s.resourceParts(),
+		notes("what is pending", s.listed("pending", s.Pending)),
+		notes("what was not checked", slices.Concat(s.listed("not read", s.Unread), s.unmeasured(), s.dependencies())),
+		s.networks(),
+	)
 }
 
-// cutEnds makes lines printable, and cuts off what exceeds the width. That keeps columns, and leaves no hole in a message.
-func (s Screen) cutEnds(lines []string) (cut []string) {
+// lineLabel matches the label at the beginning of a line, or the indentation in its place.
+var lineLabel = regexp.MustCompile(`^([A-Za-z ]{1,11}:)? *`)
+
+// wrapped makes lines printable. On a terminal, it wraps those that are too long, and indents their rest.
+func (s Screen) wrapped(lines []string) (all []string) {
 	for _, line := range lines {
-		if !s.Full {
-			line = plaintext.CutEnd(line, s.Width)
+		line = plaintext.Escape(line)
+		if !s.isBrief() || utf8.RuneCountInString(line) <= s.Width {
+			all = append(all, line)
+			continue
 		}
-		cut = append(cut, plaintext.Line(line))
+		label := lineLabel.FindString(line)
+		all = append(all, linesOf(plaintext.Wrap(label, line[len(label):], s.Width))...)
 	}
-	return cut
+	return all
 }
 
-func (s Screen) summary() []string {
+func (s Screen) summary() []part {
 	var daemons, versions, objects []string
 	pods := map[string]int{} // by version
 	for _, d := range s.Daemons {
@@ -116,12 +123,15 @@ func (s Screen) summary() []string {
 	if s.State == healthrules.Healthy && (s.IsPartlyChecked() || len(s.Unchecked) > 0) {
 		state += " as far as it was checked; an outage can go unnoticed"
 	}
-	return []string{
-		"State:      " + state,
-		"Daemons:    " + cmp.Or(strings.Join(daemons, ", "), none),
-		"Versions:   " + strings.Join(append(versions, s.Version+" (this command)"), ", "),
-		"Workloads:  " + workloads,
-		"Objects:    " + cmp.Or(strings.Join(objects, ", "), noObjects),
+	line := func(r rank, name, text string) part {
+		return part{rank: r, name: name, lines: s.wrapped([]string{text})}
+	}
+	return []part{
+		line(always, "", "State:      "+state),
+		line(mainCounts, "counts", "Daemons:    "+cmp.Or(strings.Join(daemons, ", "), none)),
+		line(settings, "versions", "Versions:   "+strings.Join(append(versions, s.Version+" (this command)"), ", ")),
+		line(mainCounts, "counts", "Workloads:  "+workloads),
+		line(settings, "counts", "Objects:    "+cmp.Or(strings.Join(objects, ", "), noObjects)),
 	}
 }
 
@@ -206,30 +216,32 @@ func workloadTroubles(n healthrules.WorkloadCounts) []string {
 	return slices.Concat(ifAny(n.Outage-n.DownOrUnknown, "in outage"), ifAny(n.DownOrUnknown, "down or unknown"), ifAny(n.AtRisk, "at risk"), ifAny(n.Starting, "starting"))
 }
 
-// networks returns an empty line and the table in so many lines, but always with the worst network.
-func (s Screen) networks(room int) []string {
+// networks returns a part for each row of the table. The first one begins with an empty line and the header.
+func (s Screen) networks() (parts []part) {
 	if len(s.Networks) == 0 {
 		return nil
 	}
-	shown := s.Networks
-	if rows := max(2, room-2); !s.Full && len(shown) > rows {
-		shown = shown[:rows-1]
-	}
 	var b strings.Builder
 	table := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
-	fmt.Fprint(table, "\nNETWORK\tSEGMENT\tNODES\tWORKLOADS\tLEASES FROM\tPROBLEMS")
-	for _, n := range shown {
+	fmt.Fprint(table, "NETWORK\tSEGMENT\tNODES\tWORKLOADS\tLEASES FROM\tPROBLEMS")
+	for _, n := range s.Networks {
 		fmt.Fprint(table, "\n", strings.Join(s.networkRow(n), "\t"))
 	}
 	_ = table.Flush() // A strings.Builder doesn't fail.
-	lines := s.cutEnds(strings.Split(b.String(), "\n"))
-	rest := s.Networks[len(shown):]
-	if len(rest) == 0 {
-		return lines
+	lines := linesOf(b.String())
+	for i, n := range s.Networks {
+		row := part{rank: otherNetworks, name: aNetwork, lines: []string{lines[i+1]}}
+		if i == 0 || i < mostFaultyNetworks && n.HasFault() {
+			row.rank = worstNetworks
+		}
+		parts = append(parts, row)
 	}
-	faulty := len(rest) - len(slices.DeleteFunc(slices.Clone(rest), healthrules.NetworkHealth.HasFault))
-	return append(lines, fmt.Sprintf("and %d more networks, %d with problems; --full lists all", len(rest), faulty))
+	parts[0].lines = slices.Insert(parts[0].lines, 0, "", lines[0])
+	return parts
 }
+
+// mostFaultyNetworks is how many networks with a fault matter more than the versions.
+const mostFaultyNetworks = 5
 
 func (s Screen) networkRow(n healthrules.NetworkHealth) []string {
 	segment := n.PhysicalNetwork
@@ -240,7 +252,7 @@ func (s Screen) networkRow(n healthrules.NetworkHealth) []string {
 		segment = n.Topology
 	}
 	servers := strings.Join(n.Servers, ",")
-	if !s.Full && len(servers) > s.Width/4 {
+	if s.isBrief() && len(n.Servers) > 1 && len(servers) > s.Width/4 {
 		servers = fmt.Sprintf("%s +%d", n.Servers[0], len(n.Servers)-1)
 	}
 	problems := strings.Join(append(workloadTroubles(n.Workloads), n.Problems...), ", ")
@@ -250,96 +262,93 @@ func (s Screen) networkRow(n healthrules.NetworkHealth) []string {
 	if n.IsPartlyChecked {
 		problems = strings.TrimPrefix(problems+", turned off", ", ")
 	}
-	row := []string{s.fit(n.Name, s.Width/4), s.fit(segment, s.Width/5), strconv.Itoa(n.Nodes), strconv.Itoa(n.Workloads.Total), servers, problems}
+	name := n.Name
+	if s.isBrief() { // One long name would widen all rows. The findings have it whole.
+		name = plaintext.Shorten(plaintext.Escape(name), s.Width/2)
+	}
+	row := []string{name, segment, strconv.Itoa(n.Nodes), strconv.Itoa(n.Workloads.Total), servers, problems}
 	for i, cell := range row {
 		row[i] = cmp.Or(plaintext.Line(cell), "-")
 	}
 	return row
 }
 
-// listed returns one line with the first of some items, or with --full a line for each.
+// listed returns a line for each of some items, or on a terminal one line with the first.
 func (s Screen) listed(label string, items []string) (lines []string) {
-	if len(items) > 1 && !s.Full {
-		return []string{fmt.Sprintf("%s (%d in all, see --full): %s", label, len(items), items[0])}
+	if len(items) > 1 && s.isBrief() {
+		return []string{fmt.Sprintf("%s (%d in all): %s", label, len(items), plaintext.Line(items[0]))}
 	}
 	for _, item := range items {
-		lines = append(lines, label+": "+item)
+		lines = append(lines, label+": "+plaintext.Line(item))
 	}
 	return lines
 }
 
-// shownGroups is how many groups of findings the short screen has.
-const shownGroups = 3
-
-// problems returns the first finding of each of the worst groups, as trace prints it. spare is the number of lines that the rest
-// of the screen leaves. The causes are never cut to fit, and nothing is of a finding that quotes Kubernetes.
-func (s Screen) problems(spare int) (lines []string) {
-	if s.Full {
-		return nil
-	}
+// findings returns a part for each fault, as trace prints it. With Full, each of its cases has its own.
+func (s Screen) findings() (parts []part) {
 	groups := groupFindings(s.Health)
-	shown := groups[:min(len(groups), shownGroups)]
-	spare = max(spare, 2*shownGroups)
-	for i, g := range shown {
-		observed, causes, remedies := g.findings[0].Paragraphs(s.Now, s.Width)
-		heading := plaintext.Wrap("", g.heading(), s.Width)
-		if kuberules.Explains(g.findings[0]) {
-			lines = append(lines, linesOf(heading+observed+causes+remedies)...)
+	if s.Full {
+		var cases []group
+		for _, g := range groups {
+			cases = append(cases, g.cases()...)
+		}
+		groups = cases
+	}
+	for i, g := range groups {
+		observed, causes, remedies := g.example().Paragraphs(s.Now, s.Width)
+		lines := linesOf(plaintext.Wrap("", g.heading(), s.Width) + observed + causes + remedies + s.otherCases(g))
+		if i == 0 {
+			parts = append(parts, part{rank: always, lines: lines})
 			continue
 		}
-		room := (spare-len(lines))/(len(shown)-i) - strings.Count(heading+causes, "\n")
-		if i > 0 && room < 2 {
-			remedies = "" // Only the worst group has its remedy whatever the room.
+		if !s.isBrief() {
+			lines = slices.Insert(lines, 0, "")
 		}
-		remedies = atMost(remedies, max(room-room/2, room-strings.Count(observed, "\n"), 2-i))
-		least := 2 - i
-		if first := g.findings[0]; i == 0 && first.Dependency != "" { // A dependency's error has its cause at the end.
-			first.Observations = first.Observations[:1]
-			whole, _, _ := first.Paragraphs(s.Now, s.Width)
-			least = strings.Count(whole, "\n")
-		}
-		observed = s.observedIn(g.findings[0], max(room-strings.Count(remedies, "\n"), least))
-		lines = append(lines, s.cutEnds(linesOf(heading+observed+causes+remedies))...)
+		parts = append(parts, part{rank: furtherFindings, name: aFinding, reason: g.reason, lines: lines})
 	}
-	if rest := groups[len(shown):]; len(rest) > 0 {
-		also := fmt.Sprintf("also: %d more (--full lists all): %s", len(rest), plaintext.FirstFew(reasonsOf(rest), 2))
-		lines = append(lines, plaintext.CutEnd(also, s.Width))
+	return parts
+}
+
+// otherCases returns the paragraph that names whom else a fault concerns, or "".
+func (s Screen) otherCases(g group) (text string) {
+	const perParagraph = 3 // Wrap would shorten a long list.
+	const label = "  also:       "
+	others := g.subjects()[1:]
+	if len(others) == 0 {
+		return ""
 	}
-	return lines
+	if s.isBrief() {
+		return plaintext.Wrap(label, plaintext.FirstFew(others, 1)+" (--full prints each case)", s.Width)
+	}
+	others[len(others)-1] += " (--full prints each case)"
+	prefix := label
+	for some := range slices.Chunk(others, perParagraph) {
+		text += plaintext.Wrap(prefix, strings.Join(some, "; "), s.Width)
+		prefix = strings.Repeat(" ", len(label))
+	}
+	return text
 }
 
 func linesOf(text string) []string { return strings.Split(strings.TrimSuffix(text, "\n"), "\n") }
 
-// observedIn returns a finding's observations in at most so many lines. It leaves out those that can't begin on a line of their own.
-func (s Screen) observedIn(f finding.Finding, most int) (observed string) {
-	all := f.Observations
-	for n := 1; n <= len(all) && strings.Count(observed, "\n") < max(most, 1); n++ {
-		f.Observations = all[:n]
-		observed, _, _ = f.Paragraphs(s.Now, s.Width)
+// resourceParts returns a part for each of the resources. Those that ask for a node to be cordoned matter most.
+func (s Screen) resourceParts() (parts []part) {
+	for i, line := range s.resources() {
+		p := part{rank: settings, name: "offered resources", lines: s.wrapped([]string{line})}
+		if i == 0 || len(s.Resources[i].CannotStartOn) > 0 { // The first has the label.
+			p.rank = toActOn
+		}
+		parts = append(parts, p)
 	}
-	return atMost(observed, most)
-}
-
-// atMost returns a paragraph in at most so many lines, but in at least one. The last one has all the rest, which cutEnds shortens.
-func atMost(paragraph string, most int) string {
-	lines := strings.SplitAfter(paragraph, "\n") // The last element is empty.
-	most = max(most, 1)
-	if len(lines)-1 <= most {
-		return paragraph
-	}
-	return strings.Join(lines[:most-1], "") + strings.TrimSuffix(lines[most-1], "\n") + " " + strings.Join(strings.Fields(strings.Join(lines[most:], "")), " ") + "\n"
+	return parts
 }
 
 // resources returns a line for each resource, with the nodes that offer it and those that don't.
 func (s Screen) resources() (lines []string) {
-	const most = 2
 	for i, r := range s.Resources {
 		label := "            "
 		if i == 0 {
 			label = "Offered:    "
-		}
-		if i == most && !s.Full {
-			return append(lines, fmt.Sprintf("%sand %d more; --full lists all", label, len(s.Resources)-most))
 		}
 		working := sets.New(r.OfferedBy...).Delete(r.CannotStartOn...)
 		line := fmt.Sprintf("%s%s by %s", label, r.Name, s.nodeNames(sets.List(working)))
@@ -362,9 +371,9 @@ func itOrThem(nodes []string) string {
 	return "them"
 }
 
-// nodeNames names a few nodes, and only counts many.
+// nodeNames names some nodes. On a terminal, it only counts many.
 func (s Screen) nodeNames(nodes []string) string {
-	if len(nodes) == 0 || len(nodes) > 2 && !s.Full {
+	if len(nodes) == 0 || len(nodes) > 2 && s.isBrief() {
 		return plaintext.Count(len(nodes), "node")
 	}
 	return plaintext.FirstFew(nodes, len(nodes))

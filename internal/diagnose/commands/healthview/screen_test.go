@@ -15,9 +15,12 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 )
 
+// healthLines is the room on a terminal of 24 lines.
+const healthLines = 22
+
 func TestHealthFitsOneScreen(t *testing.T) {
 	const width = 80
-	hostile := strings.Repeat("\x1b[2J\nforged\t", 50)
+	hostile := strings.Repeat("\x1b[2J\nforged\t", 10)
 	c := healthrules.Cluster{
 		Daemons: &assess.Daemons{Nodes: map[string][]assess.DaemonPod{}}, Unread: []string{hostile, hostile},
 		Components: []healthrules.Component{{Name: kubeuser.NodeApp, Desired: 100, Versions: map[string]int{hostile: 100}}},
@@ -30,16 +33,23 @@ func TestHealthFitsOneScreen(t *testing.T) {
 		c.Daemons.Nodes[a.Node] = []assess.DaemonPod{{Name: a.Node}}
 		c.Attachments = append(c.Attachments, a)
 	}
-	screen := Screen{Health: healthrules.OfCluster(c), Width: width}
+	screen := Screen{Health: healthrules.OfCluster(c), Width: width, Height: healthLines}
 	text := screen.Text()
 	lines := strings.Split(strings.TrimSuffix(text, "\n"), "\n")
 	isUnfit := func(line string) bool { return len([]rune(line)) > width || strings.Contains(line, "\x1b") }
 	if len(lines) > healthLines || slices.ContainsFunc(lines, isUnfit) {
 		t.Errorf("this doesn't fit the screen:\n%s", text)
 	}
-	for _, want := range []string{"5000 (25 in outage)", "PROBLEMS\nshop/vlan199 ", "and 197 more networks, 0 with problems", " unknown\n", "not read", "pending", "also:"} {
-		if !strings.Contains(text, want) {
+	for _, want := range []string{"State: unhealthy", " more problems (", "what is pending", "counts", "versions", "200 networks", "; --full prints everything"} {
+		if !strings.Contains(unwrapped(text), want) {
 			t.Errorf("%q is missing:\n%s", want, text)
+		}
+	}
+	screen.Height = 0
+	piped := screen.Text()
+	for want, count := range map[string]int{"\nshop/vlan": 200, "OUTAGE": 25, "AT RISK": 1, "node node99": 1, "not read: \\x1b": 2, "5000 (25 in outage": 1, "Left out": 0, "\x1b": 0} {
+		if got := strings.Count(piped, want); got != count {
+			t.Errorf("a pipe gets %q %d times, want %d", want, got, count)
 		}
 	}
 	screen.Full = true
@@ -48,13 +58,52 @@ func TestHealthFitsOneScreen(t *testing.T) {
 	}
 }
 
-func TestHealthLeavesNoHoleInMessage(t *testing.T) {
-	message := strings.Repeat("context ", 70) + "vlanID " + strings.Repeat("cause ", 200)
-	h := healthrules.Health{Findings: []finding.Finding{{Impact: finding.Outage, Observations: []finding.Observation{{Text: message}}}}}
-	text := Screen{Health: h, Width: 80}.Text()
-	for _, want := range []string{"vlanID", "…\n", "no policies or grants\n"} {
-		if !strings.Contains(text, want) || strings.Count(text, "\n") > healthLines {
-			t.Errorf("want %q on one screen:\n%s", want, text)
+func unwrapped(text string) string { return strings.Join(strings.Fields(text), " ") }
+
+// TestHealthCutsNoRemedy tries all heights. A finding is whole or announced, and a count never takes its place.
+func TestHealthCutsNoRemedy(t *testing.T) {
+	h := healthrules.Health{Networks: []healthrules.NetworkHealth{{Name: "lan"}}}
+	for _, reason := range []string{"First", "Second", "Third"} {
+		f := finding.Finding{Reason: reason, Impact: finding.Outage, Observations: []finding.Observation{{Text: strings.Repeat("seen ", 40)}}}
+		f.Remedies = []finding.Remedy{{Text: strings.Repeat("do ", 60) + "look for 02:00:00:00:00:01 of " + reason}}
+		h.Findings = append(h.Findings, f)
+	}
+	whole := unwrapped(Screen{Health: h, Width: 80}.Text())
+	for height := range 40 {
+		text := Screen{Health: h, Width: 80, Height: height}.Text()
+		shown, omitted, isAnnounced := strings.Cut(unwrapped(text), "Left out:")
+		if isAnnounced != (shown != whole) || isAnnounced != strings.Contains(omitted, "--full") || strings.Contains(text, "…") {
+			t.Fatalf("at height %d, something is cut off silently:\n%s", height, text)
+		}
+		for i, f := range h.Findings {
+			isWhole := strings.Contains(shown, f.Advice())
+			if !isWhole && (i == 0 || !strings.Contains(omitted, f.Reason) || strings.Contains(shown, "Workloads:") || strings.Contains(shown, "Versions:")) {
+				t.Fatalf("at height %d, the remedy of %s is missing:\n%s", height, f.Reason, text)
+			}
+		}
+		if height >= healthLines && strings.Count(text, "\n") > height || height == 39 && isAnnounced {
+			t.Fatalf("this is not what fits %d lines:\n%s", height, text)
+		}
+	}
+}
+
+func TestFaultOfNodeIsOneBlock(t *testing.T) {
+	for cause, blocks := range map[finding.Candidate]int{finding.UplinkDown: 1, finding.SwitchPort: 1, finding.GatewayDown: 2} {
+		var h healthrules.Health
+		for _, name := range []string{"dmz", "lan"} {
+			h.Networks = append(h.Networks, healthrules.NetworkHealth{Name: name, NADs: []string{"a/" + name}})
+			h.Findings = append(h.Findings, finding.WithCauses(finding.Finding{
+				Subject: finding.Subject{Kind: finding.Segment, Node: "n1", Network: "a/" + name}, Reason: "SiteUnreachable", Impact: finding.Outage,
+				Observations: []finding.Observation{{Text: "the gateway of " + name + " is silent"}},
+			}, cause))
+		}
+		for _, s := range []Screen{{Height: healthLines}, {}, {Full: true}} {
+			s.Health = h
+			s.Width = 80
+			text := s.Text()
+			if strings.Count(text, "OUTAGE") != blocks || strings.Count(text, "is silent") != 2 || strings.Contains(text, "(node n1) on networks ") != (blocks == 1) {
+				t.Errorf("%s: want %d blocks about both networks:\n%s", cause.Name, blocks, text)
+			}
 		}
 	}
 }
@@ -112,11 +161,11 @@ func TestHealthGroupsByNetworkAndCause(t *testing.T) {
 	fail("a/lan", "server-down", "relay", "full-pool")
 	fail("b/lan/1", "relay", "server-down", "full-pool")
 	fail("a/lan", "switch-port")
-	text := Screen{Health: h, Width: 80}.Text()
+	text, _, _ := strings.Cut(Screen{Health: h, Width: 80}.Text(), "OUTAGE: Stuck (pod p1)")
 	if !strings.HasPrefix(text, "OUTAGE: Stuck (pod p0) on network a/typo0\n") {
 		t.Errorf("the findings don't come first:\n%s", text)
 	}
-	for _, want := range []string{"(2 cases, such as pod p7) on network lan", "(pod p9) on network lan", "also: 6 more", "PROBLEMS\nlan ", "wrong-vlan", "server-down", "full-pool", "switch-port"} {
+	for _, want := range []string{"(2 cases, such as pod p7) on network lan", "(pod p9) on network lan", "also:       pod p8", "wrong-vlan", "server-down", "full-pool", "switch-port"} {
 		if strings.Count(text, want) != 1 {
 			t.Errorf("want %q once:\n%s", want, text)
 		}
@@ -124,9 +173,9 @@ func TestHealthGroupsByNetworkAndCause(t *testing.T) {
 }
 
 func TestUnreadKeepsItsCause(t *testing.T) {
-	s := Screen{Width: 80}
+	s := Screen{Width: 80, Height: healthLines}
 	s.Unread = []string{`pods: Get "https://192.0.2.1/api/v1/pods?limit=500": dial tcp 192.0.2.1:443: connect: connection refused`}
-	if got := s.Text(); !strings.Contains(got, "not read: pods") || !strings.Contains(got, "connection refused\n") {
+	if got := s.Text(); !strings.Contains(unwrapped(got), "not read: "+s.Unread[0]) {
 		t.Errorf("the subject or the cause is missing:\n%s", got)
 	}
 }

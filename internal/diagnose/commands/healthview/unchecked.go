@@ -13,9 +13,9 @@ import (
 // unchecked returns a paragraph for each check that a daemon can't make.
 func (s Screen) unchecked() (lines []string) {
 	for _, u := range s.Unchecked {
-		named := 1
-		if s.Full {
-			named = len(u.Pods)
+		named := len(u.Pods)
+		if s.isBrief() {
+			named = 1
 		}
 		text := fmt.Sprintf("%s is not checked: %s (pod %s)", u.Name, u.Why, plaintext.FirstFew(u.Pods, named))
 		paragraph := plaintext.Wrap("Checks:     ", text, s.Width)
