@@ -387,6 +387,10 @@ func TestSiteServesOnlyKnownClients(t *testing.T) {
 			if a, b := s.serverFindingIn(s.podOf(healthy)), s.serverFindingIn(s.podOf(victim)); !hasOlderGuest && a.Message() != b.Message() {
 				s.t.Errorf("one fault has two messages:\n%s\n%s", a.Message(), b.Message())
 			}
+			events := slices.DeleteFunc(s.api.Events(), func(e string) bool { return !strings.Contains(e, podevent.DHCPServersDiffer) })
+			if len(events) != 1 {
+				s.t.Errorf("one fault has the Events %q", events)
+			}
 			s.DHCP.SetPaused(true)
 			s.within(time.Hour, "the end of the finding", func() bool { return s.blame(victim) == "" })
 		})
