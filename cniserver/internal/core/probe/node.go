@@ -86,9 +86,6 @@ func (n *NodeSender) selectFamily(addr netip.Addr) error {
 
 // The questions below find a host on a segment about which the node knows nothing.
 
-// forOffers allows for the three seconds that some servers take to find out whether an address is free.
-var forOffers = Patience{Tries: 3, Wait: 1500 * time.Millisecond}
-
 // Offer is what a DHCPOFFER shows about the site.
 type Offer struct {
 	// From has the server's identifier, and the MAC address of the server or its relay.
@@ -99,7 +96,7 @@ type Offer struct {
 
 // Discover returns the first offer for a DHCP client, or nil. It takes no lease. Servers hold an offered address back for a
 // while, so all nodes should name the same client.
-func (n *NodeSender) Discover(ctx context.Context, client net.HardwareAddr) (*Offer, error) {
+func (n *NodeSender) Discover(ctx context.Context, p Patience, client net.HardwareAddr) (*Offer, error) {
 	if err := n.selectFamily(netip.IPv4Unspecified()); err != nil {
 		return nil, err
 	}
@@ -110,7 +107,7 @@ func (n *NodeSender) Discover(ctx context.Context, client net.HardwareAddr) (*Of
 	from := netip.AddrPortFrom(netip.IPv4Unspecified(), dhcpv4.ClientPort)
 	to := netip.AddrPortFrom(netip.AddrFrom4([4]byte{255, 255, 255, 255}), dhcpv4.ServerPort)
 	var offer *Offer
-	n.sender.ask(ctx, forOffers, ether.UDPFrame(n.sender.mac, ether.Broadcast(), from, to, discover.ToBytes()), func(frame []byte) bool {
+	n.sender.ask(ctx, p, ether.UDPFrame(n.sender.mac, ether.Broadcast(), from, to, discover.ToBytes()), func(frame []byte) bool {
 		offer = parseOffer(frame, discover.TransactionID)
 		return offer != nil
 	})

@@ -86,29 +86,42 @@ func TestDeadSiteWithholdsNothing(t *testing.T) {
 	})
 }
 
-// TestBusyGatewayChangesNoNode has no DHCP server, and a gateway that answers only some of all nodes' probes.
-func TestBusyGatewayChangesNoNode(t *testing.T) {
-	for _, oneIn := range []int{2, 3, 6} {
-		t.Run(fmt.Sprint("one in ", oneIn), func(t *testing.T) {
-			simulate(t, 2, func(c *simCluster) {
+// TestBusySiteChangesNoNode has a gateway that answers only some of all nodes' probes. The DHCP server is silent, or as busy.
+func TestBusySiteChangesNoNode(t *testing.T) {
+	for name, test := range map[string]struct{ gatewayPercent, serverPercent int }{
+		"a third":         {gatewayPercent: 33},
+		"a sixth":         {gatewayPercent: 17},
+		"only the server": {serverPercent: 20},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, 1, func(c *simCluster) {
 				for i := range 4 {
 					c.join(fmt.Sprint(i))
 				}
-				_, b := c.healthyPair()
-				c.DHCP.SetPaused(true)
-				random := rand.New(rand.NewPCG(seed.FromEnv(t), uint64(oneIn)))
-				relieve := c.Gateway.Discard(func([]byte) bool { return random.IntN(oneIn) > 0 })
+				c.healthyPair()
+				random := rand.New(rand.NewPCG(seed.FromEnv(c.t), 0))
+				c.Gateway.Discard(func([]byte) bool { return random.IntN(100) >= test.gatewayPercent })
+				c.DHCP.Discard(func(frame []byte) bool {
+					return ether.Type(frame) == ether.TypeARP || random.IntN(100) >= test.serverPercent
+				})
 				time.Sleep(2 * time.Hour)
 				if written := c.api.takeUsage().written; len(written) > 0 {
 					c.t.Fatalf("node %s has changed: %v", written[0].Name, written[0].Annotations)
 				}
-				relieve()
-				time.Sleep(testInterval)
-				b.cut()
-				b.await(noderesource.CutOff, toWithhold)
 			})
 		})
 	}
+}
+
+// TestCutOffWithoutGateway has a DHCP server as the only host that answers.
+func TestCutOffWithoutGateway(t *testing.T) {
+	simulate(t, 2, func(c *simCluster) {
+		c.Gateway.SetPaused(true)
+		c.DHCP.Discard(func(frame []byte) bool { return ether.Type(frame) == ether.TypeARP })
+		_, b := c.healthyPair()
+		b.cut()
+		b.await(noderesource.CutOff, testInterval+toWithhold)
+	})
 }
 
 func TestStaleReportsDoNotHideReferenceNode(t *testing.T) {

@@ -34,6 +34,8 @@ const (
 var (
 	forPolls = probe.Patience{Tries: 1, Wait: 600 * time.Millisecond}
 	forTests = probe.Patience{Tries: 4, Wait: 600 * time.Millisecond}
+	// forOffers allows for the three seconds that some servers take to find out whether an address is free.
+	forOffers = probe.Patience{Tries: 3, Wait: 1500 * time.Millisecond}
 )
 
 // site asks the questions of all testers, in two ways. A test goes through a temporary port on the physical bridge, and so takes
@@ -129,8 +131,8 @@ func (s *site) test(ctx context.Context, on state.Segment, hosts []probe.Neighbo
 		if q.err == nil && q.best.result == outcome.Failed {
 			s.askNeighbor(ctx, &q, sender, neighbor)
 		}
-		if q.err == nil && isChallenged && q.best.peer.Addr.IsValid() {
-			q.best.isProof, q.err = answersSteadily(ctx, sender, q.host)
+		if q.err == nil && isChallenged && q.best.isProof {
+			q.best.isProof, q.err = isSteady(func() (bool, error) { return q.askAgain(ctx, sender, client) })
 		}
 	})
 	if err := cmp.Or(err, q.err); err != nil {
@@ -142,11 +144,11 @@ func (s *site) test(ctx context.Context, on state.Segment, hosts []probe.Neighbo
 	return q.best
 }
 
-// answersSteadily reports whether a host answers nearly every probe.
-func answersSteadily(ctx context.Context, sender *probe.NodeSender, host probe.Neighbor) (bool, error) {
+// isSteady reports whether a question is answered nearly every time.
+func isSteady(ask func() (bool, error)) (bool, error) {
 	hasMissed := false
 	for range steadyProbes {
-		isAnswered, err := sender.Passes(ctx, forPolls, host, 0)
+		isAnswered, err := ask()
 		if err != nil || !isAnswered && hasMissed {
 			return false, err
 		}
@@ -174,7 +176,7 @@ func (q *inquiry) run(ctx context.Context, sender *probe.NodeSender, hosts []pro
 		return
 	}
 	var offer *probe.Offer
-	offer, q.err = sender.Discover(ctx, client)
+	offer, q.err = sender.Discover(ctx, forOffers, client)
 	if q.err != nil {
 		return
 	}
@@ -191,6 +193,15 @@ func (q *inquiry) run(ctx context.Context, sender *probe.NodeSender, hosts []pro
 			return
 		}
 	}
+}
+
+// askAgain sends one more frame to whoever has given the best answer.
+func (q *inquiry) askAgain(ctx context.Context, sender *probe.NodeSender, client net.HardwareAddr) (isAnswered bool, err error) {
+	if q.best.peer.Addr.IsValid() {
+		return sender.Passes(ctx, forPolls, q.host, 0)
+	}
+	offer, err := sender.Discover(ctx, probe.Patience{Tries: 1, Wait: forOffers.Wait}, client)
+	return offer != nil, err
 }
 
 // record notes a reply, if there was one, and reports whether it came from outside of the node.
