@@ -4,12 +4,14 @@
 package cniserver
 
 import (
+	"bytes"
 	"net/netip"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/testonly/simnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 )
 
 // These tests have a daemon that has missed something.
@@ -179,6 +181,13 @@ func TestUnseenArrivalIsFound(t *testing.T) {
 		for copying, want := range map[time.Duration]bool{time.Second: true, 5 * time.Minute: false} {
 			quietGuest(kind).then(t, func(j *judge, c *client) {
 				j.migrate(c, migration{copying: copying, reporting: 5 * time.Minute, targetAway: 20 * time.Second})
+				c.pods[1].port.AddHost(j.NewMAC()).Discard(func(frame []byte) bool {
+					packet, ok := ether.ParseARP(frame)
+					if ok && !want && packet.Sender.IsUnspecified() && bytes.HasPrefix(frame, ether.Broadcast()) {
+						j.t.Errorf("a probe for %s is broadcast to the target, where %s would take it for a conflict", packet.Target, kind)
+					}
+					return false
+				})
 				j.elapse(25 * time.Second)
 				m := j.entryIn(j.api.Pod(c.pods[1].name)).Migration
 				if got := m != nil && m.Arrived; got != want {

@@ -11,6 +11,7 @@ import (
 	"slices"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/dhcpnak"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/neigh"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
@@ -23,12 +24,24 @@ type Path struct {
 	// SenderIP and SenderMAC are optional. By default, the requests are probes from the interface's MAC address.
 	SenderIP  netip.Addr
 	SenderMAC net.HardwareAddr
-	// clientOf is state.Attachment.DHCPClientOf, or nil.
+	// clientOf is like state.Attachment.DHCPClientOf, or nil.
 	clientOf func(netip.Addr) (net.HardwareAddr, bool)
 }
 
 // To returns the direct path to an attachment's guest.
 func To(a state.Attachment) Path { return Path{Interface: a.HostIfName, clientOf: a.DHCPClientOf} }
+
+// ByUnicastTo is like To, but the request for each of some addresses goes only to the MAC address that has it.
+func ByUnicastTo(a state.Attachment, addrs portaddr.List) Path {
+	return Path{Interface: a.HostIfName, clientOf: func(addr netip.Addr) (net.HardwareAddr, bool) {
+		for _, listed := range addrs {
+			if mac, err := net.ParseMAC(listed.MAC); err == nil && listed.Addr() == addr {
+				return mac, true
+			}
+		}
+		return nil, false
+	}}
+}
 
 // GuestQuestion asks whether a guest still has some addresses. They and KnownAddrs must be of one family.
 type GuestQuestion struct {

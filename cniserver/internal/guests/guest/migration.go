@@ -64,15 +64,18 @@ func (p *guestPort) markGuestArrived() {
 }
 
 // advanceArrivalCheck asks once by ARP whether the guest has arrived while no daemon ran. An idle guest doesn't announce itself
-// again, and KubeVirt can mark the pod more than a minute late.
+// again, and KubeVirt can mark the pod more than a minute late. A guest that has yet to arrive would find broadcast probes in its
+// queue, and could take them for a conflict.
 func (g *guestPorts) advanceArrivalCheck(p *guestPort, _ time.Time) time.Time {
 	if !p.mayHaveArrived || p.hasArrived || p.lastEntry == nil {
 		return time.Time{}
 	}
 	p.mayHaveArrived = false
-	addrs := portaddr.OfPort(*p.lastEntry, true).IPv4().Own().Addrs()
+	listed := portaddr.OfPort(*p.lastEntry, true).IPv4().Own()
+	addrs := listed.Addrs()
 	g.start(p, func(ctx context.Context, a state.Attachment) {
-		answers, _ := g.askGuest(ctx, probe.GuestQuestion{Path: probe.To(a), Addrs: addrs, Policy: neigh.GuestStations}) // An error leaves no answers.
+		question := probe.GuestQuestion{Path: probe.ByUnicastTo(a, listed), Addrs: addrs, Policy: neigh.GuestStations}
+		answers, _ := g.askGuest(ctx, question) // An error leaves no answers.
 		if slices.ContainsFunc(addrs, func(addr netip.Addr) bool { return answers[addr] == probe.Yes }) {
 			g.finish(p, func(time.Time) { p.markGuestArrived() })
 		}
