@@ -61,20 +61,31 @@ func TestRenewals(t *testing.T) {
 }
 
 // TestServerChangesAddress has the server refuse a renewal and lease another address. Pod, Open
-// vSwitch, annotation and OVN must follow.
+// vSwitch, annotation and OVN must follow, and with them the verdicts of two policies on the pod's traffic.
 func TestServerChangesAddress(t *testing.T) {
 	testenv.Declare(t, testenv.MainJob)
 	t.Parallel()
 	hosts := filepath.Join(t.TempDir(), "hosts")
 	w := newWorld(t, site.Options{NodeArgs: metricsArgs, Lab: lab.Options{DNSMasqArgs: append([]string{"--dhcp-hostsfile=" + hosts}, quickRenewalArgs...)}})
-	pod, netns := w.newPod("web", 0)
-	call := w.Attach("ADD", pod, w.lan, netns)
-	mac := w.callCNI(0, call).Interfaces[1].Mac
+	pod := w.Pod("default", "web", 0, "uid-web")
+	pod.Labels = map[string]string{"app": "web"}
+	call := w.prepareAdd(pod, w.lan)
+	netns := call.ContainerID
+	web := w.waitForMember(pod, netns, w.callCNI(0, call))
+	former := web.addr
+	stations := map[string]*station{"web": web.station, "db": w.attachMember("default", "db", 0, map[string]string{"app": "db"}).station}
+	w.apply(policyYAML("by-label", "{podSelector: {matchLabels: {app: db}}, ingress: [{from: [{podSelector: {matchLabels: {app: web}}}], ports: [{port: 80}]}]}"))
+	w.apply(policyYAML("by-address", fmt.Sprintf("{podSelector: {matchLabels: {app: db}}, ingress: [{from: [{ipBlock: {cidr: %s/32}}], ports: [{port: 81}]}]}", former)))
+	w.waitForTraffic("with the first lease", stations, map[string]bool{"web>db tcp/80": true, "web>db tcp/81": true, "web>db tcp/82": false})
+
 	const now = "10.1.192.77"
 	w.must(w.Lab.DHCP.Stop())
-	w.must(os.WriteFile(hosts, []byte(mac+","+now+"\n"), 0o644))
+	w.must(os.WriteFile(hosts, fmt.Appendf(nil, "%s,%s\n", web.mac, now), 0o644))
 	w.must(w.Lab.DHCP.Start(t.Context()))
+	w.waitForServerLog(fmt.Sprintf("DHCPNAK(br0) %s %s", former, web.mac), 1)
 	w.waitForPodAddress(pod, netns, netip.MustParsePrefix(now+"/24"))
+	web.addr = netip.MustParseAddr(now)
+	w.waitForTraffic("with the new lease", stations, map[string]bool{"web>db tcp/80": true, "web>db tcp/81": false})
 	if got := w.callCNI(0, call).IPs[0].Address.IP.String(); got != now {
 		t.Errorf("a repeated ADD gives %s", got)
 	}
