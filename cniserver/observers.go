@@ -165,6 +165,7 @@ func (s *Server) observeSite(o *observers, on observedDatapath) {
 	h.Add.SlowOffer = o.site.Doubt
 	h.Add.LastOffer = o.site.LastOffer
 	h.Add.SiteOf = o.site.CurrentVerdict
+	h.Add.HasAnsweredSince = o.site.HasAnsweredSince
 	h.Add.SiteReport = o.site.ReportFor
 	h.Add.Live = o.site.Added
 	h.Entry.Measured = func(a state.Attachment) (sitereport.Report, entryproblem.Problem, bool) {

@@ -180,7 +180,7 @@ func (s *Server) createCore(on datapath) error {
 		Preparer: preparer, Attachments: s.attachments, Pods: s.pods, Interfaces: s.interfaces, Filters: s.filters, Switch: s.vswitch,
 		Ports: s.portLimit, Syncer: s.syncer, Leases: s.leases, Declines: s.declines, Waits: waits, MACChecker: macChecker, Static: s.static,
 		Guests: s.guests, IPv6: s.ipv6, Announcer: s.announcer, Reconciler: s.reconciler, InterfaceFinder: on.interfaces, RecordCopies: on.vswitch,
-		Hooks: &s.hooks.Add, StepTimes: s.metrics.steps, Log: cfg.Log,
+		OnConfirmation: s.problems.InspectSoon, Hooks: &s.hooks.Add, StepTimes: s.metrics.steps, Log: cfg.Log,
 	})
 	return nil
 }

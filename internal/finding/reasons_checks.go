@@ -105,9 +105,9 @@ var checkFindings = []Row{{
 	Meaning: "The container runtime can't find the CNI plugin on the node.",
 	Remedy:  "Set the chart value `paths.cniBin` to the runtime's plugin directory. If it is right, restart the node daemon's pod, which installs the plugin.",
 }, {
-	Reason: podevent.PortOutOfDate, Subject: Workload, Impact: Outage, breaks: thePort, followsFrom: theUpdates | thePort | theAddress,
+	Reason: podevent.PortOutOfDate, Subject: Workload, Impact: Outage, Place: PlaceSecurity, breaks: thePort, followsFrom: theUpdates | thePort | theAddress,
 	Meaning: "The pod's OVN port is missing, or lacks one of the pod's addresses.",
-	Remedy:  "Read the controller's log and the pod's Events.",
+	Remedy:  "Check that the controller and ovn-northd are running, and read their logs and the pod's Events.",
 }, {
 	Reason: podevent.IsolatedByPolicy, Subject: Workload, Impact: Advice,
 	Meaning: "MultiNetworkPolicies deny all of the pod's incoming or outgoing connections.",

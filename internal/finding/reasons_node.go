@@ -54,6 +54,11 @@ var nodeEvents = []Row{{
 	Meaning: "The physical network answers the node's probes again.",
 	Remedy:  "No action is needed.",
 }, {
+	Reason: podevent.AddressUnconfirmed, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod",
+	Place: PlaceSecurity, followsFrom: anyPart,
+	Meaning: "The pod has started [before its address was seen to work](../concepts/how-it-works.md#a-pod). The finding ends when the pod receives a packet, or its next hop answers the node's probes.",
+	Remedy:  "Ping the pod from another host. If that fails, check the gateway and the node's switch port.",
+}, {
 	Reason: podevent.DuplicateAddress, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
 	Place: PlaceAddress, Rechecked: ByNode, Traits: Measured, breaks: theAddress, followsFrom: theIdentity,
 	Meaning: "Another host uses the IP address of a pod or VM, so both may lose traffic.",

@@ -17,6 +17,7 @@ const (
 	GatewaySilent           = "GatewaySilent"
 	HostSilent              = "HostSilent"
 	SiteReachable           = "SiteReachable"
+	AddressUnconfirmed      = "AddressUnconfirmed"
 	DuplicateAddress        = "DuplicateAddress"
 	DHCPRouteOmitted        = "DHCPRouteOmitted"
 	DHCPMTUTooLarge         = "DHCPMTUTooLarge"

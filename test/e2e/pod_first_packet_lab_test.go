@@ -7,12 +7,21 @@ package e2e
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
+	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
+	"github.com/containernetworking/cni/pkg/types"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/status"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
@@ -57,6 +66,61 @@ func TestAddWaitsForOVN(t *testing.T) {
 	thaw()
 	w.must(<-added)
 	w.must(w.checkFirstPacket(netns))
+}
+
+// TestAddNeedsAppliedAddress pauses the controller between the ports and the leases of a pod and of a VM that OVN answers. Their ADDs
+// must fail. A gateway that is merely silent must let a pod start, with an Event and a finding that ends.
+func TestAddNeedsAppliedAddress(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, site.Options{NodeArgs: []string{"--add-timeout", "3m", "--install-timeout", "10s"}})
+	w.setIPAM(podnet.IPAM{Answer: podnet.AnswerOVN})
+	w.attachMember("default", "first", 0, nil) // OVN takes longest for a network's first port.
+	w.must(w.Lab.DHCP.Stop())
+	pod, netns := w.newPod("web", 0)
+	machine := w.machineOnLAN("vm1")
+	calls := []site.Call{w.Attach("ADD", pod, w.lan, netns), w.prepareSandbox(machine, w.putLauncher(machine, 0), 0).call}
+	results := make(chan error, len(calls))
+	for _, call := range calls {
+		go func() {
+			_, err := w.CNI(t.Context(), 0, call)
+			results <- err
+		}()
+		poll.Eventually(t, poll.True("OVN to install the port", func() bool {
+			return w.vsctl(0, "--bare", "--columns=name", "find", "Interface", "external_ids:sandbox="+call.ContainerID, "external_ids:ovn-installed=true") != ""
+		}))
+	}
+	w.must(w.SignalController(0, syscall.SIGSTOP))
+	resume := sync.OnceFunc(func() { w.must(w.SignalController(0, syscall.SIGCONT)) })
+	defer resume()
+	w.must(w.Lab.DHCP.Start(t.Context()))
+	for range calls {
+		err, _ := errors.AsType[*types.Error](<-results)
+		if err == nil || err.Code != types.ErrTryAgainLater || !strings.Contains(err.Msg, "OVN does not let the pod use address") {
+			t.Fatalf("without the controller, an ADD has the error %v", err)
+		}
+	}
+	w.waitForPodEvent(pod, podevent.PortOutOfDate, "ovn-northd")
+	resume()
+	for _, call := range calls {
+		w.callCNI(0, call)
+	}
+	w.must(w.checkFirstPacket(netns))
+	w.assertNoEvent(pod, podevent.AddressUnconfirmed)
+	w.testSilentGateway()
+}
+
+func (w *world) testSilentGateway() {
+	w.runInPhys("nft 'table arp mute { chain c { type filter hook output priority 0; policy drop; }; }'")
+	pod, netns := w.newPod("unheard", 0)
+	w.callCNI(0, w.Attach("ADD", pod, w.lan, netns))
+	w.waitForPodEvent(pod, podevent.AddressUnconfirmed, w.Lab.Phys.Gateway.String())
+	isUnconfirmed := func() bool {
+		return slices.ContainsFunc(w.statusByPod(0)[pod.Name].Findings, func(f status.Finding) bool { return f.Reason == podevent.AddressUnconfirmed })
+	}
+	poll.Eventually(w.t, poll.True("the finding", isUnconfirmed))
+	w.runInPhys("nft delete table arp mute")
+	w.waitForPing(netns, w.Lab.Phys.Gateway.String())
+	poll.Eventually(w.t, poll.True("the end of the finding", func() bool { return !isUnconfirmed() }))
 }
 
 // countRequestsForGateway reads the frames that a station has captured so far. It returns how many of them are ARP

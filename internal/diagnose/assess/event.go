@@ -210,7 +210,7 @@ func (a *attachment) stillApplies(e Event) bool {
 func (a *attachment) showsEndOf(e Event) bool {
 	d := a.entry.DHCP
 	switch e.Reason {
-	case podevent.FiltersNotInstalled: // It would be a problem of the entry.
+	case podevent.FiltersNotInstalled, podevent.AddressUnconfirmed: // The entry would have a problem.
 		return true
 	case podevent.GuestNotConnected: // The node inspects only an interface that has an address.
 		return !a.isRecorded(podevent.InterfaceBroken) && (a.hasUsableAddress() || a.otherUse() != "")

@@ -284,6 +284,8 @@ func AttachmentVerdict(measured sitereport.Verdict, use PortUse, findings []find
 		return sitereport.Unreachable
 	case measured != sitereport.Reachable, use != PortPinned, hasReason(findings, podevent.PortNotBound):
 		return sitereport.Unknown
+	case hasReason(findings, podevent.PortOutOfDate), hasReason(findings, podevent.AddressUnconfirmed):
+		return sitereport.Unknown
 	}
 	return sitereport.Reachable
 }

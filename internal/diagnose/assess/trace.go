@@ -112,7 +112,8 @@ func (a *attachment) complete(results Results) Results {
 // merge adds a recorded finding to a trace, unless a check has found the same or knows better.
 func (a *attachment) merge(results Results, f finding.Finding) Results {
 	isSame := func(r Result) bool { return r.isFinding() && r.Reason == f.Reason && !r.isAboutObject() }
-	if f.Impact == finding.Advice || slices.ContainsFunc(results, isSame) || a.hasRechecked(f.Reason) {
+	isMinor := f.Impact == finding.Advice && f.Reason != podevent.AddressUnconfirmed // No check knows that one.
+	if isMinor || slices.ContainsFunc(results, isSame) || a.hasRechecked(f.Reason) {
 		return results
 	}
 	recorded := resultOf(f)

@@ -69,6 +69,9 @@ type Config struct {
 	InterfaceFinder InterfaceFinder
 	RecordCopies    RecordCopies
 
+	// OnConfirmation is called when the field Unconfirmed of an attachment's record has changed.
+	OnConfirmation func(key string)
+
 	Hooks *hooks.Add
 	// StepTimes has the labels action and step.
 	StepTimes *prometheus.HistogramVec
@@ -102,6 +105,8 @@ type Attacher struct {
 	times       *prometheus.HistogramVec // of the steps
 	log         *slog.Logger
 
+	onConfirmation func(key string)
+
 	adds     *addqueue.Queues
 	removals *removalBarrier
 	ovn      *ovnWaiter
@@ -118,7 +123,7 @@ func New(cfg Config) *Attacher {
 		preparer: cfg.Preparer, attachments: cfg.Attachments, pods: cfg.Pods, interfaces: cfg.Interfaces, filters: cfg.Filters,
 		vswitch: cfg.Switch, ports: cfg.Ports, syncer: cfg.Syncer, leases: cfg.Leases, macChecker: cfg.MACChecker, static: cfg.Static,
 		guests: cfg.Guests, ipv6: cfg.IPv6, announcer: cfg.Announcer, reconciler: cfg.Reconciler, hooks: cfg.Hooks, times: cfg.StepTimes, log: cfg.Log,
-		adds: addqueue.New(),
+		adds: addqueue.New(), onConfirmation: cfg.OnConfirmation,
 	}
 	s.removals = &removalBarrier{
 		ovnVersion: s.ports.OVNVersion, removals: s.vswitch.Removals, ping: s.ports.PingOVNController,
@@ -127,7 +132,7 @@ func New(cfg Config) *Attacher {
 	s.ovn = &ovnWaiter{
 		vswitch: s.vswitch, pods: s.pods.Reader, leases: s.leases, attachments: s.attachments, timeout: cfg.InstallTimeout, log: s.log,
 		polls: state.Pacer{AtOnce: pollsAtOnce, LongestTurn: longestPollTurn}, isNodeBusy: s.adds.IsBusy, announcer: s.announcer,
-		declines: cfg.Declines, waits: cfg.Waits,
+		declines: cfg.Declines, waits: cfg.Waits, readFlows: s.vswitch.FlowsOfAddress, event: s.pods.Event,
 	}
 	s.comparer = &attachmentChecker{leases: s.leases, interfaces: s.interfaces, vswitch: s.vswitch, pods: s.pods, syncer: s.syncer, log: s.log}
 	s.retries = &backgroundRetrier{

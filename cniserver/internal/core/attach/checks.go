@@ -17,6 +17,7 @@ const (
 	checkLostLease     reconcile.Name = "resume lease"
 	checkMigratedLease reconcile.Name = "take over lease"
 	checkRejectedLease reconcile.Name = "decline rejected lease"
+	checkUnconfirmed   reconcile.Name = "confirm address"
 	checkGuestPort     reconcile.Name = "restart guest's port"
 	// CheckGuestPod reads the pod of a guest whose port may have missed an update.
 	CheckGuestPod reconcile.Name = "reread guest's pod"
@@ -58,6 +59,13 @@ func (s *Attacher) Checks() []reconcile.Check {
 			Unlocked:   true, // It takes the lock in a way that a DEL can interrupt.
 			FirstRetry: handoverTime,
 			Failure:    "can't decline the lease of an address that a node or another pod has; will retry", LogOnce: true,
+		},
+		{
+			Name: checkUnconfirmed, Run: s.confirmAddress,
+			DueOnWrite: hasUnconfirmedAddress,
+			Unlocked:   true, // Reading the flows must not delay a DEL.
+			FirstRetry: firstConfirmPause, LongestRetry: longestConfirmPause,
+			Failure: "can't check whether OVN lets a pod use its address; will retry", LogOnce: true,
 		},
 		{
 			Name: checkGuestPort, Run: reconcile.Once(s.restartGuestPort), // due after a panic

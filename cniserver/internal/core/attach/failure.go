@@ -77,14 +77,14 @@ func withCause(err error, all dependency.States) error {
 	return cnierr.WithReason(cmp.Or(causes[0].Name.Reason(), podevent.NodeDaemonNotReady), err)
 }
 
-// withOVNControllerState adds what the node knows to the error of a port that OVN has not installed, unless withCause will.
+// withOVNControllerState adds what the node knows to the error of a wait for OVN, unless withCause will.
 func withOVNControllerState(err error, all dependency.States) error {
 	known := all.Only(dependency.OVNController)
 	if len(known) == 0 || len(all.PortFaults()) > 0 || !errors.Is(err, context.DeadlineExceeded) {
 		return err
 	}
 	if silence := time.Since(known[0].LastSuccess); silence > 2*dependency.PollInterval {
-		return fmt.Errorf("%w; ovn-controller has not answered for %v", err, silence.Round(time.Second))
+		return cnierr.WithReason(podevent.OVNControllerUnavailable, fmt.Errorf("%w; ovn-controller has not answered for %v", err, silence.Round(time.Second)))
 	}
-	return fmt.Errorf("%w; ovn-controller is connected, and needs the port from the controller and ovn-northd", err)
+	return cnierr.WithReason(podevent.PortOutOfDate, fmt.Errorf("%w; ovn-controller is connected, and waits for the controller or ovn-northd", err))
 }

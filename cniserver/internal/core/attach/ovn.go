@@ -11,6 +11,7 @@ import (
 	"net"
 	"net/netip"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/announce"
@@ -54,6 +55,11 @@ type ovnWaiter struct {
 	polls state.Pacer
 	// isNodeBusy reports whether so many ADDs are in progress that Open vSwitch may lag behind.
 	isNodeBusy func() bool
+	// lastProgress is when OVN has last installed a port or allowed an address for an ADD.
+	lastProgress atomic.Pointer[time.Time]
+	readFlows    flowReader
+	// event is podapi.Writer.Event.
+	event func(ctx context.Context, a state.Attachment, eventType, reason, message string)
 }
 
 // awaitPort waits until the logical port is installed on this node.
@@ -62,6 +68,14 @@ func (o *ovnWaiter) awaitPort(ctx context.Context, a *state.Add) error {
 	defer cancel()
 	err := o.vswitch.AwaitInstalled(wait, a.Attachment)
 	a.Installed = time.Now()
+	if err == nil {
+		o.noteProgress()
+	}
+	return o.explain(ctx, a, err)
+}
+
+// explain adds what the controller has reported, or else the state of ovn-controller, to the error of a wait for OVN. err may be nil.
+func (o *ovnWaiter) explain(ctx context.Context, a *state.Add, err error) error {
 	if err == nil || ctx.Err() != nil {
 		return err
 	}
@@ -73,8 +87,8 @@ func (o *ovnWaiter) awaitPort(ctx context.Context, a *state.Add) error {
 }
 
 // awaitAddressUsable waits until OVN lets the pod send from its address, and announces it, so that the network works when
-// the pod starts. If the controller rejects the address, it declines the lease and fails. If there is no rejection, but
-// no next hop answers or OVN takes longer, it only logs that, and the pod starts.
+// the pod starts. If the controller rejects the address, it declines the lease and fails. If no next hop answers, the
+// flows of port security decide: see confirm.go.
 func (o *ovnWaiter) awaitAddressUsable(ctx context.Context, a *state.Add, netns *podif.Netns) error {
 	if a.IsVM() {
 		return o.leaveAddressToGuest(ctx, a)
@@ -93,6 +107,7 @@ func (o *ovnWaiter) awaitAddressUsable(ctx context.Context, a *state.Add, netns 
 	}
 	polling, done := o.beginPolling(ctx, a.Segment())
 	deadline, _ := polling.Deadline()
+	wait := o.newAddressWait(way.Addr.Addr(), deadline)
 	var hop netip.Addr
 	var hw net.HardwareAddr
 	// Older controllers report a conflict only in an Event, which is worth reading if another host answers.
@@ -107,6 +122,9 @@ func (o *ovnWaiter) awaitAddressUsable(ctx context.Context, a *state.Add, netns 
 	a.NextHopAnswered = err == nil
 	timedOut := polling.Err() != nil
 	done()
+	if err == nil {
+		o.noteProgress()
+	}
 	if err == nil && hop.Is6() { // the kernel has the router's MAC address from its advertisement
 		return o.announcer.AnnounceOnce(ctx, a, link)
 	}
@@ -126,19 +144,58 @@ func (o *ovnWaiter) awaitAddressUsable(ctx context.Context, a *state.Add, netns 
 	if err := o.declineOnConflict(ctx, a, way.Addr.Addr(), patience, deadline); err != nil {
 		return err
 	}
-	problems, _, problemsErr := o.pods.Problems(ctx, a)
-	o.log.Warn("can't confirm that OVN lets the pod use its address; continuing", "pod", a.Namespace+"/"+a.Pod, "address", way.Addr, "problems", problems, "err", errors.Join(err, problemsErr))
+	allowed, err := o.awaitAllowed(ctx, a, wait)
+	if err != nil {
+		return err
+	}
+	o.startUnconfirmed(ctx, a, wait.addr, hopOnRoutedSubnet(way), allowed)
 	return o.announcer.AnnounceUntilSeen(ctx, a, link)
 }
 
-// leaveAddressToGuest is awaitAddressUsable for a VM. Its guest starts later, so the ADD waits for the controller only if
-// another host has answered a probe. Most VMs need none: see checkRejectedLease.
+// hopOnRoutedSubnet returns the host that probe.AwaitNextHop asks for a lease, or the zero Addr if the subnet has no gateway.
+func hopOnRoutedSubnet(way dhcp.Lease) netip.Addr {
+	hop := way.NextHop()
+	if hop == way.Server && !way.Gateway.IsValid() {
+		return netip.Addr{}
+	}
+	return hop
+}
+
+// leaveAddressToGuest is awaitAddressUsable for a VM. The node can't ask the next hop for a guest that has yet to start. The ADD waits
+// for a rejection only if another host has answered a probe. Most VMs need none: see checkRejectedLease.
 func (o *ovnWaiter) leaveAddressToGuest(ctx context.Context, a *state.Add) error {
 	o.announcer.PlanForVM(a)
-	if !a.GuestAddressInUse {
+	deadline := time.Now().Add(o.timeout)
+	if a.GuestAddressInUse {
+		if err := o.declineOnConflict(ctx, a, a.Lease.Addr.Addr(), answerTime, deadline); err != nil {
+			return err
+		}
+	}
+	addr := addressForGuest(a)
+	if !addr.IsValid() {
 		return nil
 	}
-	return o.declineOnConflict(ctx, a, a.Lease.Addr.Addr(), answerTime, time.Now().Add(o.timeout))
+	if err := backoff.Sleep(ctx, firstARPDelay(a.Installed.Sub(a.Started))); err != nil {
+		return err
+	}
+	allowed, err := o.awaitAllowedForGuest(ctx, a, o.newAddressWait(addr, deadline))
+	if err != nil {
+		return err
+	}
+	o.startUnconfirmed(ctx, a, addr, netip.Addr{}, allowed)
+	return nil
+}
+
+// addressForGuest returns the address that OVN must know before a guest boots, or the zero Addr. The port of a guest that sets its
+// own address is open from the start, and that of a guest which runs elsewhere gets its addresses with the migration.
+func addressForGuest(a *state.Add) netip.Addr {
+	switch {
+	case a.GuestSetsIPv4(), a.IsMigrationTarget(), a.Guest.Absent:
+		return netip.Addr{}
+	case a.HasIPv4():
+		return a.Lease.Addr.Addr()
+	}
+	return a.StaticIPv6().Addr()
 }
 
 // patienceWithoutNextHop returns how long an ADD waits for a rejection if it has no next hop to ask.

@@ -143,6 +143,9 @@ func (s *Attacher) markRecordLive(_ context.Context, a *state.Add) error {
 		return err
 	}
 	s.hooks.Live(a)
+	if hasUnconfirmedAddress(live) {
+		s.onConfirmation(a.Key())
+	}
 	if len(s.attachments.Siblings(live)) > 0 { // their addresses must work through each other when the ADD returns
 		s.syncer.SyncFilters(live)
 	}

@@ -65,6 +65,8 @@ type Add struct {
 	LastOffer func(state.Segment) time.Time
 	// SiteOf returns what the node has last measured between an attachment and the site.
 	SiteOf func(state.Attachment) (sitereport.Verdict, entryproblem.Problem)
+	// HasAnsweredSince reports whether the node's probes have seen an attachment's next hop answer after some time.
+	HasAnsweredSince func(state.Attachment, time.Time) bool
 	// Waiting is called repeatedly for an ADD that has long been waiting for a DHCP server or an IPv6 router.
 	Waiting []func(context.Context, *state.Add, evidence.Add)
 	// ExplainSilence returns the beginning of the error of an ADD to which no DHCP server has replied. vm is empty for a plain pod.
@@ -123,12 +125,13 @@ func None() *Observers {
 			SiteOf: func(state.Attachment) (sitereport.Verdict, entryproblem.Problem) {
 				return sitereport.Unknown, entryproblem.Problem{}
 			},
-			ExplainSilence: func(string, evidence.Add) string { return "no offer has arrived" },
-			SiteReport:     func(*state.Add) sitereport.Report { return unknown },
-			Live:           func(*state.Add) {},
-			Ended:          func(context.Context, cnicall.Call, string, time.Time, error) {},
-			Leaving:        func(context.Context, state.Attachment) error { return nil },
-			Unplugging:     func(state.Attachment) {},
+			HasAnsweredSince: func(state.Attachment, time.Time) bool { return false },
+			ExplainSilence:   func(string, evidence.Add) string { return "no offer has arrived" },
+			SiteReport:       func(*state.Add) sitereport.Report { return unknown },
+			Live:             func(*state.Add) {},
+			Ended:            func(context.Context, cnicall.Call, string, time.Time, error) {},
+			Leaving:          func(context.Context, state.Attachment) error { return nil },
+			Unplugging:       func(state.Attachment) {},
 		},
 		Entry: Entry{
 			Measured: func(state.Attachment) (sitereport.Report, entryproblem.Problem, bool) {

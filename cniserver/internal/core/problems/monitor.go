@@ -147,17 +147,28 @@ func (m *Monitor) recordedFor(a state.Attachment) (f entryFields, ok bool) {
 	return f, ok
 }
 
-// withLeases adds the problems with an attachment's leases. They have lasted already, and so need no second inspection.
+// withLeases adds the problems with an attachment's leases and its first address. They have lasted already, and so need no second inspection.
 func (m *Monitor) withLeases(a state.Attachment, problems []entryproblem.Problem, recorded entryFields) []entryproblem.Problem {
 	inEntry := recorded.leaseProblems()
 	ofClients := m.cfg.LeaseProblems(a, slices.DeleteFunc(slices.Clone(inEntry), conflicts.IsProblem))
 	ofDeclines := m.cfg.Declines.Problems(a, inEntry, m.cfg.Syncer.ExpectedEntry, m.cfg.WallClock)
-	for _, p := range slices.Concat(ofClients, ofDeclines) {
+	for _, p := range slices.Concat(ofClients, ofDeclines, ofUnconfirmed(a.Unconfirmed)) {
 		if !slices.ContainsFunc(problems, func(other entryproblem.Problem) bool { return other.Reason == p.Reason }) {
 			problems = append(slices.Clip(problems), p)
 		}
 	}
 	return problems
+}
+
+// ofUnconfirmed returns the problem of an address that the node has not seen work since its ADD. Silence alone shows no fault.
+func ofUnconfirmed(u state.Unconfirmed) []entryproblem.Problem {
+	switch {
+	case !u.Addr.IsValid():
+		return nil
+	case u.IsDropped:
+		return []entryproblem.Problem{{Reason: podevent.PortOutOfDate, Message: u.String()}}
+	}
+	return []entryproblem.Problem{{Reason: podevent.AddressUnconfirmed, Message: u.String(), Advisory: true}}
 }
 
 // withMeasurement adds the result of the probes to an attachment's problems. Until there is one, the entry keeps what it says.

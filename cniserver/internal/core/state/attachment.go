@@ -59,6 +59,8 @@ type Attachment struct {
 	InterfaceMissing bool `json:"-"`
 	// HandoverSince is since when the attachment has waited for a pod that is giving up its leased address, or the zero Time.
 	HandoverSince time.Time `json:"handover_since,omitzero"`
+	// Unconfirmed is set from an ADD that has not seen its address work, until the node does.
+	Unconfirmed Unconfirmed `json:"unconfirmed,omitzero"`
 
 	OnNetwork
 	Endpoint

@@ -97,6 +97,7 @@ func (m *Monitor) measure(ctx context.Context, s *subnet) {
 		m.locked(func() {
 			s.queueUp(time.Now())
 			s.spendSpareFrame(time.Now())
+			s.lastMeasured = time.Now()
 			s.steadyRounds++
 			s.isUnconfirmed = false
 		})

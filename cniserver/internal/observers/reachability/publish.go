@@ -50,6 +50,16 @@ func (m *Monitor) CurrentVerdict(a state.Attachment) (sitereport.Verdict, entryp
 	return r.Verdict, r.Problem
 }
 
+// HasAnsweredSince reports whether an attachment's next hop has answered a workload's address after some time, and nothing suggests
+// that it ignores this one.
+func (m *Monitor) HasAnsweredSince(a state.Attachment, since time.Time) (has bool) {
+	m.update(a, func(s *subnet, found *member) {
+		isSuspect := !found.isolation.due.IsZero() || found.isolation.hasFailed
+		has = s.lastMeasured.After(since) && s.last != nil && s.last.Reply == outcome.Passed && !s.last.FromNode && !isSuspect
+	})
+	return has
+}
+
 func (s *subnet) resultOf(m *member) (r Result) {
 	isAskedInVain := m.askedInVain.isRecent(time.Now()) || m.published.Problem.Caller.IsValid()
 	r.Verdict, r.Problem = siterules.JudgeWorkload(siterules.WorkloadProbes{

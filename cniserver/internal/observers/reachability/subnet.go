@@ -50,6 +50,8 @@ type subnet struct {
 
 	// due is the time of the next measurement.
 	due time.Time
+	// lastMeasured is when the last one ended.
+	lastMeasured time.Time
 	// lastAdd is when a workload was last added.
 	lastAdd time.Time
 	// last is the newest examination, and accepted the one that the verdicts follow. They are nil at first.
@@ -218,6 +220,7 @@ func (s *subnet) record(now time.Time, e examination) {
 	s.alertSiblings(now, e)
 	s.noteSilence(now, e)
 	s.last = &e
+	s.lastMeasured = now
 	s.isInDoubt = false
 	s.isUnconfirmed = false
 	s.steadyRounds = 0

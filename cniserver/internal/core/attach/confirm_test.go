@@ -1,0 +1,123 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package attach
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/vswitch"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/dependency"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/outcome"
+)
+
+var ownAddr, ownGateway = netip.MustParseAddr("192.0.2.7"), netip.MustParseAddr("192.0.2.1")
+
+func TestAwaitFlows(t *testing.T) {
+	const installTimeout, addTimeout, never = 20 * time.Second, 45 * time.Second, time.Hour
+	for name, test := range map[string]struct {
+		// The flows give before and readErr until allowedAt. OVN serves other ADDs from othersFrom to othersUntil.
+		before                             outcome.Result
+		readErr                            error
+		allowedAt, othersFrom, othersUntil time.Duration
+		isBusy, lacksOVNController         bool
+
+		want   outcome.Result
+		fails  bool
+		endsAt time.Duration
+	}{
+		"allowed at once":               {want: outcome.Passed},
+		"allowed late":                  {before: outcome.Failed, allowedAt: 15 * time.Second, want: outcome.Passed, endsAt: 15 * time.Second},
+		"never allowed":                 {before: outcome.Failed, allowedAt: never, fails: true, endsAt: installTimeout},
+		"only others are served":        {before: outcome.Failed, allowedAt: never, othersUntil: never, fails: true, endsAt: installTimeout},
+		"busy":                          {before: outcome.Failed, allowedAt: never, othersUntil: never, isBusy: true, want: outcome.Failed, endsAt: installTimeout},
+		"busy, with a long pause":       {before: outcome.Failed, allowedAt: never, othersFrom: 35 * time.Second, othersUntil: never, isBusy: true, want: outcome.Failed, endsAt: 35 * time.Second},
+		"busy, and OVN stops":           {before: outcome.Failed, allowedAt: never, othersUntil: 3 * time.Second, isBusy: true, fails: true, endsAt: addTimeout},
+		"no flows":                      {allowedAt: never, want: outcome.Untested},
+		"no flows, no ovn-controller":   {allowedAt: never, lacksOVNController: true, fails: true, endsAt: installTimeout},
+		"ovs-vswitchd is down":          {readErr: errors.New("refused"), allowedAt: never, fails: true, endsAt: installTimeout},
+		"ovs-vswitchd is slow, a burst": {readErr: errors.New("timed out"), allowedAt: never, isBusy: true, want: outcome.Untested},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				began := time.Now()
+				o := &ovnWaiter{timeout: installTimeout, isNodeBusy: func() bool { return test.isBusy }}
+				o.readFlows = func(context.Context, state.Attachment, netip.Addr) (vswitch.AddressFlows, error) {
+					if now := time.Since(began); now >= test.othersFrom && now < test.othersUntil {
+						o.noteProgress()
+					}
+					if time.Since(began) >= test.allowedAt {
+						return vswitch.AddressFlows{Allowed: outcome.Passed}, nil
+					}
+					return vswitch.AddressFlows{Allowed: test.before}, test.readErr
+				}
+				dependencies := new(dependency.List)
+				if test.lacksOVNController {
+					dependencies.Track(dependency.OVNController).Report(errors.New("refused"))
+				}
+				ctx, cancel := context.WithTimeout(dependency.NewContext(t.Context(), dependencies), addTimeout)
+				defer cancel()
+				got, err := o.awaitFlows(ctx, state.Attachment{}, o.newAddressWait(ownAddr, began.Add(installTimeout)))
+				if errors.Is(err, context.DeadlineExceeded) != test.fails || !test.fails && (err != nil || got != test.want) {
+					t.Errorf("got %v, %v; want %v, or a timeout: %v", got, err, test.want, test.fails)
+				}
+				if took := time.Since(began); took < test.endsAt || took > test.endsAt+longestFlowPause {
+					t.Errorf("the wait took %v, want %v", took, test.endsAt)
+				}
+			})
+		})
+	}
+}
+
+func TestWhoStartsUnconfirmed(t *testing.T) {
+	addr := netip.PrefixFrom(ownAddr, 24)
+	for name, test := range map[string]struct {
+		lease   dhcp.Lease
+		allowed outcome.Result
+		want    state.Unconfirmed
+	}{
+		"a silent gateway":           {dhcp.Lease{Addr: addr, Gateway: ownGateway}, outcome.Passed, state.Unconfirmed{Addr: ownAddr, NextHop: ownGateway}},
+		"a gateway that serves DHCP": {dhcp.Lease{Addr: addr, Gateway: ownGateway, Server: ownGateway}, outcome.Untested, state.Unconfirmed{Addr: ownAddr, NextHop: ownGateway}},
+		"no gateway":                 {dhcp.Lease{Addr: addr}, outcome.Passed, state.Unconfirmed{}},
+		"only a DHCP server":         {dhcp.Lease{Addr: addr, Server: ownGateway}, outcome.Untested, state.Unconfirmed{}},
+		"no gateway, and OVN lags":   {dhcp.Lease{Addr: addr}, outcome.Failed, state.Unconfirmed{Addr: ownAddr, IsDropped: true}},
+	} {
+		hasEvent := false
+		o := &ovnWaiter{event: func(context.Context, state.Attachment, string, string, string) { hasEvent = true }}
+		a := new(state.Add)
+		o.startUnconfirmed(t.Context(), a, ownAddr, hopOnRoutedSubnet(test.lease), test.allowed)
+		a.Unconfirmed.Since = time.Time{}
+		if a.Unconfirmed != test.want || hasEvent != test.want.Addr.IsValid() {
+			t.Errorf("%s: got %#v, with an Event: %v; want %#v", name, a.Unconfirmed, hasEvent, test.want)
+		}
+	}
+}
+
+func TestWhatConfirmsAnAddress(t *testing.T) {
+	silent := state.Unconfirmed{Addr: ownAddr, NextHop: ownGateway}
+	dropped := state.Unconfirmed{Addr: ownAddr, NextHop: ownGateway, IsDropped: true}
+	allowed := vswitch.AddressFlows{Allowed: outcome.Passed}
+	for name, test := range map[string]struct {
+		before state.Unconfirmed
+		flows  vswitch.AddressFlows
+		heard  bool
+		want   state.Unconfirmed
+	}{
+		"the flows alone":              {dropped, allowed, false, silent},
+		"the flows, without a gateway": {state.Unconfirmed{Addr: ownAddr, IsDropped: true}, allowed, false, state.Unconfirmed{}},
+		"a packet":                     {silent, vswitch.AddressFlows{Allowed: outcome.Passed, HasReceived: true}, false, state.Unconfirmed{}},
+		"the flows and the probes":     {silent, allowed, true, state.Unconfirmed{}},
+		"the probes alone":             {silent, vswitch.AddressFlows{Allowed: outcome.Failed}, true, dropped},
+	} {
+		if got := stillUnconfirmed(test.before, test.flows, test.heard); got != test.want {
+			t.Errorf("%s: got %#v, want %#v", name, got, test.want)
+		}
+	}
+}
