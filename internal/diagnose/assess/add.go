@@ -12,6 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/dependency"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/podend"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/siterules"
@@ -54,6 +55,9 @@ func (a *attachment) addFailure() Result {
 		remedy = movePods
 	case add.Step == evidence.StepAwaitGrant:
 		remedy = a.requestAdvice()
+	case a.waitsForRows():
+		reason = podevent.PortOutOfDate
+		remedy = finding.RowOf(reason).Step()
 	case add.Step == evidence.StepAwaitOVN && !quotesProblems(add):
 		reason = podevent.PortNotBound
 		remedy = a.usualRemedy(reason)
@@ -78,6 +82,24 @@ func (a *attachment) addFailure() Result {
 	}
 	return failed(reason, "%s", seen).advise(remedy)
 }
+
+// waitsForRows reports whether an ADD is still waiting for OVN, on a node whose ovn-controller works. An ADD that has failed names
+// its own reason.
+func (a *attachment) waitsForRows() bool {
+	if a.add.Error != "" || a.add.Step != evidence.StepAwaitOVN && a.add.Step != evidence.StepAwaitAddress {
+		return false
+	}
+	known := a.nodeDaemon().dependencies
+	return len(known.Only(dependency.OVNController)) > 0 && len(known.PortFaults()) == 0
+}
+
+// awaitsPortSecurity reports whether the last ADD is stuck because OVN lacks its address.
+func (a *attachment) awaitsPortSecurity() bool {
+	return a.stuckAt(evidence.StepAwaitAddress) && slices.Contains(ovnReasons, a.addFailure().Reason)
+}
+
+// ovnReasons are the reasons of an ADD that has waited for OVN in vain.
+var ovnReasons = []string{podevent.PortOutOfDate, podevent.OVNControllerUnavailable, podevent.OpenVSwitchUnavailable}
 
 // slowAdd returns the result for an ADD that has been under way for long, without a fault at any place.
 func (a *attachment) slowAdd() Result {

@@ -25,7 +25,7 @@ func checkAddress(a *attachment) Result {
 		return failed(a.worstReason(contested), "%s", list(contested)).advise(remedy)
 	}
 	switch {
-	case a.stuckAt(evidence.StepAwaitAddress), a.stuckAt(evidence.StepCheckMAC):
+	case a.stuckAt(evidence.StepAwaitAddress) && !a.awaitsPortSecurity(), a.stuckAt(evidence.StepCheckMAC):
 		return a.addFailure()
 	case a.guestIsElsewhere():
 		return skipped(guestElsewhere)

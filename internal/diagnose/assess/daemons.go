@@ -107,6 +107,48 @@ func (d *Daemons) problems(node string) (problems []daemonProblem) {
 	return problems
 }
 
+// problemsBehind is problems for an attachment with some recorded findings. An error of the controller that is too new to count
+// does count if OVN has left that attachment waiting.
+func (d *Daemons) problemsBehind(node string, recorded []finding.Finding) []daemonProblem {
+	problems := d.problems(node)
+	isOfController := func(p daemonProblem) bool { return p.isOfController }
+	if d == nil || node == "" || !hasReason(recorded, podevent.PortOutOfDate) || slices.ContainsFunc(problems, isOfController) {
+		return problems
+	}
+	for _, pod := range d.controllersOf(node) {
+		if failed := d.Answers[pod.Name].Dependencies.InError().Only(dependency.Southbound, dependency.Northd); len(failed) > 0 {
+			return append(problems, daemonProblem{ofDependencies(podevent.ControllerNotReady, "pod "+pod.Name, failed), true, true, failed})
+		}
+	}
+	return problems
+}
+
+// controllersOf returns the pods of a node's own zone, or else those that serve all nodes.
+func (d *Daemons) controllersOf(node string) []DaemonPod {
+	if pods, ownZone := d.Controllers[node]; ownZone {
+		return pods
+	}
+	return d.Controllers[""]
+}
+
+// WithSharedSubjects returns findings in which a fault of a controller that serves all nodes is about that daemon, and not about
+// each node. SharedFaults does the same for the faults that Kubernetes explains. d may be nil.
+func (d *Daemons) WithSharedSubjects(findings []finding.Finding) []finding.Finding {
+	if d == nil || d.HasZones {
+		return findings
+	}
+	findings = slices.Clone(findings)
+	for i, f := range findings {
+		if f.Subject.Kind == finding.Node && slices.Contains(controllerReasons, f.Reason) && !kuberules.Explains(f) {
+			findings[i].Subject = finding.Subject{Kind: finding.Daemon, Name: podevent.ControllerComponent}
+		}
+	}
+	return findings
+}
+
+// controllerReasons are those of the faults of the controller and its dependencies.
+var controllerReasons = []string{podevent.ControllerNotReady, podevent.NorthboundUnavailable, podevent.SouthboundUnavailable, podevent.NorthdUnavailable}
+
 func (d *Daemons) nodeProblem(node string) *daemonProblem {
 	obstacle := d.Kubernetes.Of(podevent.NodeComponent, node)
 	p := d.problemOf(d.Nodes[node], obstacle, podevent.NodeDaemonNotReady, podevent.NodeComponent, node, withoutNodeDaemon)
@@ -117,13 +159,11 @@ func (d *Daemons) controllerProblem(node string) *daemonProblem {
 	if d.HasEmbeddedController() {
 		return nil
 	}
-	pods, ownZone := d.Controllers[node]
 	obstacle := d.Kubernetes.Of(podevent.ControllerComponent, node)
-	if !ownZone {
-		pods = d.Controllers[""]
+	if _, ownZone := d.Controllers[node]; !ownZone {
 		obstacle = cmp.Or(obstacle, d.Kubernetes.Of(podevent.ControllerComponent, ""))
 	}
-	p := d.problemOf(pods, obstacle, podevent.ControllerNotReady, podevent.ControllerComponent, node, withoutController)
+	p := d.problemOf(d.controllersOf(node), obstacle, podevent.ControllerNotReady, podevent.ControllerComponent, node, withoutController)
 	if p != nil && d.HasZones {
 		p.Observations[0].Text = fmt.Sprintf("zone %s has no working controller: %s", node, p.Observations[0].Text)
 	}
@@ -146,7 +186,7 @@ func (d *Daemons) problemOf(pods []DaemonPod, obstacle *kuberules.Obstacle, reas
 	remedy := "if the pod is just starting, wait; otherwise read its log and its Events"
 	switch i := slices.IndexFunc(pods, func(p DaemonPod) bool { return p.IsFailing }); {
 	case len(pods) == 0 && isOfController:
-		r = failed(reason, "no pod of %s serves %s, so %s", app, nodeOrAll(node), risk)
+		r = failed(reason, "no pod of %s serves %s, so %s", app, d.nodeOrAll(node), risk)
 		remedy = "check the replicas, the nodeSelector and the Events of the controller's Deployment or DaemonSet"
 	case len(pods) == 0:
 		r = failed(reason, "no pod of %s serves node %s, so %s, and no new workload can start there", app, node, risk)
@@ -179,8 +219,8 @@ func (d *Daemons) problemOf(pods []DaemonPod, obstacle *kuberules.Obstacle, reas
 	return p
 }
 
-func nodeOrAll(node string) string {
-	if node == "" {
+func (d *Daemons) nodeOrAll(node string) string {
+	if node == "" || !d.HasZones {
 		return "the cluster"
 	}
 	return "node " + node
@@ -196,7 +236,7 @@ func isNodeReport(f finding.Finding) bool {
 // isControllerReport is isNodeReport for the controller. Its rejections of ports and addresses stay in force without it.
 func isControllerReport(f finding.Finding) bool {
 	row := finding.RowOf(f.Reason)
-	return row.Rechecked == finding.ByController && row.Subject == finding.Network || f.Reason == podevent.PortNotBound
+	return row.Rechecked == finding.ByController && row.Subject == finding.Network || f.Reason == podevent.PortNotBound || f.Reason == podevent.PortOutOfDate
 }
 
 // outlastsDaemon reports whether an outage is certain to go on while its entry can't change, whatever has begun it.
@@ -232,12 +272,13 @@ func (p daemonProblem) obscures(f finding.Finding) bool {
 
 // showsOutage reports whether the problem takes the place of an outage that is known to last.
 func (p daemonProblem) showsOutage(f finding.Finding) bool {
-	return p.obscures(f) && (outlastsDaemon(f) || f.Impact == finding.Outage && !p.isStale())
+	isSeenByNode := p.isOfController && f.Reason == podevent.PortOutOfDate
+	return p.obscures(f) && (outlastsDaemon(f) || f.Impact == finding.Outage && (isSeenByNode || !p.isStale()))
 }
 
 // Trusted returns those recorded findings of an attachment that can be believed, given its node's daemons. d may be nil.
 func (d *Daemons) Trusted(node string, recorded []finding.Finding) []finding.Finding {
-	for _, p := range d.problems(node) {
+	for _, p := range d.problemsBehind(node, recorded) {
 		recorded = slices.DeleteFunc(slices.Clone(recorded), p.obscures)
 	}
 	return recorded

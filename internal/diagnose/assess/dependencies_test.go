@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/dependency"
@@ -133,6 +134,55 @@ func TestNewErrorIsNotInOrder(t *testing.T) {
 		e.Node.Dependencies = dependencies
 		if got := Trace(now, *e).at(finding.PlaceDaemon); got.Verdict != want {
 			t.Errorf("got %v (%s), want %v", got.Verdict, got.Message(), want)
+		}
+	}
+}
+
+// TestStoppedNorthdIsTheOnlyFinding follows a start from before the controller has noticed anything until it is not ready.
+func TestStoppedNorthdIsTheOnlyFinding(t *testing.T) {
+	for _, stage := range []struct {
+		controller dependency.States
+		want       string
+	}{
+		{nil, "outage PortOutOfDate"},
+		{failingSince(dependency.Northd, false), "outage NorthdUnavailable"},
+		{failingSince(dependency.Northd, true), "outage NorthdUnavailable"},
+	} {
+		check := func(command string, findings []finding.Finding) {
+			t.Helper()
+			if got := impactsOf(findings); got != stage.want {
+				t.Fatalf("%s with %v: got %q, want %q", command, stage.controller, got, stage.want)
+			}
+			if advice := findings[0].Advice(); !strings.Contains(advice, "ovn-northd") || strings.Contains(advice, "ovn-controller") {
+				t.Errorf("%s with %v advises %q", command, stage.controller, advice)
+			}
+		}
+		for _, step := range []string{evidence.StepAwaitOVN, evidence.StepAwaitAddress} {
+			for _, hasEnded := range []bool{false, true} {
+				e := healthy()
+				e.Node.Dependencies = dependency.States{{Name: dependency.OVNController, LastSuccess: now}}
+				e.Controller.Dependencies = stage.controller
+				failing(e, step, "")
+				e.Node.Add.Ended = time.Time{}
+				if hasEnded {
+					failing(e, step, "timed out")
+					e.Node.Add.Reason = podevent.PortOutOfDate
+				}
+				check("trace at "+step, Trace(now, *e).Findings())
+			}
+		}
+		e := healthy()
+		node := e.Subject.Spec.NodeName
+		d := &Daemons{
+			Nodes: map[string][]DaemonPod{node: {{IsReady: true}}}, Controllers: map[string][]DaemonPod{"": {{Name: "c", IsReady: true}}},
+			Answers: map[string]DaemonAnswer{"c": {Dependencies: stage.controller}},
+		}
+		ofAdd := OfAdd("", evidence.Add{Step: evidence.StepAwaitOVN, Error: "timed out", Reason: podevent.PortOutOfDate})
+		ofAdd.Impact = finding.Outage
+		recorded := []finding.Finding{ofAdd}
+		check("status", append(OfRelatedObjects(e.Subject, e.NADKey, RelatedObjects{Daemons: d}, recorded), d.Trusted(node, recorded)...))
+		if others := OfRelatedObjects(e.Subject, e.NADKey, RelatedObjects{Daemons: d}, nil); len(others) != len(stage.controller.Failing()) {
+			t.Errorf("with %v, a running pod has %q", stage.controller, impactsOf(others))
 		}
 	}
 }

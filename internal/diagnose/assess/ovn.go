@@ -198,6 +198,8 @@ const portBehindRemedy = "see the controller's log, and the pod's Events"
 
 func checkPortSecurity(a *attachment) Result {
 	switch c := a.Controller; {
+	case a.awaitsPortSecurity():
+		return a.addFailure()
 	case c != nil && c.Port != nil && c.Port.Disabled:
 		return skipped("the port's addresses are checked when the guest has migrated to this pod")
 	case !a.address().IsValid():

@@ -223,7 +223,7 @@ func OfRelatedObjects(pod *corev1.Pod, nadKey string, s RelatedObjects, recorded
 	if s.NADRefusal != nil && (slices.ContainsFunc(recorded, IsFault) || read().isStarting()) {
 		add(podevent.InvalidNetworkConfig, s.NADRefusal.Error())
 	}
-	for _, p := range s.Daemons.problems(pod.Spec.NodeName) {
+	for _, p := range s.Daemons.problemsBehind(pod.Spec.NodeName, recorded) {
 		p.Subject = read().subject(finding.Node)
 		p.Impact = cmp.Or(p.Impact, read().impactOf(p.Reason))
 		if slices.ContainsFunc(recorded, p.showsOutage) {

@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/dependency"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
@@ -65,5 +66,19 @@ func TestWorkloadOnDPUNode(t *testing.T) {
 	f := h.Findings[0]
 	if f.Subject.Name != "web" || f.Impact != finding.Outage || !strings.Contains(f.Message(), "node b, which is a DPU or the host of one") {
 		t.Errorf("got %+v", f)
+	}
+}
+
+func TestOneFindingForEachNorthd(t *testing.T) {
+	stopped := assess.DaemonAnswer{Dependencies: dependency.States{{Name: dependency.Northd, Failing: true}}}
+	controller := []assess.DaemonPod{{Name: "c", IsFailing: true}}
+	for want, controllers := range map[int]map[string][]assess.DaemonPod{1: {"": controller}, 2: {"a": controller, "b": controller}} {
+		h := OfCluster(Cluster{Daemons: &assess.Daemons{
+			Nodes:       map[string][]assess.DaemonPod{"a": {{IsReady: true}}, "b": {{IsReady: true}}},
+			Controllers: controllers, HasZones: len(controllers) > 1, Answers: map[string]assess.DaemonAnswer{"c": stopped},
+		}})
+		if len(h.Findings) != want || h.Findings[0].Reason != podevent.NorthdUnavailable {
+			t.Errorf("with %d zones: got %+v", want, h.Findings)
+		}
 	}
 }
