@@ -29,15 +29,21 @@ func TestAlertsOfSilentServer(t *testing.T) {
 	w.must(err)
 	pod, netns := w.newPod("web", 0)
 	w.callCNI(0, w.Attach("ADD", pod, w.putFurtherNAD("default", "dmz", map[string]any{"name": "dmz", "vlanID": 20}), netns))
-	w.bootGuestOnline(w.newVM("db", 0))
+	guest := w.bootGuestOnline(w.newVM("db", 0))
 	w.waitForRenewals(2)
 	w.waitForSeries(`sum(ovn_dhcp_ipam_node_network_attachments{verdict="reachable"}) == 2`)
 	w.waitForAlerts()
 	w.assertNever(`ovn_dhcp_ipam_findings{impact!="advice"}`)
 
+	// With this short lease, only seconds lie between the first unanswered renewals and the lease's end, and Prometheus may miss
+	// them. While its DHCP client is stopped, the guest keeps the address, and the node goes on asking for it.
+	w.must(guest.Signal(syscall.SIGSTOP))
+	t.Cleanup(func() { _ = guest.Signal(syscall.SIGCONT) })
 	w.must(kea.Stop())
 	w.waitForAlerts("critical OVNDHCPServerSilent: Node node1, physnet untagged: the DHCP server does not answer the lease renewals of 1 pod or VM interfaces.")
-	w.waitForSeries(`last_over_time(ovn_dhcp_ipam_findings{reason="DHCPRenewalUnanswered", impact="at-risk", network="default/lan"}[1h])`)
+	w.waitForSeries(`ovn_dhcp_ipam_findings{reason="DHCPLeaseOverdue", impact="at-risk", network="default/lan"}`)
+
+	w.must(guest.Signal(syscall.SIGCONT))
 	const lost = "critical OVNDHCPLeasesLost: Node node1, physnet untagged: 1 pod or VM interfaces have lost their DHCP lease."
 	w.waitForAlerts(lost)
 	// The alert must outlast the guest's next DISCOVERs.

@@ -22,6 +22,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/containernetworking/plugins/pkg/ns"
 	"github.com/google/renameio/v2"
@@ -181,6 +182,7 @@ func (w *monitoredWorld) assertNever(selector string) {
 // the alerts on speed, since the machine may be busy.
 func (w *monitoredWorld) waitForAlerts(want ...string) {
 	w.t.Helper()
+	defer w.logHistoryOfFailure()
 	slices.Sort(want)
 	poll.Eventually(w.t, func() error {
 		var data struct {
@@ -205,4 +207,29 @@ func (w *monitoredWorld) waitForAlerts(want ...string) {
 		}
 		return nil
 	})
+}
+
+// logHistoryOfFailure logs from when to when each alert and finding has existed, if the test has failed.
+func (w *monitoredWorld) logHistoryOfFailure() {
+	if !w.t.Failed() {
+		return
+	}
+	var data struct {
+		Result []struct {
+			Metric map[string]string
+			Values [][2]any
+		}
+	}
+	const history = `{__name__=~"ALERTS|ovn_dhcp_ipam_findings"}[1h]`
+	if err := w.askPrometheus("query?query="+url.QueryEscape(history), &data); err != nil {
+		w.t.Log(err)
+		return
+	}
+	timeOf := func(sample [2]any) string {
+		seconds, _ := sample[0].(float64)
+		return time.Unix(int64(seconds), 0).Format(time.TimeOnly)
+	}
+	for _, series := range data.Result {
+		w.t.Logf("%s to %s: %v", timeOf(series.Values[0]), timeOf(series.Values[len(series.Values)-1]), series.Metric)
+	}
 }
