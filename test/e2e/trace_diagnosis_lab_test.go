@@ -142,7 +142,8 @@ func (w kubeWorld) testDaemonsInOtherNamespace(run func(user string, args ...str
 	says("exec in pod kube-public/node-x", "trace", "pod", "default/web", "--daemon-namespace", "kube-public")
 }
 
-// testTraceWrongVLANOfCUDN checks that trace doesn't advise an edit that the controller would revert.
+// testTraceWrongVLANOfCUDN checks that trace doesn't advise an edit that the controller would revert. It traces the network,
+// because a silent VLAN is no fault of a pod that has not asked for a lease.
 func (w kubeWorld) testTraceWrongVLANOfCUDN() {
 	w.t.Helper()
 	w.apply("{apiVersion: k8s.ovn.org/v1, kind: ClusterUserDefinedNetwork, metadata: {name: mistyped}, spec: {namespaceSelector: {}, " +
@@ -150,7 +151,7 @@ func (w kubeWorld) testTraceWrongVLANOfCUDN() {
 	kubeconfig, err := w.api.Kubeconfig("boss", "system:masters")
 	w.must(err)
 	w.waitForReport(0, []string{
-		"trace", "pod", "default/waiting", "--network", "default/mistyped", "-o", "json", "--kubeconfig", kubeconfig,
+		"trace", "network", "default/mistyped", "-o", "json", "--kubeconfig", kubeconfig,
 		"--node-socket", w.CNISocket(0), "--controller-socket", w.ControllerSocket(0),
 	}, "wrong VLAN?", "delete ClusterUserDefinedNetwork mistyped", "spec.network.localnet.vlan")
 }
