@@ -75,6 +75,19 @@ func TestVMLabels(t *testing.T) {
 	w.guest.waitForIsolation(w.web, true)
 	w.waitForQoSRule(false)
 	w.waitForAuditedPorts(w.vm.pod, 0)
+
+	t.Log("a quarantine outlasts a VirtualMachine that is deleted while no controller runs")
+	w.kubectlAsAdmin(w.fromPolicyGuide("quarantine=true"))
+	w.waitForReport(0, []string{"trace", w.outside.addr.String(), "--to", "vm/db:22", w.sourceFlag}, "policies deny this connection")
+	w.outside.waitForIsolation(w.guest, true)
+	w.must(w.StopController(1, syscall.SIGTERM))
+	w.kubectlAsAdmin("kubectl delete vm db") // No garbage collector runs, so the guest becomes an orphan.
+	assertNothingPassed = w.watchQuarantine()
+	w.must(w.StartController())
+	w.waitForReport(0, []string{"trace", "vm/db", w.sourceFlag, "--node-socket", w.CNISocket(1), "--controller-socket", w.ControllerSocketFor(2, 1)},
+		"Egress and Ingress: only DHCP and ARP are allowed")
+	w.nbctlOn(1, "--wait=hv", "sync")
+	assertNothingPassed()
 }
 
 // labelledGuest is a world with a zone on each of two nodes, and the shipped rights for the labels of VMs.
@@ -126,8 +139,8 @@ func (w *labelledGuest) assertTraceFollowsFlag() {
 			w.t.Errorf("%v must say %q, and have the note: %v\n%s", args, text, hasNote, out)
 		}
 	}
-	want(toVM, true, "MultiNetworkPolicy default/production may select this VM")
-	want(fromVM, true, "may allow it")
+	w.waitForReport(0, toVM, "policies deny this connection") // The pod's entry has the labels that count.
+	want(fromVM, false, "policies allow this connection")
 
 	remove := w.showControllerPods("--log-level=info")
 	want(toVM, true, "policies allow this connection")

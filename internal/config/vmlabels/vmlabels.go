@@ -92,18 +92,24 @@ type View struct {
 // ReadVM returns the labels of a VirtualMachine. The map is nil only if there is no such object, or after an error.
 type ReadVM func() (map[string]string, error)
 
-// NewView returns the view of a VM's pod. prefixesErr says why the controller's prefixes are not known. readVM is called
-// only when its result matters, but may be called several times.
+// NewView returns the view of a VM's pod. record is that in the pod's entries, or nil. prefixesErr says why the controller's
+// prefixes could not be read. readVM is called only when its result matters, but may be called several times.
 //
-// Most tenants may not read the prefixes, and most clusters have none. So that their verdicts stay definite, a label
-// that only the pod has is then taken to count.
-func NewView(ofPod map[string]string, prefixes Prefixes, prefixesErr error, readVM ReadVM) View {
+// Most tenants may read neither the prefixes nor the VirtualMachine, and most clusters have no prefixes. The pod's own labels
+// then count, because it would have a record otherwise.
+func NewView(ofPod map[string]string, record *Record, prefixes Prefixes, prefixesErr error, readVM ReadVM) View {
 	view := View{Labels: ofPod, readVM: readVM}
+	if prefixesErr != nil && record != nil {
+		prefixes, prefixesErr = record.Prefixes, nil
+	}
 	if prefixesErr == nil && len(prefixes) == 0 {
 		return view
 	}
 	ofVM, vmErr := readVM()
 	switch {
+	case ofVM == nil && record != nil:
+		view.Labels = prefixes.Merge(ofPod, record.Labels)
+		return view
 	case vmErr != nil && prefixesErr != nil:
 		view.IsUnknown = func(key string) bool {
 			_, podHasKey := ofPod[key]
@@ -117,7 +123,8 @@ func NewView(ofPod map[string]string, prefixes Prefixes, prefixesErr error, read
 		view.IsUnknown = func(key string) bool {
 			podValue, podHasKey := ofPod[key]
 			vmValue, vmHasKey := ofVM[key]
-			return CanCover(key) && vmHasKey && (!podHasKey || podValue != vmValue)
+			isUsualInTemplate := !vmHasKey && isInDomain(key, "kubernetes.io")
+			return CanCover(key) && (podHasKey != vmHasKey || podValue != vmValue) && !isUsualInTemplate
 		}
 	default:
 		view.Labels = prefixes.Merge(ofPod, ofVM)

@@ -36,22 +36,28 @@ func TestView(t *testing.T) {
 	merged := map[string]string{"app": "db", "a.example/new": "", "a.example/tier": "2", "app.kubernetes.io/name": "db"}
 	keys := strings.Fields("app a.example/old a.example/new a.example/tier b.example/new b.example/none app.kubernetes.io/name app.kubernetes.io/part-of kubevirt.io/size")
 	prefixes, forbidden := Prefixes{"a.example/"}, errors.New("forbidden")
+	record := &Record{Prefixes: prefixes, Labels: prefixes.Merge(nil, ofVM)}
 	for name, c := range map[string]struct {
 		prefixes           Prefixes
 		ofVM               map[string]string
+		record             *Record
 		prefixesErr, vmErr error
 		want               map[string]string
 		unknown            string
 	}{
-		"on":                 {prefixes: prefixes, ofVM: ofVM, want: merged},
-		"off":                {ofVM: ofVM, want: ofPod},
-		"off, and VM unread": {vmErr: forbidden, want: ofPod},
-		"no VM":              {prefixes: prefixes, want: ofPod},
-		"VM unread":          {prefixes: prefixes, vmErr: forbidden, want: ofPod, unknown: "a.example/old a.example/new a.example/tier"},
-		"prefixes unread":    {prefixesErr: forbidden, ofVM: ofVM, want: ofPod, unknown: "a.example/new a.example/tier b.example/new"},
-		"both unread":        {prefixesErr: forbidden, vmErr: forbidden, want: ofPod, unknown: "a.example/new b.example/new b.example/none"},
+		"on":                   {prefixes: prefixes, ofVM: ofVM, want: merged},
+		"off":                  {ofVM: ofVM, want: ofPod},
+		"off, and VM unread":   {vmErr: forbidden, want: ofPod},
+		"no VM":                {prefixes: prefixes, want: ofPod},
+		"VM unread":            {prefixes: prefixes, vmErr: forbidden, want: ofPod, unknown: "a.example/old a.example/new a.example/tier"},
+		"prefixes unread":      {prefixesErr: forbidden, ofVM: ofVM, want: ofPod, unknown: "a.example/old a.example/new a.example/tier b.example/new"},
+		"recorded":             {record: record, prefixesErr: forbidden, ofVM: ofVM, want: merged},
+		"only recorded":        {record: record, prefixesErr: forbidden, vmErr: forbidden, want: merged},
+		"orphan":               {record: record, prefixes: prefixes, want: merged},
+		"off since the record": {record: record, ofVM: ofVM, want: ofPod},
+		"both unread":          {prefixesErr: forbidden, vmErr: forbidden, want: ofPod, unknown: "a.example/new b.example/new b.example/none"},
 	} {
-		view := NewView(ofPod, c.prefixes, c.prefixesErr, func() (map[string]string, error) { return c.ofVM, c.vmErr })
+		view := NewView(ofPod, c.record, c.prefixes, c.prefixesErr, func() (map[string]string, error) { return c.ofVM, c.vmErr })
 		unknown := slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return view.IsUnknown == nil || !view.IsUnknown(key) })
 		if !maps.Equal(view.Labels, c.want) || strings.Join(unknown, " ") != c.unknown || (view.Unread != nil) != (c.unknown != "") {
 			t.Errorf("%s: got the labels %v, of which %q are unknown because of %v", name, view.Labels, unknown, view.Unread)

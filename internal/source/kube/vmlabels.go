@@ -72,7 +72,7 @@ func (a API) metadataClient() (metadata.Interface, error) {
 //   - The VirtualMachines are listed after the pods, and Run reports no sync until then, even if the list is forbidden.
 //   - The watch of VirtualMachines may lag behind that of pods. So when a pod gets a node later, it is held back until its
 //     VirtualMachine has been read. To spare the API server, other zones read only a VM that their watch doesn't know.
-//   - A pod keeps the labels of a VirtualMachine that is deleted.
+//   - A pod keeps the labels of a VirtualMachine that is deleted. After a restart, they come from its vmlabels.Record.
 func (s *Source) UseVMLabels(prefixes vmlabels.Prefixes) error {
 	if len(prefixes) == 0 {
 		return nil
@@ -82,6 +82,7 @@ func (s *Source) UseVMLabels(prefixes vmlabels.Prefixes) error {
 		return err
 	}
 	s.vms = newVMStore(prefixes, s.followed["Pod"].store, s.isInZone)
+	s.vms.annotation = s.annotation
 	s.vms.api = client.Resource(VMResource())
 	return nil
 }
@@ -176,12 +177,13 @@ func readAwaitedVM(ctx context.Context, vms *vmStore, awaited awaitedVM) error {
 // vmStore has the labels of the VirtualMachines, as a reflector reports them, and merges them into a store of pods.
 // UseVMLabels describes the rules.
 type vmStore struct {
-	prefixes vmlabels.Prefixes
-	pods     *store
-	isInZone func(node string) bool
-	api      metadata.Getter
-	shared   *sharedLabels
-	waiting  workqueue.TypedRateLimitingInterface[awaitedVM]
+	prefixes   vmlabels.Prefixes
+	annotation podnet.AnnotationKey
+	pods       *store
+	isInZone   func(node string) bool
+	api        metadata.Getter
+	shared     *sharedLabels
+	waiting    workqueue.TypedRateLimitingInterface[awaitedVM]
 	// podsListed is closed when the store of pods has the first list.
 	podsListed chan struct{}
 	filled     func() // called once, when the pods have the labels of the first list
@@ -290,7 +292,7 @@ func (v *vmStore) admit(name cache.ObjectName, before any, previous *corev1.Pod,
 		return kept
 	}
 	vm := v.record(cache.NewObjectName(name.Namespace, VMNameOf(pod)))
-	hasVM := hadVM || vm.exists || v.instanceHadVM(vm, pod)
+	hasVM := hadVM || vm.exists || v.instanceHadVM(vm, pod) || v.restoreLabels(vm, pod)
 	vm.pods = append(vm.pods, vmPod{strings.Clone(name.Name), hasVM})
 	if !hasVM {
 		return kept
@@ -312,6 +314,40 @@ func (v *vmStore) instanceHadVM(vm *vmRecord, pod *corev1.Pod) bool {
 	})
 }
 
+// restoreLabels takes the labels of a VirtualMachine that is not known to exist from a pod's record, and reports whether it has one.
+func (v *vmStore) restoreLabels(vm *vmRecord, pod *corev1.Pod) bool {
+	record := vmlabels.RecordIn(v.annotation.Value(pod))
+	if record != nil && !slices.ContainsFunc(vm.pods, func(p vmPod) bool { return p.hasVM }) {
+		vm.labels = v.shared.share(v.prefixes.Merge(nil, record.Labels))
+	}
+	return record != nil
+}
+
+// completeOrphan gives restored labels to the instance's other pods. The target of a migration has no record before its ADD, and
+// may have been listed before its source.
+func (v *vmStore) completeOrphan(namespace string, vm *vmRecord) (changed []cache.ObjectName) {
+	for i, p := range vm.pods {
+		name := cache.NewObjectName(namespace, p.name)
+		if !p.hasVM && v.instanceHadVM(vm, unpack(v.pods.objects[name])) {
+			changed = append(changed, v.relabel(namespace, vm, i)...)
+		}
+	}
+	return changed
+}
+
+// relabel gives one of a VirtualMachine's pods its labels, and returns the pod if that has changed it.
+func (v *vmStore) relabel(namespace string, vm *vmRecord, i int) []cache.ObjectName {
+	vm.pods[i].hasVM = true
+	name := cache.NewObjectName(namespace, vm.pods[i].name)
+	before := v.pods.objects[name]
+	now := v.withLabels(before, unpack(before), vm.labels)
+	if now == before {
+		return nil
+	}
+	v.pods.replaceLocked(now)
+	return []cache.ObjectName{name}
+}
+
 // removePod returns the pod's hasVM.
 func (vm *vmRecord) removePod(name string) bool {
 	i := slices.IndexFunc(vm.pods, func(p vmPod) bool { return p.name == name })
@@ -327,6 +363,7 @@ func (v *vmStore) withLabels(kept any, pod *corev1.Pod, ofVM map[string]string) 
 		return kept
 	}
 	pod.Labels = merged
+	metav1.SetMetaDataAnnotation(&pod.ObjectMeta, vmlabels.WantedAnnotation, shared(vmlabels.Record{Prefixes: v.prefixes, Labels: ofVM}.String()))
 	if _, isPacked := kept.(packedPod); isPacked {
 		return packedPod{packed.NewPod(pod)}
 	}
@@ -366,14 +403,8 @@ func (v *vmStore) set(object *metav1.PartialObjectMetadata, isFromWatch bool) (c
 		return nil
 	}
 	vm.labels = v.shared.share(labels)
-	for i, p := range vm.pods {
-		vm.pods[i].hasVM = true
-		name := cache.NewObjectName(object.Namespace, p.name)
-		before := v.pods.objects[name]
-		if now := v.withLabels(before, unpack(before), vm.labels); now != before {
-			v.pods.replaceLocked(now)
-			changed = append(changed, name)
-		}
+	for i := range vm.pods {
+		changed = append(changed, v.relabel(object.Namespace, vm, i)...)
 	}
 	return changed
 }
@@ -448,8 +479,9 @@ func (v *vmStore) Replace(objects []any, _ string) error {
 			listed[cache.MetaObjectToName(vm)] = true
 			changed = append(changed, v.set(vm, true)...)
 		}
-		for name := range v.vms {
+		for name, vm := range v.vms {
 			if !listed[name] {
+				changed = append(changed, v.completeOrphan(name.Namespace, vm)...)
 				v.remove(name)
 			}
 		}

@@ -13,6 +13,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/vmlabels"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
 )
 
@@ -199,5 +200,29 @@ func TestListOfPodsWhileLabelsChange(t *testing.T) {
 		}
 		labelling.Wait()
 		v.want(fmt.Sprint(rounds), pod)
+	})
+}
+
+// TestOrphanedInstanceKeepsLabelsOverRestart begins with a controller that has never seen the VirtualMachine.
+func TestOrphanedInstanceKeepsLabelsOverRestart(t *testing.T) {
+	withEachFormOfPod(t, func(v vmStoreTest) {
+		const record = `{"prefixes":["example.com/"],"labels":{"example.com/tier":"a"}}`
+		v.podsListed = make(chan struct{})
+		source := v.machine.Start("away")
+		source.Annotations[podnet.Annotation] = `{"default/lan": {"vm_labels": ` + record + `}}`
+		target := v.add(v.machine.Target("away", "here"))
+		v.add(source)
+		close(v.podsListed)
+		v.must(v.Replace(nil, ""))
+		v.want("a", source, target)
+		if got := v.pods.pod(target.Namespace, target.Name).Annotations[vmlabels.WantedAnnotation]; got != record {
+			t.Errorf("the target is to get the record %q", got)
+		}
+
+		v.must(v.Add(v.vm(1, "template")))
+		v.want("template", v.add(source))
+		if got := v.pods.pod(source.Namespace, source.Name).Annotations[vmlabels.WantedAnnotation]; got != "" {
+			t.Errorf("a pod with the labels of its VirtualMachine is to get the record %q", got)
+		}
 	})
 }

@@ -25,6 +25,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/packed"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/podnic"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/vmlabels"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/namedport"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -42,6 +43,8 @@ type Pod struct {
 	Delegated []selection.Delegated
 	// VM is the name of the virtual machine that runs in the pod; "" for none.
 	VM string
+	// VMLabels is the value of vmlabels.WantedAnnotation.
+	VMLabels string
 	// SourceVM is the "namespace/name" of a different VM whose guest migrates to this pod, or "" if there is none.
 	SourceVM string
 	// Launcher is what podnet.GuestPod needs to know about a virtual machine's pod.
@@ -82,6 +85,7 @@ func ParsePod(p *corev1.Pod, annotation podnet.AnnotationKey) *Pod {
 	networks, err := annotation.Parse(out.Annotation)
 	if out.VM != "" {
 		out.Launcher = podnet.LauncherOf(p, networks)
+		out.VMLabels = p.Annotations[vmlabels.WantedAnnotation]
 	}
 	if err != nil {
 		out.Err, out.Entries = err, nil
@@ -154,7 +158,7 @@ func (p *Pod) same(other *Pod) bool {
 		p.Annotation == other.Annotation && p.Active == other.Active && p.Terminating == other.Terminating && p.VM == other.VM &&
 		p.Launcher.Arrived == other.Launcher.Arrived && derivation.DeepEqual(p.NICs, other.NICs) &&
 		slices.Equal(p.Delegated, other.Delegated) && p.NamedPorts == other.NamedPorts &&
-		maps.Equal(p.Labels, other.Labels)
+		maps.Equal(p.Labels, other.Labels) && p.VMLabels == other.VMLabels
 }
 
 // Entry returns what the annotation says about an attachment; ok is false if it says nothing. Even then, e says

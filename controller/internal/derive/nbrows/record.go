@@ -9,6 +9,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entry"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/netsettings"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/vmlabels"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -78,10 +79,11 @@ type PortLeases struct {
 // RecordEdit changes what a pod's annotation says about a port's database row.
 type RecordEdit struct {
 	NADKey string
-	// Record is written only if SetsRecord is true, and Leases only if SetsLeases is. nil removes the field.
-	Record                 *PortRecord
-	Leases                 *PortLeases
-	SetsRecord, SetsLeases bool
+	// Each of these is written only if its flag is set. nil removes the field.
+	Record                               *PortRecord
+	Leases                               *PortLeases
+	VMLabels                             *vmlabels.Record
+	SetsRecord, SetsLeases, SetsVMLabels bool
 }
 
 // Apply returns the value of a pod's annotation after the edit. It changes nothing if the attachment's entry is gone or
@@ -89,6 +91,9 @@ type RecordEdit struct {
 func (edit RecordEdit) Apply(annotation string) (_ string, err error) {
 	if edit.SetsRecord {
 		annotation, err = recordField.Write(annotation, edit.NADKey, edit.Record)
+	}
+	if err == nil && edit.SetsVMLabels {
+		annotation, err = vmlabels.Field.Write(annotation, edit.NADKey, edit.VMLabels)
 	}
 	if err != nil || !edit.SetsLeases {
 		return annotation, err

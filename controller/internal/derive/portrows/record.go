@@ -18,10 +18,11 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/policyrows"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/vmlabels"
 )
 
 // Records decides what the controller writes about a port into the pod's annotation: a backup copy of the port's
-// database row, a guest's leased addresses, and the port's problems.
+// database row, a guest's leased addresses, its VirtualMachine's labels, and the port's problems.
 type Records struct {
 	objects    *input.Objects
 	rows       *nbrows.Existing
@@ -75,7 +76,11 @@ func (pr *Records) RecordEdit(k rowgroup.Key, out derived.Outcome) *nbrows.Recor
 		edit.Leases = pr.leasesFor(e, row)
 		edit.SetsLeases = !derivation.DeepEqual(edit.Leases, e.Leases)
 	}
-	if !edit.SetsRecord && !edit.SetsLeases {
+	if pr.objects.LocationOf(p) == input.InOurZone && isOurs && e.IsVM {
+		edit.VMLabels = vmlabels.ParseRecord(p.VMLabels)
+		edit.SetsVMLabels = !derivation.DeepEqual(edit.VMLabels, vmlabels.Field.Read(p.Annotation)[k.NADKey()])
+	}
+	if !edit.SetsRecord && !edit.SetsLeases && !edit.SetsVMLabels {
 		return nil
 	}
 	return &edit

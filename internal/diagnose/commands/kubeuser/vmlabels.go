@@ -17,6 +17,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/vmlabels"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/source/kube"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // SelectorLabels returns a function that finds out by which labels the controller's selectors see a pod. That reads the
@@ -39,7 +40,8 @@ func (u *User) SelectorLabels(ctx context.Context, daemonNamespace func() (strin
 			prefixes, prefixesErr := readPrefixes()
 			namespace := pod.Namespace
 			readVM := sync.OnceValues(func() (map[string]string, error) { return u.vmLabels(ctx, namespace, name) })
-			views[pod.UID] = vmlabels.NewView(pod.Labels, prefixes, prefixesErr, readVM)
+			record := vmlabels.RecordIn(podnet.AnnotationKeyOf(pod).Value(pod))
+			views[pod.UID] = vmlabels.NewView(pod.Labels, record, prefixes, prefixesErr, readVM)
 		}
 		return views[pod.UID]
 	}
