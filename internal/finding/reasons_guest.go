@@ -62,6 +62,10 @@ var guestEvents = []Row{{
 	Meaning: "KubeVirt has not connected the VM's NIC to the pod's interface.",
 	Remedy:  "Give the VM's interface a supported [binding](configuration.md#bindings), such as `bridge`.",
 }, {
+	Reason: podevent.GuestSilent, Subject: Workload, Impact: Advice, Traits: Measured,
+	Meaning: "A VM's guest doesn't answer the node's ARP or neighbor solicitations for its address.",
+	Remedy:  "If the guest should be running, check in its console that it still has the address.",
+}, {
 	Reason: podevent.NICUnplugged, Subject: Workload, Impact: Advice,
 	Meaning: "KubeVirt has unplugged a NIC from the VM, but has left an unused interface in the pod.",
 	Remedy:  "No action is needed. An unplugged NIC's interface leaves the pod when the VM migrates or restarts.",

@@ -115,6 +115,7 @@ const (
 // Findings without an Event.
 const (
 	InterfaceBroken          = "InterfaceBroken"
+	GuestSilent              = "GuestSilent"
 	NICUnplugged             = "NICUnplugged"
 	RenewalNotSent           = "RenewalNotSent"
 	DHCPRenewalUnanswered    = "DHCPRenewalUnanswered"

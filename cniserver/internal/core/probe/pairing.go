@@ -26,7 +26,8 @@ import (
 // ErrOtherMAC reports that a workload has put its IP address on another device.
 var ErrOtherMAC = errors.New("the workload answers for its address with another MAC address than its interface's")
 
-var errWorkloadSilent = errors.New("the workload doesn't reply on this node")
+// ErrWorkloadSilent reports that a workload has not confirmed its address.
+var ErrWorkloadSilent = errors.New("the workload doesn't reply on this node")
 
 // NeedsConfirmation reports whether a measurement asks a workload before each frame in its name. Port security ties
 // the addresses of any other pod together.
@@ -101,7 +102,7 @@ func (q *pairing) confirm(ctx context.Context) error {
 	case No:
 		return ErrOtherMAC
 	}
-	return cmp.Or(err, errWorkloadSilent)
+	return cmp.Or(err, ErrWorkloadSilent)
 }
 
 // AskPairing asks a workload whether an IP address belongs to a MAC address, before the node announces that. The answer is No
@@ -120,7 +121,7 @@ func (p *Prober) AskPairing(ctx context.Context, a state.Attachment, mac net.Har
 // the site too, so it is paced as a measurement.
 func (p *Prober) ConfirmPairing(ctx context.Context, a state.Attachment, addr netip.Prefix) error {
 	if !addr.IsValid() {
-		return errWorkloadSilent
+		return ErrWorkloadSilent
 	}
 	if err := framebudget.WaitToProbe(ctx, 1); err != nil {
 		return err

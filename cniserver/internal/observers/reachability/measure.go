@@ -88,6 +88,7 @@ func (m *Monitor) runRound(ctx context.Context, s *subnet) {
 	m.testStrangers(ctx, s)
 	m.testIsolation(ctx, s)
 	m.testConflicts(ctx, s)
+	m.testSilence(ctx, s)
 	m.publish(ctx, s)
 }
 
@@ -165,6 +166,7 @@ func (m *Monitor) canAnySend(ctx context.Context, s *subnet, senders []workload)
 		if err == nil {
 			return true
 		}
+		m.noteConfirmation(w, err)
 		m.withMember(s, w, func(failed *member) { failed.passedOver = time.Now() })
 		if errors.Is(err, probe.ErrOtherMAC) { // The reply has gone to the site.
 			m.locked(func() { s.isSpareFrameSpent = true })

@@ -264,8 +264,13 @@ func (s *subnet) put(now time.Time, w workload) {
 		return
 	}
 	hasChanged := m.source != w.source || m.exclusive != w.exclusive
+	if w.renewedByNode.Sub(m.renewedByNode) > time.Second {
+		m.silence.raise(now)
+		s.wakeUp()
+	}
 	m.workload = w
 	if hasChanged {
+		m.silence = suspicion{}
 		m.isolation = suspicion{due: now.Add(settleTime)}
 		m.conflict = suspicion{due: now.Add(settleTime)}
 		s.offerSender(now, w)
@@ -349,6 +354,8 @@ func (s *subnet) inherit(now time.Time, m *member, report sitereport.Report, pro
 				s.reflection.due = now
 			}
 			m.isolation.raise(now)
+		case podevent.GuestSilent:
+			m.silence = suspicion{due: now, hasFailed: true, problem: p}
 		case podevent.DHCPServersDiffer:
 			p.AtRisk = true // Older daemons have recorded an outage.
 			s.segment.servers.inherit(now, p.Server, p)

@@ -66,6 +66,7 @@ func (s *subnet) resultOf(m *member) (r Result) {
 		Subnet: s.accepted.Observation, MTU: m.mtu, HasOwnPeer: m.hasOwnPeer(), CanSend: m.source.IsValid(), LacksRoute: m.lacksRoute, IsAskedInVain: isAskedInVain,
 		Isolation: m.isolation.problem, Conflict: m.conflictProblem(time.Now()), Server: s.serverProblem(m),
 	})
+	r.Verdict, r.Problem = siterules.GivenSilence(r.Verdict, r.Problem, m.silence.problem)
 	if isAskedInVain && r.Problem.Reason == podevent.SiteUnreachable && s.awaitsCaller() {
 		r.Problem.Caller = cmp.Or(m.published.Problem.Caller, s.caller.from)
 	}

@@ -33,10 +33,12 @@ type sender struct {
 
 // withSender calls test with a sender. If it returns an error, the probes' results say nothing about the site.
 func (m *Monitor) withSender(w workload, test func(*sender)) error {
-	return m.prober.WithSender(w.asSource(), w.sourcePrefix(), func(s *probe.Sender) {
+	err := m.prober.WithSender(w.asSource(), w.sourcePrefix(), func(s *probe.Sender) {
 		w.mtu = min(w.mtu, s.PortMTU)
 		test(&sender{w, s})
 	})
+	m.noteConfirmation(w, err)
+	return err
 }
 
 // reachesSite reports whether the site answers a small probe. hop is the next hop, if that has replied.

@@ -105,6 +105,8 @@ type member struct {
 	asNeighbor neighborTest
 	// isolation is a fault that only this member has. conflict is another host with its address.
 	isolation, conflict suspicion
+	// silence is a guest that doesn't answer for its address.
+	silence suspicion
 	// lastClaimant is the other MAC address that was last heard with the member's IP address.
 	lastClaimant string
 	// rival is the MAC address that the next test for a conflict asks by unicast, or "". conflictTests counts these tests.
@@ -166,7 +168,7 @@ func (s *subnet) nextDue() time.Time {
 	}
 	times := []time.Time{s.due, s.reflection.due}
 	for _, m := range s.members {
-		times = append(times, m.isolation.due, m.conflict.due, m.double.due)
+		times = append(times, m.isolation.due, m.conflict.due, m.double.due, m.silence.due)
 	}
 	return slices.MinFunc(slices.DeleteFunc(times, time.Time.IsZero), time.Time.Compare)
 }

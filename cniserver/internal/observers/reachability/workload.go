@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
@@ -36,11 +37,16 @@ type workload struct {
 	mtu                  int
 	// lease describes the lease that the workload uses. Its Address is the zero Addr if it uses none.
 	lease evidence.Server
+	// renewedByNode is when the node has last renewed a guest's lease, or the zero Time if the guest has.
+	renewedByNode time.Time
 }
 
 func workloadOf(p state.Port) workload {
 	w := workload{Attachment: p.Attachment, mtu: p.MTU, nextHop: p.Lease.Gateway, prefix: p.Lease.Addr.Masked(), server: p.Lease.Server}
 	w.hasLease = w.server.IsValid()
+	if p.OVNAnswersGuest() || p.Watched != nil && p.Watched.State.Renewal.ByNode {
+		w.renewedByNode = p.Lease.Acquired
+	}
 	if p.Lease.MTU > 0 {
 		w.mtu = min(w.mtu, p.Lease.MTU)
 	}

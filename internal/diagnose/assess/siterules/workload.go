@@ -89,3 +89,23 @@ func DoubleProblem(mac string, addr netip.Addr) entryproblem.Problem {
 	evidence := fmt.Sprintf("ARP from the workload's addresses, %s and %s, keeps arriving from outside the node", mac, addr)
 	return Judgement{Reason: podevent.DuplicateAddress, Evidence: evidence, Causes: []finding.Candidate{finding.MACInUse}, IsOwn: true}.Problem()
 }
+
+// SilenceProblem returns the note about a guest that doesn't answer for its address. It may just be paused.
+func SilenceProblem(addr netip.Addr) entryproblem.Problem {
+	message := fmt.Sprintf("the guest doesn't answer the node's requests for %s: it may be paused, or have lost the address", addr)
+	return entryproblem.Problem{Reason: podevent.GuestSilent, Advisory: true, Message: message}
+}
+
+// GivenSilence adds a SilenceProblem, which may be the zero value, to a result of JudgeWorkload. The verdict stays unless a worse
+// problem hides the note, because a migration needs it as the measurement of the site.
+func GivenSilence(verdict sitereport.Verdict, p, silence entryproblem.Problem) (sitereport.Verdict, entryproblem.Problem) {
+	switch {
+	case silence.Reason == "":
+		return verdict, p
+	case p.Reason == "", p.Advisory && verdict == sitereport.Reachable:
+		return verdict, silence
+	case verdict == sitereport.Reachable:
+		return sitereport.Unknown, p
+	}
+	return verdict, p
+}
