@@ -60,7 +60,11 @@ func (c *Controller) serveQuestions(ctx context.Context) error {
 // answer returns what is known about an attachment of a pod.
 func (c *Controller) answer(ctx context.Context, q evidence.Question) evidence.Controller {
 	if q.OnlyDependencies {
-		return evidence.Controller{Dependencies: c.loop.dependencies.States(), Unchecked: c.loop.dependencies.Unchecked()}
+		out := evidence.Controller{Dependencies: c.loop.dependencies.States(), Unchecked: c.loop.dependencies.Unchecked(), Leads: true}
+		if err := c.loop.checkInStep(reportedLag); err != nil {
+			out.Behind = err.Error()
+		}
+		return out
 	}
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()

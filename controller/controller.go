@@ -213,9 +213,9 @@ func (cfg Config) fence() *nbdb.Fence {
 	return &nbdb.Fence{Name: cfg.PluginType + ":" + cfg.Zone, Leader: cfg.Leader, Elected: cfg.Elected}
 }
 
-// Ready returns an error while Run is active but doesn't keep OVN in step: not everything was looked at yet, the zone has no
-// node, or something fails that the controller depends on, such as the API, a database or ovn-northd. A restart repairs
-// none of these, so the error is not for a liveness probe. A process that waits for its election is ready.
+// Ready returns an error while Run is active but doesn't keep OVN in step: not everything was looked at yet, a change has long
+// been waiting, the zone has no node, or something fails that the controller depends on, such as the API, a database or ovn-northd.
+// A restart rarely repairs these, so the error is not for a liveness probe. A process that waits for its election is ready.
 func (c *Controller) Ready() error {
 	if !c.running.Load() {
 		return nil
@@ -223,8 +223,8 @@ func (c *Controller) Ready() error {
 	if err := c.loop.dependencies.Readiness().Err(); err != nil {
 		return err
 	}
-	if !c.loop.inStep.Load() {
-		return errors.New("OVN's northbound database is not kept up to date: the controller has not finished its first pass")
+	if err := c.loop.checkInStep(stuckLag); err != nil {
+		return fmt.Errorf("OVN's northbound database is not kept up to date: %w", err)
 	}
 	return nil
 }

@@ -5,6 +5,8 @@ package controller
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"log/slog"
 	"maps"
 	"slices"
@@ -209,6 +211,24 @@ func (l *loop) run(ctx context.Context, db Database) error {
 	}
 }
 
+const (
+	// reportedLag is how long a change may wait before the commands no longer vouch for the rows.
+	reportedLag = 5 * time.Second
+	// stuckLag is how long it may wait before the controller is not ready. A round over a large cluster takes less.
+	stuckLag = 30 * time.Second
+)
+
+// checkInStep returns an error unless the rows follow the objects with at most some lag. It may run beside the loop.
+func (l *loop) checkInStep(allowed time.Duration) error {
+	if !l.inStep.Load() {
+		return errors.New("the controller has not finished its first pass")
+	}
+	if l.pending.lag() > allowed {
+		return fmt.Errorf("a change has been waiting for more than %v", allowed)
+	}
+	return nil
+}
+
 // alarm returns a channel that fires when something becomes due, or nil if nothing will.
 func (l *loop) alarm() <-chan time.Time {
 	var waits []time.Duration
@@ -244,6 +264,7 @@ func (l *loop) reconcile(ctx context.Context, db Database) error {
 	l.state.BeginRound(time.Now())
 	began := time.Now()
 	events := l.pending.take()
+	defer l.pending.finish()
 	for _, call := range events.calls {
 		l.contain("call", "", func() { call(db) })
 	}

@@ -72,9 +72,9 @@ func (c *Controller) register(with prometheus.Registerer) error {
 		c.loop.zoneMetric(), c.loop.unpublishedLeasesMetric(), m.nodeAttachments, bynetwork.NewFindings("controller", c.loop.listFindings),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "ovn_dhcp_ipam_controller_leading",
-			Help: "Whether this controller is the leader, which writes OVN's northbound database: 1 or 0.",
+			Help: "Whether this controller is the leader, and keeps up with writing OVN's northbound database: 1 or 0.",
 		}, func() float64 {
-			if c.loop.inStep.Load() {
+			if c.loop.checkInStep(stuckLag) == nil {
 				return 1
 			}
 			return 0
@@ -88,7 +88,7 @@ func (l *loop) zoneMetric() prometheus.Collector {
 		Help:        "Whether this controller keeps the northbound database of its OVN zone up to date: 1 or 0.",
 		ConstLabels: prometheus.Labels{"ovn_zone": l.zone.name},
 	}, func() float64 {
-		if l.inStep.Load() && l.dependencies.States().Only(dependency.APIRead, dependency.Node).Err() == nil {
+		if l.checkInStep(stuckLag) == nil && l.dependencies.States().Only(dependency.APIRead, dependency.Node).Err() == nil {
 			return 1
 		}
 		return 0

@@ -4,6 +4,7 @@
 package controller
 
 import (
+	"cmp"
 	"sync"
 	"time"
 
@@ -16,7 +17,9 @@ import (
 type pending struct {
 	mu     sync.Mutex
 	events events
-	wake   chan struct{} // holds a token while something is pending
+	// taken is when the first of the events came that the loop is working on, or the zero Time.
+	taken time.Time
+	wake  chan struct{} // holds a token while something is pending
 
 	synced    chan struct{} // closed once the source has named all existing objects
 	setSynced func()
@@ -92,5 +95,20 @@ func (p *pending) take() events {
 	defer p.mu.Unlock()
 	e := p.events
 	p.events = newEvents()
+	p.taken = cmp.Or(e.first, time.Now())
 	return e
+}
+
+// finish notes that the loop has handled what it has taken.
+func (p *pending) finish() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.taken = time.Time{}
+}
+
+// lag returns how long the oldest event has waited that the loop has not finished with.
+func (p *pending) lag() time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return time.Since(cmp.Or(p.taken, p.events.first, time.Now()))
 }

@@ -76,6 +76,7 @@ type Attachment struct {
 	// Port is the name of the logical switch port. PortSecurity says which addresses the pod
 	// may send from: its own, any while a guest's is not confirmed (open), or none, which
 	// leaves DHCP. The port is disabled while a virtual machine is yet to migrate to the pod, or has left it for another zone.
+	// Of knows only what the controller is asked to enforce. The command status says unknown if the controller is not in step.
 	Port         string `json:"port"`
 	PortSecurity string `json:"portSecurity"`
 	// Standby says that the port is ready for that virtual machine, although PortSecurity is disabled.
@@ -127,6 +128,7 @@ const (
 	SecurityOpen     = "open"
 	SecurityDHCP     = "dhcp"
 	SecurityDisabled = "disabled"
+	SecurityUnknown  = "unknown"
 )
 
 var securityNames = [...]string{portaddr.DHCPOnly: SecurityDHCP, portaddr.Open: SecurityOpen, portaddr.Pinned: SecurityAddress}
@@ -252,6 +254,9 @@ func newAttachment(record assess.Record) Attachment {
 	}
 	a.AddFindings(assess.Recorded(record))
 	a.setAudit(record)
+	if slices.ContainsFunc(a.Findings, assess.LacksPort) {
+		a.DoubtPort()
+	}
 	if a.Lease == podnet.StateOpen && a.Address == "" && leaserules.HasLostLease(e) {
 		a.Lease = podnet.StateLost
 	}
@@ -302,6 +307,8 @@ func (a Attachment) binding() string {
 	case i >= 0 && a.Findings[i].Subject.Network == a.Network:
 		return BindingFailed
 	case i >= 0, a.Lease == LeasePending, a.Lease == LeaseExternal, a.PortSecurity == SecurityDisabled: // the problem may be another attachment's
+		return ""
+	case a.PortSecurity == SecurityUnknown:
 		return ""
 	}
 	return BindingBound
@@ -395,6 +402,26 @@ func (a Attachment) portUse() assess.PortUse {
 func (a *Attachment) AddDaemonProblems(problems []Problem) {
 	a.Problems = append(a.Problems, problems...)
 	if len(problems) > 0 && a.Reachability == Reachable {
+		a.Reachability = ReachabilityUnknown
+	}
+}
+
+// DoubtPort withdraws what the attachment says about OVN's port, because the controller may not have applied the annotation.
+// A port that doesn't exist yet or is disabled stays so without a controller.
+func (a *Attachment) DoubtPort() {
+	if a.MAC == "" || a.PortSecurity == SecurityDisabled {
+		return
+	}
+	a.PortSecurity = SecurityUnknown
+	for i, s := range a.Stations {
+		if s.PortSecurity != SecurityDisabled {
+			a.Stations[i].PortSecurity = SecurityUnknown
+		}
+	}
+	if a.Binding == BindingBound {
+		a.Binding = ""
+	}
+	if a.Reachability == Reachable {
 		a.Reachability = ReachabilityUnknown
 	}
 }

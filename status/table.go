@@ -203,7 +203,7 @@ func (t *table) row(a Attachment) []string {
 	if a.MAC == "" && port == SecurityDHCP { // There is no port. The schema has no value for that.
 		port = ""
 	}
-	if a.Audit != nil && port != SecurityDisabled {
+	if a.Audit != nil && port != SecurityDisabled && (port != SecurityUnknown || a.Audit.State != AuditPending) { // Pending would claim enforcement.
 		port = "audit:" + a.auditCell()
 	}
 	if a.Standby {

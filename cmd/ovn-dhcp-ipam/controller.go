@@ -213,6 +213,12 @@ func (c *common) completeController(cfg *controller.Config, from source, metrics
 	cfg.AnnotationKey = c.annotationKey
 	listUncheckedInController(cfg, metrics.dependencies)
 	cfg.Source, cfg.AnnotatePod, cfg.Metrics = from.follow(cfg.Zone), from.pods.AnnotatePod, metrics.registry
+	if from.dir == nil {
+		return
+	}
+	if err := from.dir.PublishControllerSocket(cfg.Zone, cfg.Socket); err != nil {
+		log.Warn("can't record the controller's socket in the directory of objects, so the command status can't ask it", "err", err)
+	}
 }
 
 // lineRate is the value of --acl-logging-rate-limit. It refuses 0, which could mean no lines as well as no limit.

@@ -151,6 +151,8 @@ type source struct {
 	nodes func(ctx context.Context, changed func(string, *corev1.Node), synced func()) error
 	// kube is nil with a directory of objects.
 	kube *kube.Client
+	// dir is nil with the Kubernetes API.
+	dir *directory.Dir
 }
 
 // The Kubernetes API provides every optional interface. A directory of objects needs only these: reading it is
@@ -174,6 +176,7 @@ func (c *common) source(component string, log *slog.Logger) (source, error) {
 		}
 		dir.SetPluginType(c.pluginType)
 		return source{
+			dir:     dir,
 			pods:    dir,
 			nad:     dir.GetNAD,
 			publish: dir.PublishNodeAddresses,

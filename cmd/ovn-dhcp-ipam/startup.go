@@ -51,7 +51,7 @@ func answerAsStandby(socket string, list *dependency.List, log *slog.Logger) (st
 		return func() {}
 	}
 	answer := func(context.Context, evidence.Question) evidence.Controller {
-		return evidence.Controller{Dependencies: list.States(), Unchecked: list.Unchecked()}
+		return evidence.Controller{Dependencies: list.States(), Unchecked: list.Unchecked(), IsStandby: true}
 	}
 	go serve(context.Background(), listener, tracesocket.Handler(answer)) // It ends with the listener.
 	return sync.OnceFunc(func() { _ = listener.Close() })

@@ -32,6 +32,11 @@ type Controller struct {
 	Dependencies dependency.States `json:"dependencies,omitempty"`
 	// Unchecked lists the checks that the daemon can't make as it is set up.
 	Unchecked []dependency.Unchecked `json:"unchecked,omitempty"`
+	// Leads and IsStandby say whether the controller is the one that writes the rows. Older ones set neither.
+	Leads     bool `json:"leads,omitempty"`
+	IsStandby bool `json:"isStandby,omitempty"`
+	// Behind says why the leader's rows may be out of date although its dependencies work.
+	Behind string `json:"behind,omitempty"`
 	// NorthboundError and SouthboundError say why a database can't be reached.
 	NorthboundError string `json:"northboundError,omitempty"`
 	SouthboundError string `json:"southboundError,omitempty"`

@@ -68,7 +68,7 @@ type Question struct {
 	Network *NetworkQuestion `json:"network,omitempty"`
 	// Audit is set if the question is that of the audit command. The answer then has only its field Audit.
 	Audit *AuditQuestion `json:"audit,omitempty"`
-	// OnlyDependencies asks for nothing but the fields Dependencies and Unchecked, which the daemon answers from memory.
+	// OnlyDependencies asks only for what the daemon answers from memory: Dependencies, Unchecked, and a controller's role and lag.
 	OnlyDependencies bool `json:"onlyDependencies,omitempty"`
 }
 

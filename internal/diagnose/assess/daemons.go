@@ -38,6 +38,8 @@ type DaemonPod struct {
 	IsReady bool
 	// IsFailing says that the process runs, but fails its readiness probe.
 	IsFailing bool
+	// Owner names the object that has created it. The old and new pods of a Deployment's rollout have different ones.
+	Owner string
 	// DisabledObservers are those that its arguments turn off.
 	DisabledObservers observer.Set
 }
@@ -46,7 +48,12 @@ type DaemonPod struct {
 type DaemonAnswer struct {
 	Dependencies dependency.States
 	Unchecked    []dependency.Unchecked
-	Err          error
+	// These three are as in evidence.Controller.
+	Leads, IsStandby bool
+	Behind           string
+	Err              error
+	// IsSilent says that Err is the daemon's failure to answer, and not the command's failure to ask.
+	IsSilent bool
 }
 
 // daemonProblem says why a daemon doesn't serve a node. Its finding lacks the subject, and the impact unless that is the same
@@ -159,11 +166,15 @@ func (d *Daemons) controllerProblem(node string) *daemonProblem {
 	if d.HasEmbeddedController() {
 		return nil
 	}
+	pods := d.controllersOf(node)
+	if leader, ok := d.leaderAmong(pods); ok && leader.Behind == "" && len(leader.Dependencies.Failing()) == 0 {
+		return nil
+	}
 	obstacle := d.Kubernetes.Of(podevent.ControllerComponent, node)
 	if _, ownZone := d.Controllers[node]; !ownZone {
 		obstacle = cmp.Or(obstacle, d.Kubernetes.Of(podevent.ControllerComponent, ""))
 	}
-	p := d.problemOf(d.controllersOf(node), obstacle, podevent.ControllerNotReady, podevent.ControllerComponent, node, withoutController)
+	p := d.problemOf(d.withoutBystanders(pods), obstacle, podevent.ControllerNotReady, podevent.ControllerComponent, node, withoutController)
 	if p != nil && d.HasZones {
 		p.Observations[0].Text = fmt.Sprintf("zone %s has no working controller: %s", node, p.Observations[0].Text)
 	}
@@ -284,20 +295,23 @@ func (d *Daemons) Trusted(node string, recorded []finding.Finding) []finding.Fin
 	return recorded
 }
 
+// enforcementNeeds are the dependencies without which a controller's changes don't reach the ports.
+var enforcementNeeds = []dependency.Name{dependency.APIRead, dependency.Node, dependency.Northbound, dependency.Southbound, dependency.Northd, dependency.Chassis}
+
 // faultsDelayingPolicies returns the failing dependencies that keep a change of policies or labels from reaching a node's ports.
 func faultsDelayingPolicies(node, controller dependency.States) dependency.States {
 	return slices.Concat(
-		controller.Only(dependency.APIRead, dependency.Node, dependency.Northbound, dependency.Southbound, dependency.Northd, dependency.Chassis),
+		controller.Only(enforcementNeeds...),
 		node.Only(dependency.OVSDatabase, dependency.VSwitchd, dependency.OVNController, dependency.Chassis),
 	).Failing()
 }
 
-// PolicyDoubt says why policies may not be in force on a node as they are written, or returns "". d may be nil.
-func (d *Daemons) PolicyDoubt(node string) string {
+// EnforcementDoubt says why port security and policies may not be in force on a node as they are written, or returns "". d may be nil.
+func (d *Daemons) EnforcementDoubt(node string) string {
 	for _, p := range d.problems(node) {
 		if p.isOfController || d.HasZones && IsNodeDown(p.Finding) || len(faultsDelayingPolicies(p.failed, nil)) > 0 {
 			return p.Message()
 		}
 	}
-	return ""
+	return d.ControllerDoubt(node)
 }

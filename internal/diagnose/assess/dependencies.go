@@ -112,7 +112,7 @@ func ofDependencies(reason, daemon string, failed dependency.States) finding.Fin
 // OptionalPod is a pod of a daemon that no workload needs to get its address, such as the one for Services.
 type OptionalPod struct{ App, Name string }
 
-// OptionalRisks returns a finding for each of the Optional pods that has said what it is waiting for.
+// OptionalRisks returns a finding for each of the Optional pods, and each standby, that has said what it is waiting for.
 func (d *Daemons) OptionalRisks() (risks []finding.Finding) {
 	for _, pod := range d.Optional {
 		failed := d.Answers[pod.Name].Dependencies.Failing()
@@ -127,7 +127,7 @@ func (d *Daemons) OptionalRisks() (risks []finding.Finding) {
 		}
 		risks = append(risks, f)
 	}
-	return risks
+	return append(risks, d.standbyRisks()...)
 }
 
 // ComesLast reports whether a finding is about a daemon that only waits for the controller, whose own fault is the cause.
@@ -228,13 +228,16 @@ func (a *attachment) attributeToDaemons(results Results) Results {
 		results.attributeTo(vswitch, func(r Result) bool { return slices.Contains(placesAtSite, r.Place) })
 	}
 	if a.daemonAnswer() == nil && results.at(finding.PlaceDaemon).hasFailed() {
-		results.withoutNodeReports()
+		results.withoutNodeReports(a.hasGuest())
 	}
 	if daemon := results.at(finding.PlaceDaemon); a.daemonAnswer() == nil && kuberules.Explains(daemon.Finding) {
 		results.attributeTo(daemon, func(r Result) bool { return r.Reason == podevent.PluginNotInstalled }) // The daemon's pod installs it.
 	}
 	if failed := faultsDelayingPolicies(a.nodeDaemon().dependencies, a.controller().dependencies); len(failed) > 0 {
 		results.at(placePolicies).setUnknown("they may not be in force while " + string(failed[0].Name) + " fails")
+		if security := results.at(finding.PlaceSecurity); security.Verdict == OK {
+			security.setUnknown("the port's row is right, but may not be in force while " + string(failed[0].Name) + " fails")
+		}
 	}
 	return results
 }
@@ -269,13 +272,26 @@ func (all Results) attributeTo(failure *Result, mayFollow func(Result) bool) {
 	}
 }
 
-// withoutNodeReports makes unknown what only the entry of an absent node daemon says.
-func (all Results) withoutNodeReports() {
-	all.attributeTo(all.at(finding.PlaceDaemon), func(r Result) bool { return outlastsDaemon(r.Finding) })
+// withoutNodeReports makes unknown what only the entry of an absent node daemon says. The daemon's own finding then says that
+// it may hide an outage, since a mere risk would read as if the traffic passed.
+func (all Results) withoutNodeReports(hasGuest bool) {
+	daemon := all.at(finding.PlaceDaemon)
+	all.attributeTo(daemon, func(r Result) bool { return outlastsDaemon(r.Finding) })
+	why := ""
+	if hasGuest {
+		why = ": without the daemon, OVN may drop the packets of a guest that has taken another address"
+	}
 	for i, r := range all {
-		if r.mayBeDisturbed() && isNodeReport(r.Finding) {
-			all[i].setUnknown(notAsked)
+		if !r.mayBeDisturbed() || !isNodeReport(r.Finding) {
+			continue
 		}
+		if r.Impact == finding.Outage {
+			why = ": the daemon's last report was the outage " + r.Reason
+		}
+		all[i].setUnknown(notAsked)
+	}
+	if daemon.Reason == podevent.NodeDaemonNotReady && daemon.Impact != finding.Outage {
+		*daemon = daemon.alsoSeen("it is unknown whether the workload is cut off already%s", why)
 	}
 }
 

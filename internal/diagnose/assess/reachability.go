@@ -282,10 +282,17 @@ func AttachmentVerdict(measured sitereport.Verdict, use PortUse, findings []find
 		return sitereport.Unknown
 	case use == PortStripped, slices.ContainsFunc(findings, CutsOff):
 		return sitereport.Unreachable
-	case measured != sitereport.Reachable, use != PortPinned, hasReason(findings, podevent.PortNotBound):
+	case measured != sitereport.Reachable, use != PortPinned, slices.ContainsFunc(findings, contradictsMeasurement):
 		return sitereport.Unknown
 	case hasReason(findings, podevent.PortOutOfDate), hasReason(findings, podevent.AddressUnconfirmed):
 		return sitereport.Unknown
 	}
 	return sitereport.Reachable
+}
+
+// contradictsMeasurement reports whether a workload's own traffic may fail although the site answers its neighbors.
+func contradictsMeasurement(f finding.Finding) bool {
+	places := []string{finding.PlacePort, finding.PlaceBinding, finding.PlaceAddress}
+	isRejected := f.Impact == finding.Outage && slices.Contains(places, finding.RowOf(f.Reason).Place)
+	return isRejected || slices.Contains([]string{podevent.PortNotBound, podevent.GuestSilent, podevent.NICUnplugged}, f.Reason)
 }

@@ -5,6 +5,7 @@
 package connrules
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -47,6 +48,8 @@ type EndFacts struct {
 	Endpoint
 	// Unread says why the end's workload or its policies are not known.
 	Unread error
+	// ControllerDoubt says why a controller that has no pod may not be in step.
+	ControllerDoubt string
 	// IsOnlyAudited means that the workload can use the address only because it is in audit mode.
 	IsOnlyAudited bool
 	// Policies are those that may select the pod, and are about this end's direction.
@@ -253,7 +256,7 @@ func (f EndFacts) judge(direction string, daemons *assess.Daemons) ConnectionEnd
 	if f.Pod == "" {
 		return conclude(AccessAllowed, "%s is taken to be a host outside this cluster's DHCP networks, which has no policies", f.Address)
 	}
-	if doubt := daemons.PolicyDoubt(f.Node); doubt != "" {
+	if doubt := cmp.Or(f.ControllerDoubt, daemons.EnforcementDoubt(f.Node)); doubt != "" {
 		return conclude(AccessUnknown, "the policies may not be in force as they are written: %s", doubt)
 	}
 	var isolated, allowed policyquery.Match

@@ -63,6 +63,9 @@ func (h *Health) addDaemons(c Cluster) {
 	nodes := c.nodesThatNeedDaemons()
 	for _, node := range nodes {
 		h.Findings = append(h.Findings, d.Risks(node)...)
+		if doubt := d.ControllerDoubt(node); doubt != "" && !slices.Contains(h.Unread, assess.DescribeDoubt(doubt)) {
+			h.Unread = append(h.Unread, assess.DescribeDoubt(doubt))
+		}
 	}
 	h.Findings = append(h.Findings, d.OptionalRisks()...)
 	if i := slices.IndexFunc(h.Daemons, func(c Component) bool { return c.Name == podevent.NodeComponent }); i >= 0 {

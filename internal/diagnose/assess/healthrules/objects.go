@@ -56,7 +56,7 @@ type ObjectCounts struct {
 const nadKind = "NetworkAttachmentDefinition"
 
 func (h *Health) addObjects(c Cluster) {
-	isEnforced := !slices.ContainsFunc(h.Findings, func(f finding.Finding) bool { return c.Daemons.PolicyDoubt(f.Subject.Node) != "" })
+	isEnforced := !slices.ContainsFunc(h.Findings, func(f finding.Finding) bool { return c.Daemons.EnforcementDoubt(f.Subject.Node) != "" })
 	for _, o := range c.Objects {
 		switch {
 		case o.Kind != userDefinedKind:

@@ -101,10 +101,20 @@ func (c *traceCommand) collectPaths(ctx context.Context, daemonNamespace string,
 		return nil, fmt.Errorf("flag --to: %w", err)
 	}
 	paths, err := conncheck.Collect(ctx, from, q)
-	if err != nil || api == nil {
-		return paths, err
+	if err != nil {
+		return nil, err
+	}
+	if local := newLocalControllers(from); local != nil {
+		for i, path := range paths {
+			paths[i].Source.ControllerDoubt = local.doubt(ctx, path.Source.Node)
+			paths[i].Destination.ControllerDoubt = local.doubt(ctx, path.Destination.Node)
+		}
+		return paths, nil
 	}
 	reader := healthReader{api: api, namespace: daemonNamespace}
+	for _, path := range paths {
+		reader.about = append(reader.about, path.Source.Node, path.Destination.Node)
+	}
 	err = reader.refresh(ctx)
 	for i := range paths {
 		if reader.last != nil {

@@ -5,6 +5,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -54,6 +55,8 @@ type healthReader struct {
 	readAt    time.Time
 	// sample is how many daemons of each kind are asked although they seem to work.
 	sample int
+	// about has the nodes whose zones' controllers are asked first.
+	about []string
 	// found is like last, but is also set if the installation has only optional daemons, or none.
 	found *health
 	// foundNone says that the last reading has found neither a node daemon nor a controller.
@@ -87,7 +90,7 @@ func (r *healthReader) refresh(ctx context.Context) error {
 	case isEmpty:
 		return fmt.Errorf("namespace %s has none, and the cause may be in what could not be read: %s", namespace, h.Unread)
 	}
-	h.ask(ctx, r.api, namespace, r.sample)
+	h.ask(ctx, r.api, namespace, r.sample, r.about)
 	r.last = h
 	return nil
 }
@@ -139,6 +142,9 @@ func (h *health) add(pod *corev1.Pod) {
 	isReachable := !h.facts.IsUnreachable(pod.Spec.NodeName)
 	p := assess.DaemonPod{Name: pod.Namespace + "/" + pod.Name}
 	p.IsReady = h.facts.IsReady(pod)
+	if owner := metav1.GetControllerOf(pod); owner != nil {
+		p.Owner = owner.Name
+	}
 	p.IsFailing = isReachable && pod.DeletionTimestamp == nil && slices.ContainsFunc(pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool {
 		return c.State.Running != nil && !c.Ready
 	})
@@ -163,7 +169,7 @@ func (h *health) add(pod *corev1.Pod) {
 }
 
 const (
-	// maxSuspects is how many pods of each daemon are asked why they are not ready. More than that probably share their fault.
+	// maxSuspects is how many pods of each daemon are asked. More than that probably share their fault, and readiness stands for the rest.
 	maxSuspects = 8
 	// healthSample is how many others of each health asks, in case the API accepts neither a pod's status nor Events.
 	healthSample = 2
@@ -195,8 +201,9 @@ func runningDaemonOf(pod *corev1.Pod, isFailing bool) runningDaemon {
 	return d
 }
 
-// chooseDaemons returns a bounded number of daemons: the unready ones, those whose probe has failed lately, and a sample.
-func chooseDaemons(all []runningDaemon, hasFailedProbe map[string]bool, sample int) (chosen []runningDaemon) {
+// chooseDaemons returns a bounded number of daemons: the unready ones, those whose probe has failed lately, the controllers,
+// beginning with those on some nodes, and a sample of the others.
+func chooseDaemons(all []runningDaemon, hasFailedProbe map[string]bool, sample int, nodes []string) (chosen []runningDaemon) {
 	counts := map[string]int{} // by role
 	fillUp := func(limit int, fits func(runningDaemon) bool) {
 		for _, d := range all {
@@ -208,20 +215,22 @@ func chooseDaemons(all []runningDaemon, hasFailedProbe map[string]bool, sample i
 	}
 	fillUp(maxSuspects, func(d runningDaemon) bool { return d.isFailing })
 	fillUp(maxSuspects, func(d runningDaemon) bool { return hasFailedProbe[d.pod] })
+	fillUp(maxSuspects, func(d runningDaemon) bool { return d.role == "controller" && slices.Contains(nodes, d.node) })
+	fillUp(maxSuspects, func(d runningDaemon) bool { return d.role == "controller" })
 	fillUp(sample, func(runningDaemon) bool { return true })
 	return chosen
 }
 
 // ask adds the answers of some daemons. A webhook that rejects our writes of pods rejects the kubelet's too, so a pod can stay ready
 // while its probe fails. The kubelet's Events then show whom to ask, but decide nothing.
-func (h *health) ask(ctx context.Context, api *kubeuser.User, namespace string, sample int) {
+func (h *health) ask(ctx context.Context, api *kubeuser.User, namespace string, sample int, nodes []string) {
 	if len(h.running) == 0 {
 		return
 	}
 	hasFailedProbe, _ := api.PodsWithFailedProbes(ctx, namespace, time.Now().Add(-probeEventLasts)) // A user who may not read Events does without.
 	ctx, cancel := context.WithTimeout(ctx, dependenciesTimeout)
 	defer cancel()
-	chosen := chooseDaemons(h.running, hasFailedProbe, sample)
+	chosen := chooseDaemons(h.running, hasFailedProbe, sample, nodes)
 	answers := make([]assess.DaemonAnswer, len(chosen))
 	var asking sync.WaitGroup
 	for i, daemon := range chosen {
@@ -239,11 +248,11 @@ func (r runningDaemon) ask(ctx context.Context, api *kubeuser.User, namespace st
 	answer, err := answered[dependenciesAnswer](d.execIn(ctx, r.pod, r.container, r.role, evidence.DependenciesQuestion()))
 	switch {
 	case err == nil:
-		return assess.DaemonAnswer{Dependencies: answer.Dependencies, Unchecked: answer.Unchecked}
+		return answer.facts()
 	case r.role == "node": // A central controller works without the Node of its pod.
 		err = d.orMissingNode(ctx, r.node, err)
 	}
-	return assess.DaemonAnswer{Err: err}
+	return assess.DaemonAnswer{Err: err, IsSilent: errors.Is(err, context.DeadlineExceeded) || kubeuser.HasRun(err)}
 }
 
 // orMissingNode returns the error of an exec on a node, or its cause: the API server finds no kubelet without the Node.

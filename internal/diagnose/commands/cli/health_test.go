@@ -155,16 +155,22 @@ func TestFewDaemonsAreAsked(t *testing.T) {
 	for i := range 500 {
 		all = append(all, runningDaemon{pod: strconv.Itoa(i), role: "node"})
 	}
-	if got := chooseDaemons(all, nil, healthSample); len(got) != healthSample {
+	if got := chooseDaemons(all, nil, healthSample, nil); len(got) != healthSample {
 		t.Errorf("%d healthy daemons are asked", len(got))
 	}
-	if got := chooseDaemons(all, map[string]bool{"300": true}, 0); len(got) != 1 || got[0].pod != "300" {
+	if got := chooseDaemons(all, map[string]bool{"300": true}, 0, nil); len(got) != 1 || got[0].pod != "300" {
 		t.Errorf("got %v, want the pod whose probe has failed", got)
 	}
 	for i := 100; i < len(all); i++ {
 		all[i].isFailing = true
 	}
-	if got := chooseDaemons(all, nil, healthSample); len(got) != maxSuspects || !got[0].isFailing {
+	if got := chooseDaemons(all, nil, healthSample, nil); len(got) != maxSuspects || !got[0].isFailing {
 		t.Errorf("got %v, want %d unready pods", got, maxSuspects)
+	}
+	for i := range all {
+		all[i] = runningDaemon{pod: all[i].pod, node: all[i].pod, role: "controller"}
+	}
+	if got := chooseDaemons(all, nil, 0, []string{"300"}); len(got) != maxSuspects || got[0].node != "300" {
+		t.Errorf("got %v, want %d controllers, beginning with that of the zone 300", got, maxSuspects)
 	}
 }

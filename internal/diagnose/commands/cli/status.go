@@ -138,8 +138,9 @@ type lister struct {
 	watching  bool
 	selects   func(*corev1.Pod) bool
 	problems  status.Problems
-	health    *healthReader // nil for a directory
-	policies  *policyReader // nil for a directory
+	health    *healthReader     // nil for a directory
+	policies  *policyReader     // nil for a directory
+	local     *localControllers // nil for the API
 	nads      map[string]listedNAD
 	unread    []string
 	siteViews func() siterules.Views
@@ -155,7 +156,7 @@ type lister struct {
 }
 
 func newLister(ctx context.Context, from cluster, o statusOptions) *lister {
-	l := &lister{ctx: ctx, from: from, watching: o.watch, selects: o.selects, address: o.address, redacts: o.redacts}
+	l := &lister{ctx: ctx, from: from, watching: o.watch, selects: o.selects, address: o.address, redacts: o.redacts, local: newLocalControllers(from)}
 	if api, ok := from.(*kubeuser.User); ok {
 		l.health = &healthReader{api: api, namespace: o.daemonNamespace, sample: o.sample}
 	}
@@ -210,6 +211,7 @@ type directorySource interface {
 	SetPluginType(pluginType string)
 	FileProblems() []string
 	ObjectProblems(namespace string) []string
+	ControllerSocket(node string) string
 }
 
 func (l *lister) addEvent(e *corev1.Event) {
@@ -286,7 +288,11 @@ func (l *lister) attachments(pod *corev1.Pod, wanted func(status.Attachment) boo
 		if !l.isOurs(pod, a) {
 			continue // neither our rules for NADs nor our daemons matter to it
 		}
+		if l.health != nil {
+			l.health.about = []string{a.Node}
+		}
 		l.reconsider(pod, &found[i])
+		l.checkEnforcement(&found[i])
 		_, isDirectory := l.from.(directorySource)
 		related := assess.RelatedObjects{LacksNAD: config.blocks(pod), NADRefusal: config.Refusal(), Daemons: l.daemons(), HasNoKubelet: isDirectory}
 		related.LacksEntry = a.MAC == ""

@@ -35,8 +35,14 @@ func (h *health) addOptional(pod *corev1.Pod, state assess.DaemonPod) {
 
 // dependenciesAnswer is what any daemon answers to evidence.DependenciesQuestion.
 type dependenciesAnswer struct {
-	Dependencies dependency.States
-	Unchecked    []dependency.Unchecked
+	Dependencies     dependency.States
+	Unchecked        []dependency.Unchecked
+	Leads, IsStandby bool
+	Behind           string
+}
+
+func (a dependenciesAnswer) facts() assess.DaemonAnswer {
+	return assess.DaemonAnswer{Dependencies: a.Dependencies, Unchecked: a.Unchecked, Leads: a.Leads, IsStandby: a.IsStandby, Behind: a.Behind}
 }
 
 // answerOrCause asks a daemon. One that is starting, or can't be elected, answers only the question for its dependencies.

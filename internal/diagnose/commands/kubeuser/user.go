@@ -9,6 +9,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/url"
@@ -214,6 +215,12 @@ type commandError struct {
 func (e commandError) Error() string { return e.message }
 
 func (e commandError) Unwrap() error { return e.exit }
+
+// HasRun reports whether an error of Exec is that of the command, and not one of the way to it.
+func HasRun(err error) bool {
+	_, ok := errors.AsType[commandError](err)
+	return ok
+}
 
 // Stream is like Exec, but copies the command's input and output while it runs. stdin may be nil. The end of ctx closes the
 // connection, which doesn't end the command. In that case, a last write to stdout can come after Stream has returned.
