@@ -95,6 +95,14 @@ func TestFailedDependencyIsNamed(t *testing.T) {
 			})
 		}
 	}
+	if testenv.AllCases(t) {
+		t.Run("paused controller", func(t *testing.T) {
+			t.Parallel()
+			w := newDependencyWorld(t)
+			w.attachMember("default", "running", 0, nil)
+			w.assertPortNeedsController(0, "running")
+		})
+	}
 }
 
 // TestHiddenOVNControllerIsNotChecked gives the node daemon a directory without ovn-controller's socket.

@@ -207,6 +207,7 @@ func (w *labelledGuest) watchQuarantine() (check func()) {
 			if _, err := receiver.Read(make([]byte, 10)); !os.IsTimeout(err) {
 				w.t.Errorf("a datagram has reached %s during the quarantine: %v", receiver.LocalAddr(), err)
 			}
+			w.must(receiver.Close())
 		}
 	}
 }
