@@ -285,3 +285,31 @@ func TestOverdueLeaseThatGuestHasNotTakenEnds(t *testing.T) {
 		})
 	}
 }
+
+// TestReplacedLeaseOutlastsAPIOutage has an API that falls silent between the DECLINE and the write of the next lease.
+func TestReplacedLeaseOutlastsAPIOutage(t *testing.T) {
+	for _, isAnswered := range []bool{false, true} {
+		h := contest(staticGuest, simnet.Policy{LeaseTime: 12 * time.Hour, HasPool: true})
+		h.isAnswered = isAnswered
+		h.clients[1].bootTime = 5 * time.Minute
+		h.then(t, func(j *judge, holder *client) {
+			newcomer := j.clients[1]
+			j.nodes[1].node.Drop(func(f simnet.Frame) bool {
+				if m := dhcpIn(f); m != nil && m.MessageType() == dhcpv4.MessageTypeDecline {
+					j.api.IsSilent.Store(true)
+				}
+				return false
+			})
+			// The wait for a terminating holder puts the DECLINE off until the ADD is over.
+			j.api.Update(holder.home.name, func(pod *corev1.Pod) { pod.DeletionTimestamp = new(metav1.Now()) })
+			j.dhcp.ForgetLeases()
+			j.start(newcomer, j.nodes[1])
+			j.elapse(4 * time.Minute)
+			if !j.api.IsSilent.Swap(false) {
+				j.t.Fatal("the node has declined nothing")
+			}
+			j.elapse(2 * time.Minute)
+			j.assertHas(newcomer, holder.Addr(), false)
+		})
+	}
+}

@@ -141,7 +141,7 @@ func (s *Server) createCore(on datapath) error {
 	}
 	s.updater = leases.NewUpdater(s.keeper, s.attachments, s.pods, s.syncer, cfg.NodeName)
 	s.leases = leases.NewManager(leases.Config{
-		Keeper: s.keeper, Keeper6: s.keeper6, Attachments: s.attachments, Pods: s.pods, Sync: s.syncer.Sync, Hooks: &s.hooks.Add,
+		Keeper: s.keeper, Keeper6: s.keeper6, Attachments: s.attachments, Pods: s.pods, Sync: s.syncer.SyncEventually, Hooks: &s.hooks.Add,
 		Switch: s.vswitch, Interfaces: s.interfaces, Handoffs: s.handoffs, Prober: s.prober, Probe: cfg.Probe, NoTests: s.disabled.Has(observer.SiteProbes),
 		Log: cfg.Log,
 	})

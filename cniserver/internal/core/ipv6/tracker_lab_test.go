@@ -63,7 +63,7 @@ func TestOrphanedLease(t *testing.T) {
 	pods := podapi.NewWriter(podapi.NewReader(cnitest.Pods{pod}, "", "cluster"), records, keeper.WallClock, nil, log)
 	must(pods.PublishAddress(ctx, &state.Add{Attachment: a, Lease: lease}))
 	syncer := &portsync.Syncer{Switch: sw, Pods: pods, Reconciler: reconcile.New(records, log), Log: log}
-	manager := leases.NewManager(leases.Config{Sync: syncer.Sync, Keeper: keeper, Attachments: records, Pods: pods, Switch: sw, Log: log})
+	manager := leases.NewManager(leases.Config{Sync: syncer.SyncEventually, Keeper: keeper, Attachments: records, Pods: pods, Switch: sw, Log: log})
 	syncer.Ports = state.Ports{Records: records, LeaseOf: manager.Get, HasKeeper: keeper.Holds}
 	syncer.Filters = filter.New(syncer.Ports, nil, log)
 	syncer.Reconciler.Register(syncer.Checks()...)

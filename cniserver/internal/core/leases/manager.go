@@ -36,7 +36,7 @@ type Manager struct {
 	keeper6     *dhcp.Keeper
 	attachments *state.Store
 	pods        *podapi.Writer
-	sync        portsync.Func
+	sync        func(ctx context.Context, key string, news portsync.News)
 	vswitch     *vswitch.Switch
 	interfaces  *podif.Interfaces
 	handoffs    *vfio.Handoffs
@@ -58,11 +58,12 @@ type Config struct {
 	Keeper, Keeper6 *dhcp.Keeper
 	Attachments     *state.Store
 	Pods            *podapi.Writer
-	Sync            portsync.Func
-	Switch          *vswitch.Switch
-	Interfaces      *podif.Interfaces
-	Handoffs        *vfio.Handoffs
-	Prober          *probe.Prober
+	// Sync is portsync.Syncer.SyncEventually.
+	Sync       func(ctx context.Context, key string, news portsync.News)
+	Switch     *vswitch.Switch
+	Interfaces *podif.Interfaces
+	Handoffs   *vfio.Handoffs
+	Prober     *probe.Prober
 	// Hooks may be nil.
 	Hooks *hooks.Add
 	// Probe makes the DHCP client check by ARP that an address is free before a pod uses it.

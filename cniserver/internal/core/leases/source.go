@@ -94,6 +94,6 @@ func (m *Manager) resumeInKeeper(ctx context.Context, a state.Attachment, client
 	if err := m.keeper.Resume(ctx, a.Key(), client, lease); err != nil {
 		return err
 	}
-	_, err := m.sync(ctx, a.Key(), portsync.SameLease)
-	return err
+	m.sync(ctx, a.Key(), portsync.SameLease)
+	return nil
 }

@@ -151,6 +151,6 @@ func (m *Manager) Reacquire(ctx context.Context, a state.Attachment, client dhcp
 	if _, err := m.keeper.Acquire(ctx, a.Key(), clientForOVNAnsweredGuest(a, client)); err != nil {
 		return err
 	}
-	_, err := m.sync(ctx, a.Key(), portsync.NewLease)
-	return err
+	m.sync(ctx, a.Key(), portsync.NewLease)
+	return nil
 }

@@ -87,6 +87,28 @@ func (s *Syncer) Checks() []reconcile.Check {
 			FirstRetry: restoreInterval,
 			Failure:    "can't restore a pod's annotation; will retry",
 		},
+		s.repeatedWrite(SameLease),
+		s.repeatedWrite(NewLease),
+	}
+}
+
+// checkUnwritten returns the name of the check that repeats a failed write of SyncEventually.
+func checkUnwritten(news News) reconcile.Name {
+	if news == NewLease {
+		return "write new lease"
+	}
+	return "write resumed lease"
+}
+
+func (s *Syncer) repeatedWrite(news News) reconcile.Check {
+	write := func(ctx context.Context, a state.Attachment) error {
+		_, err := s.syncEntry(ctx, a, news)
+		return err
+	}
+	return reconcile.Check{
+		Name: checkUnwritten(news), Run: reconcile.Once(write),
+		FirstRetry: restoreInterval,
+		Failure:    "can't write a lease into a pod's annotation; will retry",
 	}
 }
 

@@ -92,6 +92,13 @@ func (s *Syncer) Sync(ctx context.Context, key string, news News) (podnet.Entry,
 	return s.syncEntry(ctx, a, news)
 }
 
+// SyncEventually is Sync for a caller that can't repeat it. A check repeats a failed write of the entry, so there is no error.
+func (s *Syncer) SyncEventually(ctx context.Context, key string, news News) {
+	if _, err := s.Sync(ctx, key, news); err != nil {
+		s.Reconciler.Schedule(checkUnwritten(news), key, restoreInterval)
+	}
+}
+
 // syncNode takes the steps that need no API.
 func (s *Syncer) syncNode(ctx context.Context, a state.Attachment) {
 	s.SyncFilters(a)
