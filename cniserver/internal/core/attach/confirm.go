@@ -21,6 +21,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/dependency"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/panics"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
@@ -35,13 +36,20 @@ const (
 	firstConfirmPause, longestConfirmPause = time.Second, 30 * time.Second
 	// flowTimeout bounds one read.
 	flowTimeout = 5 * time.Second
+	// lastStepsTime is how much of an ADD's time a busy node keeps for the steps after the wait.
+	lastStepsTime = 3 * time.Second
 )
 
 // flowReader is vswitch.Switch.FlowsOfAddress.
 type flowReader func(context.Context, state.Attachment, netip.Addr) (vswitch.AddressFlows, error)
 
+// withTimeout never lets one slow read use up the time of an ADD.
 func (read flowReader) withTimeout(ctx context.Context, a state.Attachment, addr netip.Addr) (vswitch.AddressFlows, error) {
-	ctx, cancel := context.WithTimeout(ctx, flowTimeout)
+	timeout := flowTimeout
+	if left, ok := framebudget.TimeLeft(ctx); ok {
+		timeout = min(timeout, left/2)
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	return read(ctx, a, addr)
 }
@@ -67,10 +75,17 @@ func (o *ovnWaiter) isProgressing() bool {
 	return last != nil && time.Since(*last) < o.timeout/2
 }
 
+// isLastChance reports whether another pause would leave an ADD too little time for its last steps.
+func isLastChance(ctx context.Context) bool {
+	left, ok := framebudget.TimeLeft(ctx)
+	return ok && left < longestFlowPause+lastStepsTime
+}
+
 // awaitFlows waits until nothing on the node shows that OVN drops an address, and returns what the flows say then.
 //
 // On a busy node, a failed ADD would only add to OVN's work. So the deadline doesn't fail the ADD there. The result is then Failed
-// as soon as OVN is seen to work on other ADDs, and an error only if it does nothing for as long as ctx lasts.
+// as soon as OVN is seen to work on other ADDs, and an error only if it does nothing for as long as ctx lasts. The same holds for
+// an ADD that has queued so long that its own time ends before the deadline.
 func (o *ovnWaiter) awaitFlows(ctx context.Context, a state.Attachment, w addressWait) (outcome.Result, error) {
 	for try := 0; ; try++ {
 		flows, err := o.readFlows.withTimeout(ctx, a, w.addr)
@@ -87,7 +102,7 @@ func (o *ovnWaiter) awaitFlows(ctx context.Context, a state.Attachment, w addres
 			return outcome.Untested, nil
 		case isOverdue && !isBusy:
 			return outcome.Failed, notAllowedError(w.addr, err, context.DeadlineExceeded)
-		case isOverdue && o.isProgressing():
+		case isBusy && (isOverdue || isLastChance(ctx)) && o.isProgressing():
 			return outcome.Failed, nil
 		}
 		if ended := backoff.Sleep(ctx, backoff.Delay(firstFlowPause, longestFlowPause, try)); ended != nil {

@@ -27,7 +27,9 @@ func TestAwaitFlows(t *testing.T) {
 		before                             outcome.Result
 		readErr                            error
 		allowedAt, othersFrom, othersUntil time.Duration
-		isBusy, lacksOVNController         bool
+		// spent is how much of its time the ADD has used before the wait.
+		spent                             time.Duration
+		isBusy, lacksOVNController, hangs bool
 
 		want   outcome.Result
 		fails  bool
@@ -40,6 +42,9 @@ func TestAwaitFlows(t *testing.T) {
 		"busy":                          {before: outcome.Failed, allowedAt: never, othersUntil: never, isBusy: true, want: outcome.Failed, endsAt: installTimeout},
 		"busy, with a long pause":       {before: outcome.Failed, allowedAt: never, othersFrom: 35 * time.Second, othersUntil: never, isBusy: true, want: outcome.Failed, endsAt: 35 * time.Second},
 		"busy, and OVN stops":           {before: outcome.Failed, allowedAt: never, othersUntil: 3 * time.Second, isBusy: true, fails: true, endsAt: addTimeout},
+		"busy, late in the ADD":         {before: outcome.Failed, allowedAt: never, othersUntil: never, isBusy: true, spent: 30 * time.Second, want: outcome.Failed, endsAt: 10 * time.Second},
+		"idle, late in the ADD":         {before: outcome.Failed, allowedAt: never, othersUntil: never, spent: 30 * time.Second, fails: true, endsAt: 15 * time.Second},
+		"a slow read, late in a burst":  {hangs: true, isBusy: true, spent: 41 * time.Second, want: outcome.Untested, endsAt: 2 * time.Second},
 		"no flows":                      {allowedAt: never, want: outcome.Untested},
 		"no flows, no ovn-controller":   {allowedAt: never, lacksOVNController: true, fails: true, endsAt: installTimeout},
 		"ovs-vswitchd is down":          {readErr: errors.New("refused"), allowedAt: never, fails: true, endsAt: installTimeout},
@@ -49,7 +54,11 @@ func TestAwaitFlows(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				began := time.Now()
 				o := &ovnWaiter{timeout: installTimeout, isNodeBusy: func() bool { return test.isBusy }}
-				o.readFlows = func(context.Context, state.Attachment, netip.Addr) (vswitch.AddressFlows, error) {
+				o.readFlows = func(ctx context.Context, _ state.Attachment, _ netip.Addr) (vswitch.AddressFlows, error) {
+					if test.hangs {
+						<-ctx.Done()
+						return vswitch.AddressFlows{}, ctx.Err()
+					}
 					if now := time.Since(began); now >= test.othersFrom && now < test.othersUntil {
 						o.noteProgress()
 					}
@@ -62,7 +71,7 @@ func TestAwaitFlows(t *testing.T) {
 				if test.lacksOVNController {
 					dependencies.Track(dependency.OVNController).Report(errors.New("refused"))
 				}
-				ctx, cancel := context.WithTimeout(dependency.NewContext(t.Context(), dependencies), addTimeout)
+				ctx, cancel := context.WithTimeout(dependency.NewContext(t.Context(), dependencies), addTimeout-test.spent)
 				defer cancel()
 				got, err := o.awaitFlows(ctx, state.Attachment{}, o.newAddressWait(ownAddr, began.Add(installTimeout)))
 				if errors.Is(err, context.DeadlineExceeded) != test.fails || !test.fails && (err != nil || got != test.want) {
