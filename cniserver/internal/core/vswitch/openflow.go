@@ -102,6 +102,8 @@ func requestFlows(table byte, fields []byte) []byte {
 	))
 }
 
+var errRequestRejected = errors.New("ovs-vswitchd has rejected a request in OpenFlow 1.3")
+
 // readReply returns the body of the next message of a kind. It skips all others, except for errors.
 func readReply(from io.Reader, kind byte) ([]byte, error) {
 	for {
@@ -115,7 +117,7 @@ func readReply(from io.Reader, kind byte) ([]byte, error) {
 		}
 		switch header[1] {
 		case openFlowError:
-			return nil, fmt.Errorf("ovs-vswitchd has rejected a request in OpenFlow 1.3 with error %x", body[:min(len(body), 4)])
+			return nil, fmt.Errorf("%w with error %x", errRequestRejected, body[:min(len(body), 4)])
 		case kind:
 			return body, nil
 		}

@@ -7,6 +7,7 @@ import (
 	"bufio"
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"io"
 	"net/netip"
@@ -93,6 +94,9 @@ func readAddressFlows(from io.Reader, addr netip.Addr) (AddressFlows, error) {
 			isAllowedOn[port] = true
 		}
 	})
+	if errors.Is(err, errRequestRejected) { // ovs-vswitchd works, but the bridge may allow only ovn-controller's OpenFlow 1.5.
+		return AddressFlows{Allowed: outcome.Untested}, nil
+	}
 	if err != nil {
 		return AddressFlows{Allowed: outcome.Untested}, fmt.Errorf("read the flows of bridge %s: %w", integrationBridge, err)
 	}

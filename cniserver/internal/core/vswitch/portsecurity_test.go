@@ -73,3 +73,14 @@ func TestReadAddressFlows(t *testing.T) {
 		}
 	}
 }
+
+func TestUnreadableAddressFlows(t *testing.T) {
+	addr := netip.MustParseAddr("192.0.2.7")
+	helloFailed := openFlowMessage(openFlowError, make([]byte, 4))
+	if got, err := readAddressFlows(bytes.NewReader(helloFailed), addr); err != nil || got.Allowed != outcome.Untested {
+		t.Errorf("a bridge without OpenFlow 1.3: got %+v, %v; want no result and no error", got, err)
+	}
+	if got, err := readAddressFlows(bytes.NewReader(nil), addr); err == nil || got.Allowed != outcome.Untested {
+		t.Errorf("a closed connection: got %+v, %v; want an error", got, err)
+	}
+}
