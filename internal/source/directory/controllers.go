@@ -32,7 +32,7 @@ func (d *Dir) controllerPath(zone string) string {
 // that a command can tell one that has stopped from one that it can't ask.
 func (d *Dir) PublishControllerSocket(zone, socket string) error {
 	host, err := os.Hostname()
-	if err == nil && socket != "" && !strings.HasPrefix(socket, "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/") {
+	if err == nil && socket != "" && !strings.HasPrefix(socket, "@") {
 		socket, err = filepath.Abs(socket)
 	}
 	if err != nil {
