@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/vmlabels"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -25,7 +26,8 @@ func trim(object any) any {
 	}
 	switch o := object.(type) {
 	case *corev1.Pod:
-		return keep(o, anyAnnotation)
+		// Only UseVMLabels may set that annotation. KubeVirt would copy it to the pod from a VM's template.
+		return keep(o, func(annotation string) bool { return annotation != vmlabels.WantedAnnotation })
 	case *unstructured.Unstructured:
 		if o.GetKind() == "Namespace" {
 			delete(o.Object, "spec")

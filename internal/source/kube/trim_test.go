@@ -12,6 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/vmlabels"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -133,5 +134,17 @@ func TestSourceKeepsAnnotationsThatAreRead(t *testing.T) {
 	got := keepForController(podWith(nil, all), "").pod().Annotations
 	if d := cmp.Diff(read, got); d != "" {
 		t.Errorf("(-want +got):\n%s", d)
+	}
+}
+
+// TestPodCannotChooseItsRecordOfLabels covers the store behind a host's informer too, which keeps all other annotations.
+func TestPodCannotChooseItsRecordOfLabels(t *testing.T) {
+	_, watched, _ := podStore("")
+	for name, pods := range map[string]*store{"watch": watched, "informer": newStore()} {
+		pod := podWith(nil, map[string]string{podnet.Annotation: `{"shop/lan":{}}`, vmlabels.WantedAnnotation: `{"prefixes":["example.com/"]}`})
+		got := unpack(pods.trim(pod)).Annotations
+		if d := cmp.Diff(map[string]string{podnet.Annotation: `{"shop/lan":{}}`}, got); d != "" {
+			t.Errorf("%s (-want +got):\n%s", name, d)
+		}
 	}
 }
