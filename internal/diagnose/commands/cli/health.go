@@ -183,13 +183,17 @@ const (
 type runningDaemon struct {
 	pod, container, node, role, pluginType string
 	isFailing                              bool
+	// hasOwnSocket says that a flag has moved or turned off the socket at which the commands ask.
+	hasOwnSocket bool
 }
 
 var pluginTypeFlag = regexp.MustCompile(`-plugin-type[= ](\S+)`)
 
 func runningDaemonOf(pod *corev1.Pod, isFailing bool) runningDaemon {
 	d := runningDaemon{pod: pod.Name, node: pod.Spec.NodeName, role: "controller", pluginType: wire.OVNKubernetes, isFailing: isFailing}
-	d.container = kubeuser.DaemonContainer(pod).Name
+	own := kubeuser.DaemonContainer(pod)
+	d.container = own.Name
+	d.hasOwnSocket = slices.ContainsFunc(own.Args, func(arg string) bool { return arg == "--socket" || strings.HasPrefix(arg, "--socket=") })
 	if pod.Labels[kubeuser.AppLabel] == kubeuser.NodeApp {
 		d.role = "node"
 	}
@@ -252,7 +256,12 @@ func (r runningDaemon) ask(ctx context.Context, api *kubeuser.User, namespace st
 	case r.role == "node": // A central controller works without the Node of its pod.
 		err = d.orMissingNode(ctx, r.node, err)
 	}
-	return assess.DaemonAnswer{Err: err, IsSilent: errors.Is(err, context.DeadlineExceeded) || kubeuser.HasRun(err)}
+	return assess.DaemonAnswer{Err: err, IsSilent: r.isSilent(err)}
+}
+
+// isSilent reports whether the error of a question is the daemon's failure to answer.
+func (r runningDaemon) isSilent(err error) bool {
+	return !r.hasOwnSocket && (errors.Is(err, context.DeadlineExceeded) || kubeuser.HasRun(err))
 }
 
 // orMissingNode returns the error of an exec on a node, or its cause: the API server finds no kubelet without the Node.

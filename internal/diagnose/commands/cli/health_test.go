@@ -174,3 +174,12 @@ func TestFewDaemonsAreAsked(t *testing.T) {
 		t.Errorf("got %v, want %d controllers, beginning with that of the zone 300", got, maxSuspects)
 	}
 }
+
+func TestControllerWithAnotherSocketIsNotSilent(t *testing.T) {
+	for args, want := range map[string]bool{"controller": true, "controller --socket=": false, "controller --socket /run/other.sock": false} {
+		pod := &corev1.Pod{Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "controller", Args: strings.Fields(args)}}}}
+		if got := runningDaemonOf(pod, false).isSilent(context.DeadlineExceeded); got != want {
+			t.Errorf("%s: got %v, want %v", args, got, want)
+		}
+	}
+}
