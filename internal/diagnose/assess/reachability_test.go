@@ -176,3 +176,13 @@ func TestProblemOfOlderDaemonHasCandidates(t *testing.T) {
 		t.Errorf("got %+v", f)
 	}
 }
+
+func TestSilentGatewayExplainsAnUnconfirmedAddress(t *testing.T) {
+	for silence, want := range map[string]string{"": "advice AddressUnconfirmed", "silence": "outage SiteUnreachable"} {
+		e := withNodeProblem(t, bound, entryproblem.Problem{Reason: podevent.AddressUnconfirmed, Message: "x", Advisory: true})
+		e.Node.Gateway = &evidence.Reply{Error: silence}
+		if got := impactsOf(Trace(now, *e).Findings()); got != want {
+			t.Errorf("with the gateway's error %q: got %q, want %q", silence, got, want)
+		}
+	}
+}

@@ -112,7 +112,8 @@ func (a *attachment) complete(results Results) Results {
 // merge adds a recorded finding to a trace, unless a check has found the same or knows better.
 func (a *attachment) merge(results Results, f finding.Finding) Results {
 	isSame := func(r Result) bool { return r.isFinding() && r.Reason == f.Reason && !r.isAboutObject() }
-	isMinor := f.Impact == finding.Advice && f.Reason != podevent.AddressUnconfirmed // No check knows that one.
+	// No check knows AddressUnconfirmed, but one may have found its cause, even at a later place.
+	isMinor := f.Impact == finding.Advice && (f.Reason != podevent.AddressUnconfirmed || results.explain(f))
 	if isMinor || slices.ContainsFunc(results, isSame) || a.hasRechecked(f.Reason) {
 		return results
 	}
@@ -128,6 +129,14 @@ func (a *attachment) merge(results Results, f finding.Finding) Results {
 		results[i] = recorded
 	}
 	return results
+}
+
+// explain reports whether a finding follows from one of the checks that have failed.
+func (all Results) explain(f finding.Finding) bool {
+	return slices.ContainsFunc(all, func(r Result) bool {
+		_, isConsequence := f.Origin([]finding.Finding{r.Finding})
+		return r.hasFailed() && isConsequence
+	})
 }
 
 // hasRechecked reports whether a trace has newer facts about a reason than the entry.
