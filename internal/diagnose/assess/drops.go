@@ -41,7 +41,7 @@ func (a *attachment) dropFindings() (findings []Result) {
 			findings = append(findings, ok("earlier, but not now: %s; %s", d.Cause, describeCount(d)))
 			continue
 		}
-		findings = append(findings, a.dropResult(d, ""))
+		findings = append(findings, a.withEnforcementDoubt(a.dropResult(d, ""), d))
 	}
 	if a.Node.SamplingError != "" {
 		findings = append(findings, warning(podevent.DropsUnknown, "what port security drops is unknown: %s", a.Node.SamplingError).advise("correct that on the node; its daemon keeps retrying"))
@@ -57,6 +57,19 @@ func (a *attachment) dropFindings() (findings []Result) {
 	}
 	return findings
 }
+
+// withEnforcementDoubt says that sampled frames may have passed if the controller doesn't keep OVN in step. The node only compares
+// them with the entry. Drops without samples were counted where they happened.
+func (a *attachment) withEnforcementDoubt(r Result, d evidence.Drop) Result {
+	isSilent := a.Controller == nil && a.ControllerError != nil && !apierrors.IsForbidden(a.ControllerError)
+	isHampered := len(a.controller().dependencies.InError().Only(enforcementNeeds...)) > 0
+	if len(d.Samples) == 0 || !isSilent && !isHampered {
+		return r
+	}
+	return r.alsoSeen(mayHavePassed)
+}
+
+const mayHavePassed = "these frames may have passed: the node infers the drops from the pod's annotation, and the controller is not known to keep OVN in step with it"
 
 // uncheckedDrops says why nothing is known about dropped frames, if a right or an observer is missing.
 func (a *attachment) uncheckedDrops() (r Result, isUnchecked bool) {

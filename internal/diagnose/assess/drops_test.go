@@ -4,12 +4,14 @@
 package assess
 
 import (
+	"context"
 	"net/netip"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/dependency"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/dropreason"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/droprules"
@@ -79,6 +81,31 @@ func TestNoticeHasTheStepThatNeedsNoGrant(t *testing.T) {
 		d.Facts.Port.VirtualIPs = []netip.Addr{d.Samples[0].Source}
 		if _, message := droprules.DropNotice(d); !strings.Contains(message, want) {
 			t.Errorf("%s: got %q, want %q in it", reason, message, want)
+		}
+	}
+}
+
+func TestSampledDropsNeedAWorkingController(t *testing.T) {
+	paused := func(e *evidence.Evidence) {
+		e.Controller = nil
+		e.ControllerError = context.DeadlineExceeded
+	}
+	for name, test := range map[string]struct {
+		change    func(*evidence.Evidence)
+		wantDoubt bool
+	}{
+		"in step":       {func(*evidence.Evidence) {}, false},
+		"paused":        {paused, true},
+		"no ovn-northd": {func(e *evidence.Evidence) { e.Controller.Dependencies = failingSince(dependency.Northd, true) }, true},
+		"counted by a filter": {func(e *evidence.Evidence) {
+			paused(e)
+			e.Node.Drops = []evidence.Drop{{Frames: 3, Cause: "a filter drops them"}}
+		}, false},
+	} {
+		e := withDropFrom(dropreason.ForeignAddress, "10.1.192.9")
+		test.change(e)
+		if got := tracedAt(e, finding.PlaceDrops).Message(); strings.Contains(got, mayHavePassed) != test.wantDoubt {
+			t.Errorf("%s: got %q, want a doubt: %t", name, got, test.wantDoubt)
 		}
 	}
 }
