@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -335,6 +336,10 @@ func reviewGrants(ctx context.Context, d daemons, e evidence.Evidence) {
 	for _, drops := range [][]evidence.Drop{e.Node.Drops, e.Node.WouldDrop} {
 		for i, drop := range drops {
 			if drop.Request == nil {
+				continue
+			}
+			if errors.Is(e.ControllerError, context.DeadlineExceeded) { // Another question would only double the wait.
+				drops[i] = droprules.Reviewed(drop, nil)
 				continue
 			}
 			q := e.Question

@@ -12,8 +12,11 @@ import (
 	"sync/atomic"
 	"testing"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/tracesocket"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 func TestWorkingNodeNeedsALastingDifference(t *testing.T) {
@@ -31,6 +34,25 @@ func TestWorkingNodeNeedsALastingDifference(t *testing.T) {
 		e.Node = &evidence.Node{Name: "own", Reachability: &evidence.Reachability{Silent: true, Peer: netip.MustParseAddr("192.0.2.1")}}
 		if got := findWorkingNode(t.Context(), d, e); got != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func TestSilentControllerIsNotAskedAgain(t *testing.T) {
+	for earlier, want := range map[error]int32{nil: 1, context.DeadlineExceeded: 0} {
+		socket := filepath.Join(t.TempDir(), "s")
+		listener, err := net.Listen("unix", socket)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { listener.Close() })
+		var questions atomic.Int32
+		go http.Serve(listener, http.HandlerFunc(func(http.ResponseWriter, *http.Request) { questions.Add(1) }))
+		e := evidence.Evidence{Subject: &corev1.Pod{}, Node: &evidence.Node{Drops: make([]evidence.Drop, 1)}, ControllerError: earlier}
+		e.Node.Drops[0].Request = &podnet.Static{}
+		reviewGrants(t.Context(), daemons{controllerSocket: socket}, e)
+		if got := questions.Load(); got != want {
+			t.Errorf("after the error %v: got %d questions, want %d", earlier, got, want)
 		}
 	}
 }
