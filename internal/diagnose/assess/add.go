@@ -56,6 +56,7 @@ func (a *attachment) addFailure() Result {
 	case add.Step == evidence.StepAwaitGrant:
 		remedy = a.requestAdvice()
 	case a.waitsForRows():
+		seen = "the CNI ADD call is waiting for OVN to apply the port or its address, although the node's ovn-controller reports no fault"
 		reason = podevent.PortOutOfDate
 		remedy = finding.RowOf(reason).Step()
 	case add.Step == evidence.StepAwaitOVN && !quotesProblems(add):

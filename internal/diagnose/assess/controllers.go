@@ -4,9 +4,11 @@
 package assess
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
@@ -87,7 +89,7 @@ const noLeader = "no controller leads yet"
 func (a DaemonAnswer) ControllerDoubt() string {
 	switch failed := a.Dependencies.InError().Only(enforcementNeeds...); {
 	case a.IsSilent:
-		return fmt.Sprintf("the controller does not answer: %v", a.Err)
+		return fmt.Sprintf("the controller does not answer: %s", describeSilence(a.Err))
 	case len(failed) > 0:
 		return fmt.Sprintf("the controller %s: %s", failed[0].Name.Problem(), failed[0].LastError)
 	case a.IsStandby:
@@ -96,6 +98,11 @@ func (a DaemonAnswer) ControllerDoubt() string {
 		return "OVN's rows are behind: " + a.Behind
 	}
 	return ""
+}
+
+// describeSilence returns the error of a question to a daemon, without Go's name for a timeout.
+func describeSilence(err error) string {
+	return strings.ReplaceAll(fmt.Sprint(err), context.DeadlineExceeded.Error(), "timed out")
 }
 
 // DescribeDoubt says what a command could not find out because of a controller's doubt.

@@ -96,3 +96,16 @@ func TestAbsentNodeDaemonMayHideAnOutage(t *testing.T) {
 		}
 	}
 }
+
+func TestSilentControllerHasTimedOut(t *testing.T) {
+	for err, want := range map[error]string{context.DeadlineExceeded: "does not answer: timed out", errors.New("refused"): "does not answer: refused"} {
+		e := healthy()
+		e.Controller = nil
+		e.ControllerError = err
+		for _, got := range []string{tracedAt(e, finding.PlaceController).Message(), DaemonAnswer{Err: err, IsSilent: true}.ControllerDoubt()} {
+			if !strings.HasSuffix(got, want) {
+				t.Errorf("got %q, want %q", got, want)
+			}
+		}
+	}
+}

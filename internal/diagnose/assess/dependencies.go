@@ -155,11 +155,14 @@ func dependenciesAfter(err error) dependency.States {
 // DescribeDependencies lists a daemon's dependencies, with the present error of each.
 func DescribeDependencies(all dependency.States) (texts []string) {
 	for _, s := range all {
-		if s.Since.IsZero() && !s.Failing {
+		switch {
+		case s.Failing:
+			texts = append(texts, fmt.Sprintf("%s failed (%s)", s.Name, s.LastError))
+		case s.Since.IsZero():
 			texts = append(texts, fmt.Sprintf("%s ok", s.Name))
-			continue
+		default:
+			texts = append(texts, fmt.Sprintf("%s has a new error, which may pass (%s)", s.Name, s.LastError))
 		}
-		texts = append(texts, fmt.Sprintf("%s failed (%s)", s.Name, s.LastError))
 	}
 	return texts
 }

@@ -153,6 +153,9 @@ func TestStoppedNorthdIsTheOnlyFinding(t *testing.T) {
 			if got := impactsOf(findings); got != stage.want {
 				t.Fatalf("%s with %v: got %q, want %q", command, stage.controller, got, stage.want)
 			}
+			if seen := findings[0].Message(); strings.Contains(seen, "at step") {
+				t.Errorf("%s with %v names a step instead of what it waits for: %q", command, stage.controller, seen)
+			}
 			if advice := findings[0].Advice(); !strings.Contains(advice, "ovn-northd") || strings.Contains(advice, "ovn-controller") {
 				t.Errorf("%s with %v advises %q", command, stage.controller, advice)
 			}
@@ -183,6 +186,16 @@ func TestStoppedNorthdIsTheOnlyFinding(t *testing.T) {
 		check("status", append(OfRelatedObjects(e.Subject, e.NADKey, RelatedObjects{Daemons: d}, recorded), d.Trusted(node, recorded)...))
 		if others := OfRelatedObjects(e.Subject, e.NADKey, RelatedObjects{Daemons: d}, nil); len(others) != len(stage.controller.Failing()) {
 			t.Errorf("with %v, a running pod has %q", stage.controller, impactsOf(others))
+		}
+	}
+}
+
+// TestNewErrorIsNoFailureYet checks a line that a trace prints above "nothing has failed".
+func TestNewErrorIsNoFailureYet(t *testing.T) {
+	for _, hasLasted := range []bool{false, true} {
+		got := DescribeDependencies(failingSince(dependency.Northd, hasLasted))[0]
+		if strings.Contains(got, "failed") != hasLasted || !strings.Contains(got, "refused") {
+			t.Errorf("an error that has lasted (%t) reads %q", hasLasted, got)
 		}
 	}
 }

@@ -361,7 +361,7 @@ func (c *comparedNetwork) checkController() Result {
 	case answer == nil && !c.Daemons.HasZones && !c.Daemons.MayControl(""):
 		return checkController(c.whole)
 	case answer == nil:
-		return unknown("it does not answer, so whether it accepts the network is not known: %v", c.ControllerError)
+		return unknown("it does not answer, so whether it accepts the network is not known: %s", describeSilence(c.ControllerError))
 	case answer.NorthboundError != "":
 		r := checkNorthbound(c.whole)
 		r.Observations[0].Text = finding.PlaceNorthbound + ": " + r.Observations[0].Text

@@ -127,11 +127,11 @@ func checkDaemon(a *attachment) Result {
 	case answer == nil && otherType(*a.Evidence) != "":
 		return unknown("not asked: the network's type names no daemon of this installation")
 	case answer == nil && a.lacksDaemonPod(): // The network's type is not in doubt then.
-		r := failed(podevent.NodeDaemonNotReady, "the daemon of node %s does not answer: %v", node, a.NodeError)
+		r := failed(podevent.NodeDaemonNotReady, "the daemon of node %s does not answer: %s", node, describeSilence(a.NodeError))
 		p := a.daemons.nodeProblem(node)
 		return r.alsoSeen("%s", p.Message()).withRemedies(p.Remedies...)
 	case answer == nil:
-		return failed(podevent.NodeDaemonNotReady, "the daemon of node %s does not answer: %v", node, a.NodeError).advise(a.reachDaemon())
+		return failed(podevent.NodeDaemonNotReady, "the daemon of node %s does not answer: %s", node, describeSilence(a.NodeError)).advise(a.reachDaemon())
 	case answer.Name != node && a.hasEntry: // The daemon of the pod's node has attached it, so the question has gone astray.
 		return failed(podevent.TraceMisdirected, otherNode, answer.Name, node).advise("run this command on the pod's node, or name that node's --node-socket")
 	case answer.Name != node:

@@ -22,7 +22,7 @@ import (
 )
 
 func checkController(a *attachment) Result {
-	const remedy = "check that \"ovn-dhcp-ipam controller\" is running; its log says why it stopped"
+	const remedy = "check that \"ovn-dhcp-ipam controller\" is running, and read its log; if it hangs, restart it, which interrupts no traffic"
 	switch obstacle := a.controllerObstacle(); {
 	case obstacle != nil:
 		if obstacle.hasFailed() && !a.daemons.HasZones {
@@ -32,7 +32,7 @@ func checkController(a *attachment) Result {
 	case apierrors.IsForbidden(a.ControllerError):
 		return unknown("not asked: %v", a.ControllerError)
 	case a.Controller == nil:
-		r := failed(podevent.ControllerNotReady, "the leading controller does not answer: %v", a.ControllerError).advise(remedy)
+		r := failed(podevent.ControllerNotReady, "the leading controller does not answer: %s", describeSilence(a.ControllerError)).advise(remedy)
 		r.Subject.Kind = finding.Network // It may serve all nodes. Otherwise the error names its zone.
 		return r
 	case a.Controller.ZoneError != "":

@@ -52,7 +52,7 @@ func (a *attachment) mapBridge(node, physicalNetwork string) string {
 	if a.Subject == nil { // "trace network" prints one remedy for all nodes with the fault.
 		where = "the node"
 	}
-	return fmt.Sprintf("on %s, map it to an existing bridge: ovs-vsctl set Open_vSwitch . external_ids:ovn-bridge-mappings=EXISTING,%s:BRIDGE (if NMState manages the mappings, add it there). Only if no node has that physical network, %s",
+	return fmt.Sprintf("on %s, map it to an existing bridge: ovs-vsctl set Open_vSwitch . external_ids:ovn-bridge-mappings=EXISTING,%s:BRIDGE (replace EXISTING with the node's present mappings, or they are lost; if NMState manages them, add it there). Only if no node has that physical network, %s",
 		where, plaintext.Argument(physicalNetwork, "PHYSICAL_NETWORK"), a.changeNetwork("physicalNetworkName"))
 }
 
