@@ -305,12 +305,20 @@ func (m *Monitor) Added(a *state.Add) {
 			s.examineSoon(now)
 		case !a.NextHopAnswered:
 			added.isolation.raise(now)
-		case s.isCutOff() || !s.hasAnswered:
+		case !s.hasAnswered && !hasBypassedGateway(a):
 			s.hasAnswered = true
+			s.measureSoon(now)
+		case s.isCutOff():
 			s.measureSoon(now)
 		}
 		s.wakeUp()
 	})
+}
+
+// hasBypassedGateway reports whether an ADD has asked another host than its gateway, such as a DHCP server on the link. That host's
+// answer doesn't show that the gateway exists.
+func hasBypassedGateway(a *state.Add) bool {
+	return a.Lease.Gateway.IsValid() && a.Lease.NextHop() != a.Lease.Gateway
 }
 
 // OnPodUpdate takes over what the previous daemon has written into a pod's entries, so that a restart forgets no outage.

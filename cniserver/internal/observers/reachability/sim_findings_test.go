@@ -173,6 +173,36 @@ func TestLeafAnswersForSilentGateway(t *testing.T) {
 	})
 }
 
+// TestOnlyGatewaysAnswerMakesItsSilenceAnOutage has a gateway that is silent from the ADD on.
+func TestOnlyGatewaysAnswerMakesItsSilenceAnOutage(t *testing.T) {
+	for name, test := range map[string]struct {
+		isRelayed bool
+		want      string
+	}{
+		"the ADD has asked the DHCP server": {},
+		"the ADD has asked the gateway":     {isRelayed: true, want: podevent.GatewaySilent},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onSimSite(t, func(s *simSite) {
+				s.server = s.AddHost(s.NewMAC(), s.NewAddr()).Addr()
+				s.Gateway.SetPaused(true)
+				w := s.attach(asUsual)
+				s.restart()
+				add := &state.Add{Attachment: w.record, NextHopAnswered: true}
+				add.Lease.Addr = netip.PrefixFrom(w.Addr(), simnet.Subnet.Bits())
+				add.Lease.Gateway = s.Gateway.Addr()
+				add.Lease.Server = s.server
+				if test.isRelayed {
+					add.Lease.Server = netip.MustParseAddr("198.51.100.1")
+				}
+				s.monitor.Added(add)
+				time.Sleep(2 * time.Minute)
+				s.checkHarm(test.want, "", w)
+			})
+		})
+	}
+}
+
 func TestOpenPodAfterDeniedPodsOnLayer2(t *testing.T) {
 	onSimSite(t, func(s *simSite) {
 		onLayer2 := func(a *state.Attachment) {
