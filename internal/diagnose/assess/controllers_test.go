@@ -85,6 +85,15 @@ func TestRejectedWorkloadIsNotReachable(t *testing.T) {
 	}
 }
 
+func TestWorkloadWithDeadGatewayIsNotReachable(t *testing.T) {
+	for impact, want := range map[finding.Impact]sitereport.Verdict{finding.Outage: sitereport.Unknown, finding.Advice: sitereport.Reachable} {
+		findings := []finding.Finding{{Reason: podevent.GatewaySilent, Impact: impact}}
+		if got := AttachmentVerdict(sitereport.Reachable, PortPinned, findings); got != want {
+			t.Errorf("%s: got %s, want %s", impact, got, want)
+		}
+	}
+}
+
 func TestAbsentNodeDaemonMayHideAnOutage(t *testing.T) {
 	daemon := failed(podevent.NodeDaemonNotReady, "it does not answer").withImpact(finding.AtRisk)
 	daemon.Place = finding.PlaceDaemon

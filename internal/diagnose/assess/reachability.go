@@ -290,9 +290,11 @@ func AttachmentVerdict(measured sitereport.Verdict, use PortUse, findings []find
 	return sitereport.Reachable
 }
 
-// contradictsMeasurement reports whether a workload's own traffic may fail although the site answers its neighbors.
+// contradictsMeasurement reports whether a workload's own traffic may fail although the site answers its neighbors, or
+// although a neighbor answers it.
 func contradictsMeasurement(f finding.Finding) bool {
 	places := []string{finding.PlacePort, finding.PlaceBinding, finding.PlaceAddress}
 	isRejected := f.Impact == finding.Outage && slices.Contains(places, finding.RowOf(f.Reason).Place)
-	return isRejected || slices.Contains([]string{podevent.PortNotBound, podevent.GuestSilent, podevent.NICUnplugged}, f.Reason)
+	lacksGateway := f.Impact == finding.Outage && f.Reason == podevent.GatewaySilent
+	return isRejected || lacksGateway || slices.Contains([]string{podevent.PortNotBound, podevent.GuestSilent, podevent.NICUnplugged}, f.Reason)
 }
