@@ -336,7 +336,7 @@ chaos: root packages-lab $(if $(KUBE),kube-tools) ovn25 ovn26 ## have pods come 
 
 .PHONY: chaos-site
 chaos-site: root packages-lab ovn26 ## generate healthy sites, break each, and compare status, trace and the metrics with outside hosts' pings (SEED, SEEDS)
-	SEED=$(or $(SEED),random) SEEDS=$(or $(SEEDS),30) $(STATIC) go test -vet off -tags lab,$(TEST_TAGS) -timeout 0 -count 1 -v -run 'TestChaosAtTheSite$$' ./test/e2e
+	SEED=$(or $(SEED),random) SEEDS=$(or $(SEEDS),31) $(STATIC) go test -vet off -tags lab,$(TEST_TAGS) -timeout 0 -count 1 -v -run 'TestChaosAtTheSite$$' ./test/e2e
 
 # Coverage guides the fuzz targets if go test compiles them for that, which takes minutes the first time. A
 # target also fails if the time ends at the wrong moment. It then says "context deadline exceeded" and nothing else,

@@ -240,20 +240,21 @@ func (b *simBed) Passes(p oracle.Ping) bool {
 	return false
 }
 
-func (b *simBed) Status() oracle.Findings {
+func (b *simBed) Status() oracle.Reports {
 	var reported status.Problems
 	warnings := b.api.Warnings()
 	for _, e := range warnings {
 		reported.Add(e)
 	}
-	found := oracle.Findings{}
+	found := oracle.Reports{}
 	for i, pod := range b.pods() {
 		key := podWithWarnings{pod, len(warnings)}
 		if _, ok := b.listed[key]; !ok {
 			b.listed[key] = status.Of(key.pod, func(string) bool { return true }, reported)[0]
 		}
-		listed := oracle.FindingsOf(b.listed[key].At(time.Now()))
-		found[b.site.Workloads[i].Name] = siterules.Narrowed(pod, simNADKey, listed, b.siteViews)
+		listed := oracle.ReportOf(b.listed[key].At(time.Now()))
+		listed.Findings = siterules.Narrowed(pod, simNADKey, listed.Findings, b.siteViews)
+		found[b.site.Workloads[i].Name] = listed
 	}
 	return found
 }

@@ -10,10 +10,12 @@ import (
 	"fmt"
 	"maps"
 	"regexp"
+	"strings"
 	"testing"
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/tracerow"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/oracle"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
@@ -29,7 +31,7 @@ var labTraits = oracle.Traits{
 	Kinds: []oracle.Kind{
 		oracle.Pod, oracle.StaticPod, oracle.DeniedPod, oracle.Guest, oracle.StaticGuest, oracle.Hypervisor, oracle.Bridge, oracle.IdleNIC, oracle.TaggedVLAN,
 	},
-	Faults:       oracle.FaultsIn(siteFaults),
+	Faults:       append(oracle.FaultsIn(siteFaults), oracle.FaultsIn(furtherFaults)...),
 	HasBystander: true,
 }
 
@@ -60,23 +62,28 @@ func testGeneratedSite(t *testing.T, site oracle.Site, tally *oracle.Tally) {
 	trial.Await("the start", b.checkMetric)
 	trial.AwaitView("the trace of the healthy site", b.traceAll)
 
-	undo := siteFaults[site.Fault](b)
+	undo := b.injectFault()
 	trial.CheckFault()
-	trial.Await("the fault", b.checkMetric)
+	if !site.Fault.BlocksStarts() { // The metric counts failed starts, which status learns from the kubelet's Events.
+		trial.Await("the fault", b.checkMetric)
+	}
 	trial.Count("trace", trial.AwaitView("the trace of the fault", b.traceAll))
-	trial.AwaitSameReasons("trace", b.traceAll)
+	if !site.Fault.StopsOVN() { // Without the Kubernetes API, only trace hears of a daemon's faults.
+		trial.AwaitSameReasons("trace", b.traceAll)
+	}
 
 	undo()
 	trial.CheckRepaired()
 	trial.Await("the repair", b.checkMetric)
+	trial.AwaitView("the trace of the repair", b.traceAll)
 }
 
-func (b *labBed) Status() oracle.Findings {
+func (b *labBed) Status() oracle.Reports {
 	listed, err := b.listAttachments(b.t.Context(), 0)
 	b.must(err)
-	found := oracle.Findings{}
+	found := oracle.Reports{}
 	for _, a := range listed {
-		found[b.workloads[podNetwork{a.Pod, a.Network}].Name] = oracle.FindingsOf(a)
+		found[b.workloads[podNetwork{a.Pod, a.Network}].Name] = oracle.ReportOf(a)
 	}
 	if len(found) != len(b.workloads) {
 		b.t.Fatalf("status lists %+v, want %d attachments", listed, len(b.workloads))
@@ -84,16 +91,23 @@ func (b *labBed) Status() oracle.Findings {
 	return found
 }
 
-func (b *labBed) traceAll() oracle.Findings {
-	found := oracle.Findings{}
+func (b *labBed) traceAll() oracle.Reports {
+	found := oracle.Reports{}
 	for key, w := range b.workloads {
 		args := b.traceArgsOn(w.Node, key.pod, 0, b.nodeSockets(w.Node), "--network", key.network, "-o", "json")
 		out, exit := b.Lab.Nodes[w.Node].Command(b.t.Context(), b.plainProduct(), args...).Output()
-		var traces []struct{ Assessment []finding.Finding }
+		var traces []struct {
+			Findings   []tracerow.Row
+			Assessment []finding.Finding
+		}
 		if err := json.Unmarshal(out, &traces); err != nil || len(traces) != 1 {
 			b.t.Fatalf("%v has ended with %v, and printed: %s", args, exit, out)
 		}
-		found[w.Name] = traces[0].Assessment
+		report := oracle.Report{Findings: traces[0].Assessment, HasAskedDaemons: true}
+		if summary := strings.TrimSpace(tracerow.Summary(traces[0].Findings)); summary == "all in order" {
+			report.AllClear = summary
+		}
+		found[w.Name] = report
 	}
 	return found
 }
@@ -105,8 +119,8 @@ var alarmSeries = regexp.MustCompile(`(?m)^ovn_dhcp_ipam_findings\{.*impact="(ou
 func (b *labBed) checkMetric() error {
 	listed := map[string]bool{}
 	found := b.Status()
-	for _, w := range b.site.Workloads {
-		for _, f := range found[w.Name] {
+	for _, w := range b.workloads {
+		for _, f := range found[w.Name].Findings {
 			if w.Node == 0 && f.Impact != finding.Advice {
 				listed[string(f.Impact)+" "+f.Reason] = true
 			}

@@ -8,6 +8,8 @@ package e2e
 import (
 	"fmt"
 	"net/netip"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -25,13 +27,21 @@ type labBed struct {
 	vlan      siteVLAN
 	// filters counts the nftables tables of dropAtSite.
 	filters int
+	// server is the site's DHCP server for untagged frames.
+	server    *lab.DHCPServer
+	newcomers []*newcomer
+	// answering has the network namespaces of the workloads that may share an address, or have another one than is reserved.
+	answering map[string]string
 }
 
 // podNetwork names an attachment.
 type podNetwork struct{ pod, network string }
 
 func buildSite(t *testing.T, s oracle.Site) *labBed {
-	o := site.Options{Lab: lab.Options{Nodes: s.Workloads[len(s.Workloads)-1].Node + 1}}
+	o := site.Options{Lab: lab.Options{Nodes: s.NodeCount()}}
+	if s.Fault == oracle.NorthdDead || s.Fault == oracle.NorthdDies {
+		keepSetup(t, "the fault is that of the only ovn-northd")
+	}
 	o.NodeArgs = append([]string{fmt.Sprint("--max-frame-rate=", s.Settings.FrameCap)}, metricsArgs...)
 	if s.Family != oracle.IPv6 {
 		o.Lab.DNSMasqArgs = scopeArgs(s, 0)
@@ -41,6 +51,8 @@ func buildSite(t *testing.T, s oracle.Site) *labBed {
 		o.Lab.Fabric = lab.FabricSwallowing
 	}
 	b := &labBed{worldNode: worldNode{newWorld(t, o), 0}, site: s, workloads: map[podNetwork]oracle.Workload{}}
+	b.server = b.Lab.DHCP
+	b.answering = map[string]string{}
 	b.prioritizeOVS()
 	for _, subnet := range s.Subnets {
 		b.addSubnet(subnet)
@@ -64,7 +76,7 @@ func buildSite(t *testing.T, s oracle.Site) *labBed {
 func (b *labBed) moveServerBehindRelay() {
 	relay, err := b.Lab.StartRelay(b.t.Context())
 	b.must(err)
-	_, err = relay.StartDnsmasq(b.t.Context(), scopeArgs(b.site, 0)...)
+	b.server, err = relay.StartDnsmasq(b.t.Context(), scopeArgs(b.site, 0)...)
 	b.must(err)
 	b.runScript(gatewayNetns(b.site.Subnets[0]), "sysctl -qw net.ipv4.ip_forward=1; ip route add %s via %s", relay.Subnet, b.Lab.Phys.Gateway)
 }
@@ -73,6 +85,9 @@ func (b *labBed) moveServerBehindRelay() {
 func scopeArgs(s oracle.Site, vlan int) (args []string) {
 	if s.Settings.OnlyReserved {
 		args = []string{"--dhcp-ignore=tag:!known"}
+	}
+	if s.Fault.HasSecondServer() { // The newcomers take the first offer.
+		args = append(args, "--dhcp-reply-delay=tag:newcomer,1")
 	}
 	for i, subnet := range s.Subnets {
 		if subnet.VLAN != vlan {
@@ -83,13 +98,15 @@ func scopeArgs(s oracle.Site, vlan int) (args []string) {
 			router += "," + subnet.Router().String()
 		}
 		args = append(args, router, fmt.Sprintf("--dhcp-range=%s,static,255.255.255.0", subnet.Addr()))
-		reserve := func(h oracle.Host, period string) {
-			args = append(args, fmt.Sprintf("--dhcp-host=%s,set:subnet%d,%s,%s", h.MAC, i, h.Addr, period))
+		reserve := func(h oracle.Host, further ...string) {
+			args = append(args, fmt.Sprintf("--dhcp-host=%s,set:subnet%d,%s,%s", h.MAC, i, h.Addr, strings.Join(further, ",")))
 		}
-		for _, w := range s.Workloads {
+		for _, w := range slices.Concat(s.Workloads, s.Newcomers) {
 			switch {
 			case w.Subnet != subnet:
 				continue
+			case s.IsCloned(w):
+				reserve(w.NIC, "id:"+clonedClientID, "12h")
 			case w.UsesLease():
 				reserve(w.NIC, "12h")
 			default:
@@ -99,6 +116,9 @@ func scopeArgs(s oracle.Site, vlan int) (args []string) {
 				reserve(station, "12h")
 			}
 		}
+	}
+	for _, w := range s.Newcomers {
+		args = append(args, fmt.Sprint("--dhcp-mac=set:newcomer,", w.NIC.MAC))
 	}
 	return args
 }
@@ -219,6 +239,46 @@ func (b *labBed) ForgetNeighbors() {
 }
 
 func (b *labBed) Passes(p oracle.Ping) bool {
+	if netns, ok := b.answering[p.Workload]; ok {
+		return b.isAnsweredIn(netns, p)
+	}
+	return b.isAnswered(p)
+}
+
+// isAnsweredIn pings the address that a workload really has. The reply must be its own.
+func (b *labBed) isAnsweredIn(netns string, p oracle.Ping) bool {
+	p.To = b.addressIn(netns)
+	if !p.To.IsValid() {
+		return false
+	}
+	before := b.echoRepliesOf(netns)
+	return b.isAnswered(p) && b.echoRepliesOf(netns) != before
+}
+
+// globalIPv4 captures an address in the output of "ip address".
+var globalIPv4 = regexp.MustCompile(`inet ([\d.]+)/.* scope global`)
+
+// addressIn returns the IPv4 address in a network namespace, or the zero Addr if that has none or doesn't exist yet.
+func (b *labBed) addressIn(netns string) netip.Addr {
+	out, _ := b.Lab.InNetns(b.t.Context(), netns, "ip", "-4", "address").Output()
+	match := globalIPv4.FindSubmatch(out)
+	if match == nil {
+		return netip.Addr{}
+	}
+	return netip.MustParseAddr(string(match[1]))
+}
+
+// echoRepliesOf returns the counter of the echo replies that a network namespace has sent.
+func (b *labBed) echoRepliesOf(netns string) string {
+	const script = `/^Icmp:/ { for (i = 1; i <= NF; i++) if ($i == "OutEchoReps") column = i; count = $column } END { print count }`
+	out, err := b.Lab.InNetns(b.t.Context(), netns, "awk", script, "/proc/net/snmp").Output()
+	if err != nil {
+		b.t.Errorf("count the echo replies of %s: %v", netns, err)
+	}
+	return string(out)
+}
+
+func (b *labBed) isAnswered(p oracle.Ping) bool {
 	netns := clientNetns(p.Subnet)
 	args := unfragmentedPing(p.To, p.Size)
 	if p.IsRemote {

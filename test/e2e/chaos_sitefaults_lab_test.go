@@ -39,6 +39,26 @@ var siteFaults = map[oracle.Fault]siteInjection{
 	oracle.ServerDown:           atSwitch("input", ""),
 }
 
+// furtherFaults come after siteFaults in the order of the seeds.
+var furtherFaults = map[oracle.Fault]siteInjection{
+	oracle.GatewayReturns:        (*labBed).replaceGateway,
+	oracle.ControllerPaused:      func(b *labBed) func() { return b.interruptStarts(b.pauseController) },
+	oracle.NorthdDies:            func(b *labBed) func() { return b.interruptStarts(b.killNorthd) },
+	oracle.NorthdDead:            (*labBed).startWithoutNorthd,
+	oracle.ClientIDCloned:        (*labBed).cloneClientID,
+	oracle.MACCloned:             (*labBed).cloneMAC,
+	oracle.ServerReplaced:        (*labBed).replaceServer,
+	oracle.RouterReturns:         func(b *labBed) func() { return b.bringHomeRouterBack(oracle.HomeSubnet) },
+	oracle.RouterReturnsInSubnet: func(b *labBed) func() { return b.bringHomeRouterBack(b.site.Victim.Subnet) },
+}
+
+func (b *labBed) injectFault() (undo func()) {
+	if inject, ok := furtherFaults[b.site.Fault]; ok {
+		return inject(b)
+	}
+	return siteFaults[b.site.Fault](b)
+}
+
 // withVictim replaces the word VICTIM with the victim's MAC address.
 func (b *labBed) withVictim(text string) string {
 	return strings.ReplaceAll(text, "VICTIM", b.site.Victim.Hosts[0].MAC.String())
@@ -67,4 +87,14 @@ func (b *labBed) pullCable() (undo func()) {
 func (b *labBed) muteGateway() (undo func()) {
 	subnet := b.site.Victim.Subnet
 	return b.dropAtSite(fmt.Sprintf("ether saddr { %s, %s }", subnet.Host(oracle.GatewayHost).MAC, subnet.Host(oracle.LeafHost).MAC))
+}
+
+// replaceGateway mutes the gateway. It returns as a spare router would, which announces nothing.
+func (b *labBed) replaceGateway() (undo func()) {
+	unmute := b.muteGateway()
+	return func() {
+		subnet := b.site.Victim.Subnet
+		b.runScript(gatewayNetns(subnet), "ip link set eth0 address %s", subnet.Host(oracle.SpareGatewayHost).MAC)
+		unmute()
+	}
 }

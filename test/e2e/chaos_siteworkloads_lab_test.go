@@ -8,6 +8,8 @@ package e2e
 import (
 	"fmt"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/oracle"
@@ -27,7 +29,7 @@ func (b *labBed) startWorkloads() {
 	}
 }
 
-func (b *labBed) startSitePod(w oracle.Workload) {
+func (b *labBed) putSitePod(w oracle.Workload) *corev1.Pod {
 	pod := b.Pod("default", w.Name, w.Node, "uid-"+w.Name)
 	pod.Labels = map[string]string{"kind": string(w.Kind)}
 	pod.Annotations = map[string]string{podnet.SelectionAnnotation: fmt.Sprintf(`[{"name":"lan","mac":%q}]`, w.NIC.MAC)}
@@ -35,6 +37,11 @@ func (b *labBed) startSitePod(w oracle.Workload) {
 		requestStaticAddresses(pod.Annotations, []string{w.Hosts[0].Addr.String()}, nil)
 	}
 	b.must(b.PutPod(pod))
+	return pod
+}
+
+func (b *labBed) startSitePod(w oracle.Workload) {
+	pod := b.putSitePod(w)
 	netns := b.addNetns(w.Name)
 	b.callCNI(w.Node, b.Attach("ADD", pod, b.lan, netns))
 	b.addRemoteRoute(netns, w.Subnet, w.Hosts[0].Addr)
@@ -49,6 +56,10 @@ func (b *labBed) startSiteGuest(w oracle.Workload, m *kubevirt.Machine) *importe
 	}
 	v := b.startImported(m, w.Node)
 	b.workloads[podNetwork{v.pod.Name, "default/lan"}] = w
+	if b.site.IsCloned(w) {
+		v.guest.ClientArgs = clonedClientArgs
+		b.answering[w.Name] = v.guest.Netns
+	}
 	switch {
 	case w.Kind == oracle.IdleNIC, w.Kind == oracle.Bridge:
 		b.runIn(v.guest.Netns, "sysctl", "-qw", "net.ipv6.conf.eth0.disable_ipv6=1")

@@ -5,7 +5,7 @@ package oracle
 
 import "slices"
 
-// Fault is a change at the site, or on the bridges of node 0. Only traffic says what it breaks.
+// Fault is a change at the site, in the cluster, or on the bridges of node 0. Only traffic says what it breaks.
 type Fault string
 
 // These are the faults.
@@ -34,6 +34,19 @@ const (
 	ServerDown           Fault = "the DHCP server's host goes down"
 	ForeignServer        Fault = "a home router leases its own subnet"
 	ServerInSubnet       Fault = "a home router leases the site's subnet"
+	GatewayReturns       Fault = "the gateway goes down, and returns with another MAC address"
+)
+
+// During these faults, the site's Newcomers start.
+const (
+	ControllerPaused      Fault = "the controller is paused between a port and its lease"
+	NorthdDead            Fault = "ovn-northd is dead"
+	NorthdDies            Fault = "ovn-northd dies between a port and its lease"
+	ClientIDCloned        Fault = "a clone has a guest's client identifier"
+	MACCloned             Fault = "two replicas have one MAC address"
+	ServerReplaced        Fault = "a new router with a DHCP server runs beside the old server"
+	RouterReturns         Fault = "a home router with its own subnet returns"
+	RouterReturnsInSubnet Fault = "a home router with the site's subnet returns"
 )
 
 // trueCauses has the name of each fault's cause in findings. The faults that are missing harm no running workload.
@@ -45,7 +58,7 @@ var trueCauses = map[Fault]string{
 	CablePulled: "uplink-down", UplinkSetDown: "uplink-down", UplinkShrunk: "uplink-mtu", UplinkRemoved: "no-uplink",
 	UplinkTrunksOthers: "bridge-vlan",
 	FlowDropsArrivals:  "bridge-flow", FlowDropsAll: "bridge-flow", FlowDropsOne: "bridge-flow",
-	GatewayDown:   "gateway-down",
+	GatewayDown: "gateway-down", GatewayReturns: "gateway-down",
 	ForeignServer: "second-server", ServerInSubnet: "second-server",
 }
 
@@ -55,6 +68,10 @@ func (s Site) canHaveFault() bool {
 	switch {
 	case len(s.Victim.Hosts) == 0 || s.Victim.Node != 0:
 		return false
+	case s.Fault.HasNewcomers():
+		return s.canHaveNewcomers()
+	case s.Fault == GatewayReturns: // The filters of the other kinds match the gateway's MAC address.
+		return s.Victim.Subnet.Gateway == OrdinaryGateway && s.Family != IPv6
 	case s.Fault.isOneOf(GatewayDown, PingsIgnored, LargePingsIgnored):
 		return s.Victim.Subnet.IsRouted()
 	case s.Fault.isOneOf(ForeignServer, ServerInSubnet): // Without a gateway, a lease of the site's subnet is as good as any.
@@ -65,12 +82,23 @@ func (s Site) canHaveFault() bool {
 	return true
 }
 
+// isRiskFor reports whether the fault endangers a workload even if its traffic passes.
+func (s Site) isRiskFor(w Workload) bool {
+	switch s.Fault {
+	case ClientIDCloned:
+		return w.Name == s.Victim.Name || s.isNewcomer(w)
+	case MACCloned:
+		return s.isNewcomer(w)
+	}
+	return s.Fault == ServerDown || s.Fault.HasNewcomers() // Leases will end, may go to the wrong server, or will not be applied.
+}
+
 // wouldHarm reports whether the fault would harm an idle NIC if its guest used it. A finding on it is then neither due nor false.
 func (s Site) wouldHarm(idle Workload) bool {
 	switch s.Fault {
 	case OneMACBlocked, FlowDropsOne, ForeignServer, ServerInSubnet:
 		return slices.Equal(idle.NIC.MAC, s.Victim.NIC.MAC)
-	case GatewayDown:
+	case GatewayDown, GatewayReturns:
 		return idle.Subnet == s.Victim.Subnet
 	}
 	return trueCauses[s.Fault] != ""
@@ -94,7 +122,7 @@ func (s Site) blindSpot(w Workload) string {
 		return "the gateway has never taken large packets"
 	case isAboutSize && losesPings && (s.Fault == LargeToNodeDropped || s.Family == IPv6):
 		return "only pings could test the size, and they are blocked"
-	case s.Fault == GatewayDown && s.AnswersUnicast:
+	case s.Fault.isOneOf(GatewayDown, GatewayReturns) && s.AnswersUnicast:
 		return "a switch answers all ARP requests for the dead gateway"
 	case s.Fault == OneMACAllowed && w.Kind == Hypervisor && w.Name == s.Victim.Name:
 		return "only a station is harmed, and the node sends nothing in its name"

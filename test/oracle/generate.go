@@ -52,6 +52,7 @@ func Generate(seed uint64, traits Traits) Site {
 		}
 		s.Settings = s.generateSettings(random)
 		s.Servers = s.generateServers(random, traits.Servers)
+		s.Newcomers = s.generateNewcomers(random)
 		if s.Servers.Kind != TwoRouters || s.Servers.IsOnGateway {
 			return s
 		}

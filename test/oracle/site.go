@@ -37,6 +37,8 @@ type Site struct {
 	Fault Fault
 	// Victim is the workload whose MAC address or gateway a fault singles out. It has traffic, and is on node 0.
 	Victim Workload
+	// Newcomers start during the fault, in the victim's subnet.
+	Newcomers []Workload
 }
 
 // Settings are those that the manual recommends to some sites.
@@ -194,6 +196,9 @@ func (s Site) String() string {
 		}
 	}
 	fmt.Fprintf(&b, "; fault: %s (victim %s)", s.Fault, s.Victim.Name)
+	for _, w := range s.Newcomers {
+		fmt.Fprintf(&b, ", %s starts on node %d", w.Name, w.Node)
+	}
 	return b.String()
 }
 
@@ -226,6 +231,8 @@ const (
 const (
 	SecondServerHost = 5
 	HomeRouterHost   = 6
+	LaptopHost       = 7
+	SpareGatewayHost = 8
 	// FirstSpareHost begins the pool of a further server.
 	FirstSpareHost = 200
 )

@@ -61,12 +61,12 @@ func (tally *Tally) Require(t *testing.T, least map[Fault]Score) {
 }
 
 // Count adds a command's findings to the tally. They must agree with the traffic.
-func (t *Trial) Count(command string, found Findings) {
+func (t *Trial) Count(command string, found Reports) {
 	t.Tally.mu.Lock()
 	defer t.Tally.mu.Unlock()
 	for _, name := range t.harmed {
 		for _, key := range []string{scoreKey(command, t.Site.Fault), scoreKey(command, allFaults)} {
-			t.Tally.scores[key] = t.addTo(t.Tally.scores[key], found[name])
+			t.Tally.scores[key] = t.addTo(t.Tally.scores[key], found[name].Findings)
 		}
 	}
 }

@@ -43,7 +43,7 @@ type Bed interface {
 	// Passes reports whether one of a few pings is answered. It is called concurrently.
 	Passes(Ping) bool
 	// Status returns what the status command finds.
-	Status() Findings
+	Status() Reports
 }
 
 // Ping is an echo request to a workload.
@@ -51,20 +51,37 @@ type Ping struct {
 	Subnet Subnet
 	// IsRemote says that it comes from Subnet.Remote through the gateway, and not from the subnet's client.
 	IsRemote bool
+	// Workload is the name of the one that has to answer, and To the address that is reserved for it.
+	Workload string
 	To       netip.Addr
 	// Size includes the IP header.
 	Size int
 }
 
-// Findings holds findings by the name of their Workload.
-type Findings map[string][]finding.Finding
+// Report is what a command says about a workload.
+type Report struct {
+	Findings []finding.Finding
+	// AllClear has the words with which the command says that the workload's traffic passes, or is "".
+	AllClear string
+	// HasAskedDaemons says that the command knows more than the API has.
+	HasAskedDaemons bool
+}
 
-// FindingsOf returns an attachment's findings. To be listed by "status --problems" with nothing but advice counts as a risk.
-func FindingsOf(a status.Attachment) []finding.Finding {
-	if a.Works() || slices.ContainsFunc(a.Findings, func(f finding.Finding) bool { return f.Impact != finding.Advice }) {
-		return a.Findings
+func (r Report) hasOutage() bool { return slices.ContainsFunc(r.Findings, isOutage) }
+
+// Reports holds reports by the name of their Workload.
+type Reports map[string]Report
+
+// ReportOf returns what status says about an attachment. To be listed by "status --problems" with nothing but advice counts as a risk.
+func ReportOf(a status.Attachment) Report {
+	r := Report{Findings: a.Findings}
+	if a.Reachability == status.Reachable {
+		r.AllClear = status.Reachable
 	}
-	return append(a.Findings, finding.Finding{Reason: "Listed", Impact: finding.AtRisk})
+	if !a.Works() && !slices.ContainsFunc(a.Findings, isAlarm) {
+		r.Findings = append(r.Findings, finding.Finding{Reason: "Listed", Impact: finding.AtRisk})
+	}
+	return r
 }
 
 // Trial takes a site through its phases: CheckHealthy, CheckFault and CheckRepaired. The caller injects and removes the fault.
@@ -80,6 +97,11 @@ type Trial struct {
 
 	hasFault bool
 	harmed   []string
+	// hasGivenUp says that a check of the present phase has failed, so that the others need not wait.
+	hasGivenUp bool
+	// raised has the reasons that each workload has had during the fault, and usual those of the healthy site.
+	raised map[string][]string
+	usual  []string
 }
 
 // CheckHealthy checks that nothing raises an alarm, with or without clients.
@@ -93,21 +115,27 @@ func (t *Trial) CheckHealthy() {
 		time.Sleep(pause)
 		t.rejectUntruths("on the healthy site", t.Bed.Status())
 	}
-	t.AwaitView("the start", t.Bed.Status)
+	for _, r := range t.AwaitView("the start", t.Bed.Status) {
+		t.usual = append(t.usual, reasonsOf(r)...)
+	}
 }
 
 // CheckFault waits until the outages are on exactly the workloads that lose traffic.
 func (t *Trial) CheckFault() {
 	t.T.Helper()
 	t.hasFault = true
+	if t.Site.Fault.HasNewcomers() {
+		t.checkNewcomers()
+		return
+	}
 	began := time.Now()
-	var found Findings
+	var found Reports
 	t.Await("the fault", func() error {
 		isEarly := time.Since(began) < t.Site.VerdictTime()
 		found = t.Bed.Status()
 		t.harmed = t.findHarmed()
 		t.rejectUntruths("during the fault", found)
-		isSpared := func(w Workload) bool { return !slices.ContainsFunc(found[w.Name], isOutage) }
+		isSpared := func(w Workload) bool { return !found[w.Name].hasOutage() }
 		if isEarly && slices.ContainsFunc(t.Site.Workloads, isSpared) {
 			return errors.New("the node may not have measured yet")
 		}
@@ -136,8 +164,8 @@ func (t *Trial) CheckLasting() {
 		now := t.Bed.Status()
 		t.rejectUntruths("after the clients have given up", now)
 		for _, name := range t.harmed {
-			if slices.ContainsFunc(before[name], isOutage) && !slices.ContainsFunc(now[name], isOutage) {
-				t.T.Fatalf("the outage of %s has vanished during the fault: %s\nsite: %s", name, before[name][0].Message(), t.Site)
+			if before[name].hasOutage() && !now[name].hasOutage() {
+				t.T.Fatalf("the outage of %s has vanished during the fault: %s\nsite: %s", name, before[name].Findings[0].Message(), t.Site)
 			}
 		}
 	}
@@ -147,13 +175,14 @@ func (t *Trial) CheckLasting() {
 func (t *Trial) CheckRepaired() {
 	t.T.Helper()
 	t.hasFault = false
+	t.hasGivenUp = false
 	t.harmed = nil
 	t.AwaitView("the repair", t.Bed.Status)
 	t.Await("the repair", t.checkTraffic)
 }
 
 // AwaitView waits until a command's findings agree with the traffic of the present phase, and returns them.
-func (t *Trial) AwaitView(change string, view func() Findings) (found Findings) {
+func (t *Trial) AwaitView(change string, view func() Reports) (found Reports) {
 	t.T.Helper()
 	t.Await(change, func() error {
 		found = view()
@@ -162,24 +191,36 @@ func (t *Trial) AwaitView(change string, view func() Findings) (found Findings) 
 	return found
 }
 
-// Await ends the test unless a check passes within the Limit after a change.
+// Await fails the test unless a check passes within the Limit after a change. A lab that has got its fault goes on, because
+// it has taken minutes to get there.
 func (t *Trial) Await(change string, check func() error) {
 	t.T.Helper()
-	deadline := time.Now().Add(t.Limit)
+	began := time.Now()
+	deadline := began.Add(t.Limit)
 	for {
-		isLast := !time.Now().Before(deadline)
+		isLast := t.hasGivenUp || !time.Now().Before(deadline)
 		err := check()
 		if err == nil {
 			return
 		}
 		if isLast {
-			t.T.Fatalf("%v after %s: %v\nsite: %s", t.Limit, change, err, t.Site)
+			t.giveUp(fmt.Errorf("%v after %s: %w", time.Since(began).Round(time.Second), change, err))
+			return
 		}
 		time.Sleep((time.Until(deadline)-1)%pause + 1) // The last check begins right at the deadline.
 	}
 }
 
-func (t *Trial) rejectUntruths(when string, found Findings) {
+func (t *Trial) giveUp(err error) {
+	t.T.Helper()
+	t.T.Errorf("%v\nsite: %s", err, t.Site)
+	if t.IsExact || !t.hasFault {
+		t.T.FailNow()
+	}
+	t.hasGivenUp = true
+}
+
+func (t *Trial) rejectUntruths(when string, found Reports) {
 	t.T.Helper()
 	if err := t.findUntruths(found); err != nil && t.IsExact {
 		t.T.Fatalf("%s: %v\nsite: %s", when, err, t.Site)
@@ -216,15 +257,17 @@ func (t *Trial) findHarmed() (harmed []string) {
 
 func (w Workload) pings() (pings []Ping) {
 	for _, h := range w.Hosts {
-		pings = append(pings, Ping{Subnet: w.Subnet, To: h.Addr, Size: MTU})
+		pings = append(pings, Ping{Subnet: w.Subnet, Workload: w.Name, To: h.Addr, Size: MTU})
 		if w.Subnet.IsRouted() {
-			pings = append(pings, Ping{Subnet: w.Subnet, IsRemote: true, To: h.Addr, Size: smallPacket})
+			pings = append(pings, Ping{Subnet: w.Subnet, Workload: w.Name, IsRemote: true, To: h.Addr, Size: smallPacket})
 		}
 	}
 	return pings
 }
 
 func isOutage(f finding.Finding) bool { return f.Impact == finding.Outage }
+
+func isAlarm(f finding.Finding) bool { return f.Impact != finding.Advice }
 
 // maxCandidates is how many causes a finding may name.
 const maxCandidates = 3
@@ -235,23 +278,48 @@ func (t *Trial) rankOfTruth(f finding.Finding) int {
 }
 
 // compare returns how findings differ from what the traffic has shown in the present phase.
-func (t *Trial) compare(found Findings) error {
+func (t *Trial) compare(found Reports) error {
 	errs := []error{t.findUntruths(found)}
 	for _, w := range t.Site.Workloads {
-		if t.isHarmed(w) && !slices.ContainsFunc(found[w.Name], isOutage) && t.Site.blindSpot(w) == "" {
-			errs = append(errs, fmt.Errorf("missed outage of %s", w.Name))
+		if t.isHarmed(w) {
+			errs = append(errs, t.checkHarmed(w, found[w.Name]))
+		}
+		if !t.hasFault {
+			errs = append(errs, t.checkEnded(w, found[w.Name]))
 		}
 	}
 	return errors.Join(errs...)
 }
 
+// checkHarmed returns an error if a report says too little about a workload whose pings fail.
+func (t *Trial) checkHarmed(w Workload, r Report) error {
+	switch {
+	case t.Site.Fault.HasNewcomers():
+		return errors.Join(checkNoAllClear(w, r), t.checkExplained(w, r))
+	case t.Site.Fault.isOneOf(ForeignServer, ServerInSubnet):
+		return checkNoAllClear(w, r)
+	case t.Site.blindSpot(w) != "":
+		return nil
+	case !r.hasOutage():
+		return fmt.Errorf("missed outage of %s", w.Name)
+	}
+	return checkNoAllClear(w, r)
+}
+
+func checkNoAllClear(w Workload, r Report) error {
+	if r.AllClear != "" {
+		return fmt.Errorf("%s is called %q, but pings to it fail", w.Name, r.AllClear)
+	}
+	return nil
+}
+
 func (t *Trial) isHarmed(w Workload) bool { return slices.Contains(t.harmed, w.Name) }
 
 // findUntruths returns the false alarms and wrong causes.
-func (t *Trial) findUntruths(found Findings) error {
+func (t *Trial) findUntruths(found Reports) error {
 	var errs []error
 	for _, w := range t.Site.Workloads {
-		for _, f := range found[w.Name] {
+		for _, f := range found[w.Name].Findings {
 			if untruth := t.untruthIn(w, f); untruth != "" {
 				errs = append(errs, fmt.Errorf("%s on %s: %s %s: %s", untruth, w.Name, f.Impact, f.Reason, f.Message()))
 			}
@@ -265,10 +333,12 @@ func (t *Trial) untruthIn(w Workload, f finding.Finding) string {
 	switch {
 	case f.Impact == finding.Advice:
 		return ""
-	case f.Impact == finding.AtRisk && t.hasFault && t.Site.Fault == ServerDown: // Leases will end.
+	case f.Impact == finding.AtRisk && t.hasFault && t.Site.isRiskFor(w):
 		return ""
 	case !isAffected:
 		return "false alarm"
+	case t.Site.Fault.HasNewcomers(): // checkExplained looks at the cause.
+		return ""
 	case len(f.Causes) > maxCandidates:
 		return "too many causes"
 	case len(f.Causes) == 0 && f.Reason != podevent.SiteUnreachable: // The observation is itself the cause.
@@ -296,13 +366,13 @@ func CompareReasons(outputs map[string][]finding.Finding) error {
 }
 
 // AwaitSameReasons waits until status and another command name the outage of each workload alike.
-func (t *Trial) AwaitSameReasons(command string, view func() Findings) {
+func (t *Trial) AwaitSameReasons(command string, view func() Reports) {
 	t.T.Helper()
 	t.Await("the fault", func() error {
 		listed := t.Bed.Status()
 		var errs []error
-		for name, findings := range view() {
-			if err := CompareReasons(map[string][]finding.Finding{"status": listed[name], command: findings}); err != nil {
+		for name, r := range view() {
+			if err := CompareReasons(map[string][]finding.Finding{"status": listed[name].Findings, command: r.Findings}); err != nil {
 				errs = append(errs, fmt.Errorf("%s: %w", name, err))
 			}
 		}
