@@ -23,7 +23,6 @@ import (
 	"github.com/insomniacslk/dhcp/dhcpv4"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/status"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
@@ -132,28 +131,6 @@ func TestTrace(t *testing.T) {
 		})
 	}
 	w.assertPortNeedsController(w.controller, "healthy")
-}
-
-// assertPortNeedsController pauses the controller, which then can't restore the port security that a pod on the first node loses.
-func (w *world) assertPortNeedsController(controller int, pod string) {
-	port := podnet.PortName("default/lan", "default", pod)
-	toGateway := []string{"trace", pod, "--to", w.Lab.Phys.Gateway.String(), w.sourceFlag}
-	waitForPort := func(want string) {
-		w.eventually(func() string {
-			if got := w.statusByPod(0)[pod]; got.PortSecurity != want || want == status.SecurityUnknown && got.Reachability == status.Reachable {
-				return fmt.Sprintf("status has %+v, want the port %s", got, want)
-			}
-			return ""
-		})
-	}
-	waitForPort(status.SecurityAddress)
-	w.must(w.SignalController(controller, syscall.SIGSTOP))
-	w.nbctl("lsp-set-port-security", port)
-	waitForPort(status.SecurityUnknown)
-	w.waitForReport(0, toGateway, "it is unknown whether policies allow this connection")
-	w.must(w.SignalController(controller, syscall.SIGCONT))
-	waitForPort(status.SecurityAddress)
-	w.waitForReport(0, toGateway, "policies allow this connection; no packet was sent")
 }
 
 const placeCall = "CNI call"
