@@ -35,7 +35,7 @@ In the messages below, '…' stands for a name, a number or another message.
 
 // commonErrors are the beginnings of the errors that a new user is most likely to meet. The page has them first, in this order.
 var commonErrors = []string{
-	"no DHCP server answers", "DHCP server … answers other requests", "no lease on", "physicalNetworkName:", "network configuration: …",
+	"no DHCP server answers", "DHCP server … answers other requests", "no lease on", "this node has no bridge mapping", "network configuration: …",
 	"the node daemon does not answer", "the node daemon has no working", "OVN has not installed", "await grant", "reserve a port",
 }
 

@@ -108,15 +108,23 @@ func (v *Switch) PhysicalBridge(ctx context.Context, physicalNetwork string) (st
 	if err != nil {
 		return "", err
 	}
-	mappings := bridgeMappings(s)
+	return usableBridge(bridgeMappings(s), physicalNetwork, func(bridge string) error {
+		_, err := findBridge(s, bridge)
+		return err
+	})
+}
+
+// usableBridge returns the bridge of a physical network if it passes a check. Its errors begin with the node, because the NAD is
+// rarely at fault.
+func usableBridge(mappings, physicalNetwork string, check func(bridge string) error) (string, error) {
 	bridge, ok := mappedBridge(mappings, physicalNetwork)
 	if !ok {
-		// Error: physicalNetworkName: Invalid value: …: no bridge is mapped to it
+		// Error: this node has no bridge mapping for physicalNetworkName …
 		// Remedy: Add the physical network to the node's `ovn-bridge-mappings`, as on the nodes that have it. Correct the NAD's `physicalNetworkName` only if no node has it, because running pods follow that edit.
-		return "", fmt.Errorf("physicalNetworkName: Invalid value: %q: no bridge is mapped to it in external_ids:ovn-bridge-mappings=%q of this node's Open_vSwitch table", physicalNetwork, mappings)
+		return "", fmt.Errorf("this node has no bridge mapping for physicalNetworkName %q: its Open_vSwitch table has external_ids:ovn-bridge-mappings=%q", physicalNetwork, mappings)
 	}
-	if _, err := findBridge(s, bridge); err != nil {
-		return "", fmt.Errorf("physicalNetworkName: Invalid value: %q: external_ids:ovn-bridge-mappings=%q: %w", physicalNetwork, mappings, err)
+	if err := check(bridge); err != nil {
+		return "", fmt.Errorf("this node has no bridge for physicalNetworkName %q: external_ids:ovn-bridge-mappings=%q: %w", physicalNetwork, mappings, err)
 	}
 	return bridge, nil
 }
