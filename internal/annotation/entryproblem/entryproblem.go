@@ -48,7 +48,7 @@ type Problem struct {
 	Reason  string `json:"reason"`
 	Message string `json:"message"`
 	// Causes has the names of the faults that fit, separated by commas, and Observation is the Message without them. Only the
-	// node's probes to the site set these.
+	// node's probes to the site set these, except for CauseNotInstalled.
 	Causes      string `json:"causes,omitempty"`
 	Observation string `json:"observation,omitempty"`
 	// Caller is a neighbor that has asked for the workload in vain, and that the node keeps asking until the outage ends.
@@ -72,6 +72,9 @@ type Problem struct {
 	// DHCP is set for the node's problems about a DHCP client.
 	DHCP DHCPHistory `json:"dhcp,omitzero"`
 }
+
+// CauseNotInstalled is the cause of an InterfaceBroken whose interface and Open vSwitch port are intact, and only lack OVN's flows.
+const CauseNotInstalled = "not-installed"
 
 // Limits that keep the annotation small.
 const (

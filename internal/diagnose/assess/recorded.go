@@ -65,7 +65,7 @@ func (r Record) attachment() *attachment {
 }
 
 func (a *attachment) recordedFindings() (findings []finding.Finding) {
-	for _, p := range slices.Concat(a.record.NodeProblems, a.record.PortProblems) {
+	for _, p := range a.record.problems() {
 		if p.Reason == podevent.NICUnplugged {
 			return []finding.Finding{a.problemFinding(p)} // The guest needs nothing of this NIC.
 		}
@@ -81,6 +81,17 @@ func (a *attachment) recordedFindings() (findings []finding.Finding) {
 	return a.withMissingLease(a.underAudit(findings))
 }
 
+// problems returns those of both daemons. That OVN has not installed the port comes last, because the controller may know why.
+func (r Record) problems() []entryproblem.Problem {
+	i := slices.IndexFunc(r.NodeProblems, isNotInstalled)
+	if i < 0 {
+		return slices.Concat(r.NodeProblems, r.PortProblems)
+	}
+	return slices.Concat(r.NodeProblems[:i], r.NodeProblems[i+1:], r.PortProblems, r.NodeProblems[i:i+1])
+}
+
+func isNotInstalled(p entryproblem.Problem) bool { return p.Causes == entryproblem.CauseNotInstalled }
+
 // problemFinding returns the finding for a problem that a daemon has written into the entry.
 func (a *attachment) problemFinding(p entryproblem.Problem) finding.Finding {
 	if leaserules.IsAboutDHCPClient(p) {
@@ -89,6 +100,10 @@ func (a *attachment) problemFinding(p entryproblem.Problem) finding.Finding {
 	f := a.newFinding(p.Reason, p.Message)
 	if j, isMeasured := siterules.JudgementIn(p); isMeasured {
 		f = j.Explain(f)
+	}
+	if isNotInstalled(p) {
+		f.Observations[0].Text = "OVN has not installed the port: " + p.Message
+		f.Remedies = []finding.Remedy{{Text: a.usualRemedy(podevent.PortNotBound)}}
 	}
 	if p.IsOwn {
 		f.Subject = a.subject(finding.Workload)

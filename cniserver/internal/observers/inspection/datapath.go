@@ -50,8 +50,14 @@ func (k kernel) CheckPort(ctx context.Context, a state.Attachment, lease dhcp.Le
 	if err := k.vswitch.CheckPort(ctx, a, lease); err != nil {
 		return err
 	}
-	return k.vswitch.CheckInstalled(ctx, a)
+	if err := k.vswitch.CheckInstalled(ctx, a); err != nil {
+		return notInstalledError{err}
+	}
+	return nil
 }
+
+// notInstalledError is about a port that is intact, but that OVN has not installed.
+type notInstalledError struct{ error }
 
 func (k kernel) CheckBridge(ctx context.Context, physicalNetwork string) error {
 	_, err := k.vswitch.PhysicalBridge(ctx, physicalNetwork)

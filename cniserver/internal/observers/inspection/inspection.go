@@ -50,7 +50,7 @@ type Inspector struct {
 func (i *Inspector) Problems(ctx context.Context, a state.Attachment, _ []entryproblem.Problem) (problems []entryproblem.Problem) {
 	note := func(reason string, err error) {
 		if err != nil {
-			problems = append(problems, entryproblem.Problem{Reason: reason, Message: err.Error()})
+			problems = append(problems, problemOf(reason, err))
 		}
 	}
 	if on := a.Segment(); !on.IsRouted() && on.PhysicalNetwork != "" {
@@ -67,6 +67,14 @@ func (i *Inspector) Problems(ctx context.Context, a state.Attachment, _ []entryp
 		problems = append(problems, i.inspectAdoption(a)...)
 	}
 	return problems
+}
+
+func problemOf(reason string, err error) entryproblem.Problem {
+	p := entryproblem.Problem{Reason: reason, Message: err.Error()}
+	if _, isNotInstalled := errors.AsType[notInstalledError](err); isNotInstalled {
+		p.Causes = entryproblem.CauseNotInstalled
+	}
+	return p
 }
 
 // inspectAdoption returns the addresses that a guest can't adopt. In audit mode it leaves out those that are not granted, because

@@ -89,3 +89,23 @@ func TestTraceHandlesSilentDaemonOnce(t *testing.T) {
 		t.Errorf("want one list of Nodes, and one block for both networks; got %d lists:\n%s", lists.Load(), out)
 	}
 }
+
+func TestUninstalledPortBlamesOVN(t *testing.T) {
+	const notInstalled = `{"reason":"InterfaceBroken","message":"it was seen","causes":"not-installed"}`
+	for name, test := range map[string]struct{ ofNode, ofController, first, remedy string }{
+		"not bound":        {notInstalled, problemText("PortNotBound"), "PortNotBound", "check that ovn-controller"},
+		"not yet reported": {notInstalled, "", "InterfaceBroken", "check that ovn-controller"},
+		"rejected":         {notInstalled, problemText("MACAddressInUse"), "MACAddressInUse", "change or remove macAddress"},
+		"a deleted link":   {problemText("InterfaceBroken"), problemText("PortNotBound"), "InterfaceBroken", "repair the interface"},
+	} {
+		flags := serveTenant(t, launcherText("vm", troubledEntry("lan", test.ofNode, test.ofController)))
+		health, _ := runMain(t, strings.Fields("health"+flags))
+		_, remedy, _ := strings.Cut(health, "what to do: ")
+		if !strings.HasPrefix(health, "OUTAGE: "+test.first) || !strings.HasPrefix(remedy, test.remedy) {
+			t.Errorf("%s: want first %s, and to %s:\n%s", name, test.first, test.remedy, health)
+		}
+		if status, _ := runMain(t, strings.Fields("status pod/vm"+flags)); !strings.Contains(status, "   "+test.first) {
+			t.Errorf("%s: the problems don't begin with %s:\n%s", name, test.first, status)
+		}
+	}
+}
