@@ -203,6 +203,20 @@ func (a *attachment) measured() (j siterules.Judgement) {
 		j = a.givenEdit(j)
 	}
 	j.Since = r.SilentSince
+	return a.givenRecordedServer(j)
+}
+
+// givenRecordedServer adds to the judgement on a silent gateway that the lease seems to be from a second DHCP server, if the
+// entry says so. A trace can't find that itself once the server has been unplugged.
+func (a *attachment) givenRecordedServer(j siterules.Judgement) siterules.Judgement {
+	for _, p := range a.record.NodeProblems {
+		recorded, isMeasured := siterules.JudgementIn(p)
+		if isMeasured && p.Reason == j.Reason && recorded.MayBe(finding.SecondServer) && j.MayBe(finding.GatewayDown) {
+			j.Evidence = recorded.Evidence
+			j.Causes = append([]finding.Candidate{finding.SecondServer}, j.Causes[:min(len(j.Causes), 2)]...)
+			break
+		}
+	}
 	return j
 }
 
