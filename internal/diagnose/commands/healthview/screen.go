@@ -309,11 +309,38 @@ func (s Screen) findings() (parts []part) {
 	return parts
 }
 
-// otherCases returns the paragraph that names whom else a fault concerns, or "".
-func (s Screen) otherCases(g group) (text string) {
+// otherCases returns the paragraphs that name whom else a fault concerns, or "". Unless the screen is brief, they include each
+// remedy that differs from the example's.
+func (s Screen) otherCases(g group) string {
+	if s.isBrief() {
+		return s.alsoParagraph(g.subjects()[1:])
+	}
+	remedies, alike := s.byRemedies(g)
+	text := s.alsoParagraph(alike[remedies[0]].subjects()[1:])
+	for _, remedy := range remedies[1:] {
+		text += s.alsoParagraph(alike[remedy].subjects()) + remedy
+	}
+	return text
+}
+
+// byRemedies divides a group by the printed remedies of its findings, which it also returns in their order.
+func (s Screen) byRemedies(g group) (remedies []string, alike map[string]*group) {
+	alike = map[string]*group{}
+	for _, f := range g.findings {
+		_, _, remedy := f.Paragraphs(s.Now, s.Width)
+		if alike[remedy] == nil {
+			remedies = append(remedies, remedy)
+			alike[remedy] = &group{networks: g.networks}
+		}
+		alike[remedy].findings = append(alike[remedy].findings, f)
+	}
+	return remedies, alike
+}
+
+// alsoParagraph returns the paragraph that names further subjects, or "" if there are none.
+func (s Screen) alsoParagraph(others []string) (text string) {
 	const perParagraph = 3 // Wrap would shorten a long list.
 	const label = "  also:       "
-	others := g.subjects()[1:]
 	if len(others) == 0 {
 		return ""
 	}

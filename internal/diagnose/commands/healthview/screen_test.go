@@ -198,3 +198,20 @@ func TestOfferOfNodeWithoutDaemonIsShown(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestPipeGetsEachRemedyOfAGroup(t *testing.T) {
+	var h healthrules.Health
+	for i, remedy := range []string{"recreate it", "restart the VM", "recreate it", "restart the VM"} {
+		h.Findings = append(h.Findings, finding.Finding{
+			Subject: finding.Subject{Kind: finding.Workload, Name: fmt.Sprint("p", i)}, Reason: "Stuck", Impact: finding.Outage,
+			Observations: []finding.Observation{{Text: "it waits"}}, Remedies: []finding.Remedy{{Text: remedy}},
+		})
+	}
+	const want = "what to do: recreate it also: pod p2 (--full prints each case) also: pod p1; pod p3 (--full prints each case) what to do: restart the VM"
+	if text := (Screen{Health: h, Width: 80}).Text(); !strings.Contains(unwrapped(text), want) || strings.Count(text, "OUTAGE") != 1 {
+		t.Errorf("want one block with both remedies:\n%s", text)
+	}
+	if text := (Screen{Health: h, Width: 80, Height: healthLines}).Text(); strings.Count(text, "what to do:") != 1 {
+		t.Errorf("want only the example's remedy on a terminal:\n%s", text)
+	}
+}
