@@ -53,7 +53,7 @@ func TestAdoptedAddresses(t *testing.T) {
 		"without a server":     {`"dhcp":{"state":"bound","static_only":true},"adoption":{` + granted + `}`, nil, true, all + " adopted never address -"},
 		"not yet pinned":       {open + `"adoption":{` + granted + `}`, nil, true, all + " adopted never open -"},
 		"after a lost lease":   {`"dhcp":{"state":"lost"},"adoption":{` + granted + `}`, nil, true, all + " adopted never open -"},
-		"beside a lease":       {bound + `"ip_addresses":["10.1.192.142/24"],"adoption":{` + granted + `}`, nil, true, "10.1.192.142/24," + all + " bound unknown address -"},
+		"beside a lease":       {bound + `"ip_addresses":["10.1.192.142/24"],"adoption":{` + granted + `}`, nil, true, "10.1.192.142/24," + all + " unknown unknown address -"},
 		"IPv6 only":            {`"dhcp":{"state":"bound","ipv6_only":true},"adoption":{"granted":[{"address":"2001:db8::20/64"}]}`, nil, true, "2001:db8::20/64 adopted - address -"},
 		"claimed":              {open + claim + `"adoption":{"open":true}`, nil, false, "?10.1.192.30 open - open -"},
 		"rejected":             {open + claim + `"adoption":{` + rejected + `}`, nil, false, "- open - open AddressNotAdopted"},

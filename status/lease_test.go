@@ -73,3 +73,24 @@ func TestTimeLeftOfOverdueLease(t *testing.T) {
 		t.Errorf("got %q, want overdue", got)
 	}
 }
+
+func TestChosenAddressIsNotCalledLeased(t *testing.T) {
+	const bound = `"state":"bound","server":"10.1.192.1"`
+	for name, test := range map[string]struct{ vm, dhcp, want string }{
+		"learned address":      {"db", bound, "unknown"},
+		"guest":                {"db", bound + `,"expires":"2026-01-02T04:04:05Z"`, "bound"},
+		"guest, end passed":    {"db", bound + `,"expires":"2026-01-02T02:56:58Z"`, "bound"},
+		"guest, endless":       {"db", bound + `,"renewal":{"identity":"ff"}`, "bound"},
+		"pod with dhcp plugin": {"", `"state":"bound"`, "bound"},
+	} {
+		p := pod("web", "default/lan", `{"default/lan":{"ip_addresses":["10.1.192.9/24"],"mac_address":"7e:c9:bb:84:00:55","ipam_mode":"dhcp","dhcp":{`+test.dhcp+`}}}`)
+		if test.vm != "" {
+			p.Labels = map[string]string{"vm.kubevirt.io/name": test.vm}
+		}
+		const leaseColumn = 6
+		a := Of(p, served, Problems{})[0].At(now)
+		if got := (&table{now: now.UTC}).row(a)[leaseColumn]; got != test.want || a.Lease != "bound" {
+			t.Errorf("%s: got %q in the table and %q in JSON, want %q and bound", name, got, a.Lease, test.want)
+		}
+	}
+}

@@ -199,6 +199,9 @@ func (t *table) row(a Attachment) []string {
 	if lease == podnet.StateBound && a.RenewedBy == RenewedByNode && a.AnsweredBy == "" {
 		lease = "node-renewed"
 	}
+	if lease == podnet.StateBound && a.mayHaveChosenAddress() {
+		lease = leaseend.Unknown
+	}
 	port := a.PortSecurity
 	if a.MAC == "" && port == SecurityDHCP { // There is no port. The schema has no value for that.
 		port = ""
@@ -243,6 +246,11 @@ func (t *table) row(a Attachment) []string {
 		problems[i] = podnet.Printable(problems[i])
 	}
 	return append(row, cmp.Or(strings.Join(problems, ", "), "-"))
+}
+
+// mayHaveChosenAddress reports whether nothing is known about a lease of the IPv4 address that a guest uses.
+func (a Attachment) mayHaveChosenAddress() bool {
+	return a.VM != "" && a.Expiry == leaseend.Unknown && a.Server == "" && a.RenewedBy == "" && a.AnsweredBy == ""
 }
 
 // turnedOff takes the place of a value that a disabled observer would have found. It has no space, so that the columns can be split.

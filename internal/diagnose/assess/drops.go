@@ -66,7 +66,35 @@ func (a *attachment) withEnforcementDoubt(r Result, d evidence.Drop) Result {
 	if len(d.Samples) == 0 || !isSilent && !isHampered {
 		return r
 	}
-	return r.alsoSeen(mayHavePassed)
+	r.Finding = doubtDrop(r.Finding)
+	return r
+}
+
+// doubtDrop returns a finding about frames that may have passed. They show no outage.
+func doubtDrop(f finding.Finding) finding.Finding {
+	if f.Impact == finding.Outage {
+		f.Impact = finding.AtRisk
+	}
+	return Result{Finding: f}.alsoSeen(mayHavePassed).Finding
+}
+
+// IsInferredOutage reports whether a recorded outage rests on OVN's port security being as the annotation says.
+func IsInferredOutage(f finding.Finding) bool {
+	row := finding.RowOf(f.Reason)
+	isSampled := row.Place == finding.PlaceDrops && row.Has(finding.Enforcement) && f.Reason != podevent.StationRejected
+	return isSampled && f.Impact == finding.Outage
+}
+
+// WithDoubtedDrops returns the findings of an attachment whose controller may not be in step. Inferred outages become risks, and
+// come after the other findings.
+func WithDoubtedDrops(findings []finding.Finding) []finding.Finding {
+	all := slices.DeleteFunc(slices.Clone(findings), IsInferredOutage)
+	for _, f := range findings {
+		if IsInferredOutage(f) {
+			all = append(all, doubtDrop(f))
+		}
+	}
+	return all
 }
 
 const mayHavePassed = "these frames may have passed: the node infers the drops from the pod's annotation, and the controller is not known to keep OVN in step with it"

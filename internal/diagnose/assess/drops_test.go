@@ -109,3 +109,18 @@ func TestSampledDropsNeedAWorkingController(t *testing.T) {
 		}
 	}
 }
+
+func TestDoubtedDropsAreNoOutage(t *testing.T) {
+	e := withDropFrom(dropreason.ForeignAddress, "10.1.192.9")
+	e.Node.Drops[0].Facts.Lasting = true
+	e.Node.Drops[0].Facts.Port.HasAddress = false
+	if got := Trace(now, *e).Findings(); len(got) != 1 || got[0].Impact != finding.Outage {
+		t.Fatalf("with a working controller, got %+v, want an outage", got)
+	}
+	e.Controller = nil
+	e.ControllerError = context.DeadlineExceeded
+	got := Trace(now, *e).Findings()
+	if len(got) != 2 || got[0].Reason != podevent.ControllerNotReady || got[1].Impact != finding.AtRisk {
+		t.Errorf("with a paused controller, got %+v, want it first, and the drops as a risk", got)
+	}
+}

@@ -15,7 +15,7 @@ import (
 
 // Parts of the launcher pod of the VM shop/db.
 const (
-	boundEntry = `{"shop/lan": {"ip_addresses": ["10.1.192.9/24"], "mac_address": "7e:c9:bb:84:00:55", "ipam_mode": "dhcp", "dhcp": {"state": "bound"}}}`
+	boundEntry = `{"shop/lan": {"ip_addresses": ["10.1.192.9/24"], "mac_address": "7e:c9:bb:84:00:55", "ipam_mode": "dhcp", "dhcp": {"state": "bound", "expires": "2100-01-01T00:00:00Z"}}}`
 	deleted    = ", deletionTimestamp: '2026-01-01T00:00:00Z'"
 	running    = "{phase: Running, containerStatuses: [{name: compute, state: {running: {}}}]}"
 	// The kubelet reports the phase Succeeded only after the DEL.

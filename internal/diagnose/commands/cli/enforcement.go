@@ -7,9 +7,14 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"slices"
+	"sync"
 	"syscall"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/tracesocket"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
@@ -18,18 +23,78 @@ import (
 
 // The annotation only says what OVN should enforce. So a command asks whether the controller is in step before it claims more.
 
-// checkEnforcement withdraws what an attachment says about its port if its controller may not be in step.
-func (l *lister) checkEnforcement(a *status.Attachment) {
-	doubt := l.daemons().ControllerDoubt(a.Node)
+// checkEnforcement withdraws what an attachment says about its port if its controller may not be in step, and reports that.
+func (l *lister) checkEnforcement(a *status.Attachment) (isInDoubt bool) {
+	isInDoubt = l.doubtsController(a.Node)
+	if isInDoubt {
+		a.DoubtPort()
+	}
+	if _, isNoted := l.firstDoubts[a.Node]; !isNoted && l.firstDoubts != nil {
+		l.firstDoubts[a.Node] = isInDoubt
+	}
+	return isInDoubt
+}
+
+// doubtDrops turns the outages that rest on an attachment's port security into risks.
+func doubtDrops(a *status.Attachment) {
+	if !slices.ContainsFunc(a.Findings, assess.IsInferredOutage) {
+		return
+	}
+	findings := assess.WithDoubtedDrops(a.Findings)
+	a.Findings = nil
+	a.Problems = nil
+	a.AddFindings(findings)
+}
+
+// doubtsController reports whether a node's controller may not be in step.
+func (l *lister) doubtsController(node string) bool {
+	doubt := l.daemons().ControllerDoubt(node)
 	if l.local != nil {
-		doubt = l.local.doubt(l.ctx, a.Node)
+		doubt = l.local.doubt(l.ctx, node)
 	}
 	if doubt != "" { // Any other doubt has a finding.
 		l.miss("%s", assess.DescribeDoubt(doubt))
 	}
-	if doubt != "" || l.daemons().EnforcementDoubt(a.Node) != "" {
-		a.DoubtPort()
+	return doubt != "" || l.daemons().EnforcementDoubt(node) != ""
+}
+
+// hasControllerChanged reports whether a controller has come into doubt or out of it since a watch has listed its pods.
+func (l *lister) hasControllerChanged() bool {
+	for node, wasInDoubt := range l.firstDoubts {
+		if l.doubtsController(node) != wasInDoubt {
+			return true
+		}
 	}
+	return false
+}
+
+// followPods is the cluster's FollowPods, but also ends without an error when hasControllerChanged, since no pod shows that.
+func (l *lister) followPods(ctx context.Context, namespace, node string, begin func(), changed func(*corev1.Pod)) error {
+	var mu sync.Mutex // guards the lister
+	locked := func(do func()) {
+		mu.Lock()
+		defer mu.Unlock()
+		do()
+	}
+	var checker sync.WaitGroup
+	defer checker.Wait()
+	round, endRound := context.WithCancel(ctx)
+	defer endRound()
+	l.firstDoubts = map[string]bool{}
+	checker.Go(func() {
+		for backoff.Sleep(round, watchPause) == nil {
+			locked(func() {
+				if l.hasControllerChanged() {
+					endRound()
+				}
+			})
+		}
+	})
+	err := l.from.FollowPods(round, namespace, node, func() { locked(begin) }, func(pod *corev1.Pod) { locked(func() { changed(pod) }) })
+	if round.Err() != nil {
+		return ctx.Err()
+	}
+	return err
 }
 
 // localTimeout limits the wait for a controller on this host, which answers from memory.

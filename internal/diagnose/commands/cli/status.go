@@ -104,15 +104,11 @@ func listAttachments(ctx context.Context, from cluster, o statusOptions, printer
 // causesInKubernetes says once why the daemons of the listed attachments don't run, since the table has only the reason. With
 // ofAll, it includes the other daemons.
 func (l *lister) causesInKubernetes(ofAll bool) (warnings []string) {
-	const most = 3
 	faults, _ := assess.SharedFaults(l.health.report(), slices.Collect(maps.Values(l.explained)))
 	for _, f := range faults {
 		if f.HasConsequences || ofAll && !f.IsTentative {
 			warnings = append(warnings, fmt.Sprintf("%s: %s", f.Reason, f.Message()))
 		}
-	}
-	if len(warnings) > most {
-		return append(warnings[:most], fmt.Sprintf("the daemons have %d more faults, which health --full lists", len(warnings)-most))
 	}
 	return warnings
 }
@@ -150,6 +146,8 @@ type lister struct {
 	ignoresDeletedNADs bool
 	// explained has the findings for causesInKubernetes, by node and reason.
 	explained map[[2]string]finding.Finding
+	// firstDoubts says by node whether the controller was in doubt when a watch listed the pods. It is nil without a watch.
+	firstDoubts map[string]bool
 	// placement has the nodes as they were at nodesReadAt.
 	placement   *evidence.Placement
 	nodesReadAt time.Time
@@ -292,7 +290,7 @@ func (l *lister) attachments(pod *corev1.Pod, wanted func(status.Attachment) boo
 			l.health.about = []string{a.Node}
 		}
 		l.reconsider(pod, &found[i])
-		l.checkEnforcement(&found[i])
+		isInDoubt := l.checkEnforcement(&found[i])
 		_, isDirectory := l.from.(directorySource)
 		related := assess.RelatedObjects{LacksNAD: config.blocks(pod), NADRefusal: config.Refusal(), Daemons: l.daemons(), HasNoKubelet: isDirectory}
 		related.LacksEntry = a.MAC == ""
@@ -300,6 +298,9 @@ func (l *lister) attachments(pod *corev1.Pod, wanted func(status.Attachment) boo
 		related.Placement = l.placementOf(pod)
 		l.addPolicies(&related, pod, a)
 		found[i].AddFindings(assess.OfRelatedObjects(pod, a.Network, related, a.Findings))
+		if isInDoubt {
+			doubtDrops(&found[i])
+		}
 	}
 	return slices.DeleteFunc(found, func(a status.Attachment) bool { return !l.hasAddress(pod, a) || !wanted(a) })
 }
@@ -350,7 +351,7 @@ func (l *lister) watch(namespace, node string, wanted func(status.Attachment) bo
 		}
 	}
 	for first := true; ; first = false {
-		err := l.from.FollowPods(ctx, namespace, node, begin, changed)
+		err := l.followPods(ctx, namespace, node, begin, changed)
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
