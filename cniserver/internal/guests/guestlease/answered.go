@@ -28,6 +28,13 @@ func (k Checker) RunAnswered(ctx context.Context, a state.Attachment, lease dhcp
 	}
 	c := &Check{lease: lease, mac: a.HardwareAddr(), isFirst: isFirst, recorded: podnet.Refusal(lease.Refusal)}
 	c.leaseFacts = factsOf(k.Now(), stateOfKept(lease), 0, false)
+	if c.standing == standing.InForce && !lease.IsRefused() && k.IsGuestGone(a) && k.MayHaveMigrated(ctx, a, lease) {
+		// The target of the migration would not learn of a renewal, and so would end the address too early.
+		if k.Now().Before(lease.Rebind) {
+			return dhcp.Verdict{NextCheck: lease.Rebind}
+		}
+		return dhcp.Verdict{NextCheck: lease.Expires}
+	}
 	c.server = dhcpservers.Server{Segment: a.Segment(), Addr: lease.Server}
 	c.renew = func(ctx context.Context, request leases.GuestRequest) error { return renew(request.In(ctx)) }
 	if lease.IsRefused() {
