@@ -374,3 +374,34 @@ func TestRefusalShortensNoLeaseOfAnsweredGuest(t *testing.T) {
 		}
 	})
 }
+
+// TestCloneOfUnseenGuestDeclinesNoSharedLease has an original whose entry lacks its client identifier.
+func TestCloneOfUnseenGuestDeclinesNoSharedLease(t *testing.T) {
+	h := contest(onceGuest, simnet.Policy{LeaseTime: time.Hour, HasPool: true, MatchesClientID: true})
+	h.clients[0].machineID, h.clients[1].machineID = 1, 1
+	h.clients[0].bootTime = 3 * time.Second
+	h.steps = []step{{act: startWorkload, wait: 2 * time.Second}, {act: restartDaemon, lasts: 90 * time.Second, wait: 4 * time.Minute}}
+	begin := h.steps
+	clone := step{act: startWorkload, client: 1, wait: time.Minute}
+	restart := step{act: restartDaemon, node: 1, lasts: time.Second, wait: time.Minute}
+	h.steps = slices.Concat(begin, []step{clone, restart})
+	h.passes(t, "shared lease", 1)
+
+	// Here the server has only lost the holder's lease, so the second guest must get another address.
+	h.clients[0].kind = staticGuest
+	h.steps = slices.Concat(begin, []step{clone, {act: forgetLeases}, {act: restartClient, client: 1, wait: time.Minute}})
+	h.then(t, func(j *judge, holder *client) {
+		if j.ledgers[j.clients[1]].declines[holder.Addr()] == 0 {
+			j.t.Error("the node has not declined the address of a static guest")
+		}
+	})
+}
+
+// TestSourceOfMigrationRenewsNothing has a source pod that outlasts the renewal time, and a server that then ignores the guest.
+func TestSourceOfMigrationRenewsNothing(t *testing.T) {
+	slow := migration{copying: 20 * time.Second, lingering: 2 * time.Second, reporting: 12 * time.Second, ending: time.Minute}
+	ignore := step{act: impairServer, condition: simnet.Recovering, ofAll: true, wait: 4 * time.Minute}
+	h := historyOf([]clientKind{ordinaryGuest}, step{act: migrateGuest, migration: slow, wait: 110 * time.Second}, ignore)
+	h.isAnswered = true
+	h.passes(t, "answered guest", 1)
+}

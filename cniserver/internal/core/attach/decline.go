@@ -25,7 +25,9 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/backoff"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/duetime"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // A DHCP server that has lost its database leases addresses that other pods still have. If the controller rejects its
@@ -160,7 +162,7 @@ func (s *Attacher) checkRejectedLease(ctx context.Context, a state.Attachment) (
 		s.setHandoverSince(a, since)
 		return reconcile.Done, reconcile.ErrNotYet
 	}
-	if rejection.MayShareLease {
+	if rejection.MayShareLease || s.mayShareUnseenLease(ctx, a, rejection.Fact) {
 		switch s.guests.AskIfLeasedByMAC(ctx, a, lease) {
 		case probe.Unknown:
 			return renewalPause, nil
@@ -172,6 +174,21 @@ func (s *Attacher) checkRejectedLease(ctx context.Context, a state.Attachment) (
 	s.setHandoverSince(a, time.Time{})
 	conflict := &conflicts.Error{Addr: rejection.Address, Server: lease.Server, Problem: rejection.Text, Reserved: rejection.Reserved}
 	return s.replaceLease(ctx, a, lease, conflict)
+}
+
+// mayShareUnseenLease reports whether a guest's client identifier may have got it the lease of another guest, whose entry has no
+// identifier. That guest's node may have missed its exchange, so the controller can't know that it is the original of a clone.
+func (s *Attacher) mayShareUnseenLease(ctx context.Context, a state.Attachment, rejected podevent.Fact) bool {
+	if a.Watched == nil || a.Watched.ByClientID != rejected.Address || rejected.Holder == (podevent.Holder{}) {
+		return false
+	}
+	pod, err := s.pods.GetPod(ctx, rejected.Holder.Namespace, rejected.Holder.Pod)
+	if err != nil {
+		return true
+	}
+	e, _, _ := s.pods.Annotation().Entry(pod, rejected.Holder.Attachment) // An unreadable entry has no lease.
+	hasLease := e.Leased().Addr() == rejected.Address && e.DHCP.Server.IsValid() && !duetime.IsDue(time.Now(), e.DHCP.Expires)
+	return hasLease && podnet.VMName(pod) != "" && e.DHCP.ClientID == ""
 }
 
 func (s *Attacher) setHandoverSince(a state.Attachment, since time.Time) {

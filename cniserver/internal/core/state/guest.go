@@ -21,6 +21,8 @@ type GuestPort struct {
 	Unused *dhcp.Lease `json:"unused,omitempty"`
 	// Former is the lease that the port had before its present one. The port returns to it if the guest has not left its address.
 	Former FormerLease `json:"former,omitzero"`
+	// ByClientID is the address that the guest has got under its own client identifier, although the ADD's lease of another was in force.
+	ByClientID netip.Addr `json:"by_client_id,omitzero"`
 	// Awaited says that the guest runs in another pod and will migrate to this one. Until then, State is what was known
 	// at the ADD.
 	Awaited bool `json:"awaited,omitempty"`

@@ -4,6 +4,7 @@
 package guest
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"net/netip"
@@ -52,6 +53,14 @@ func (g *Tracker) DeclinableLease(ctx context.Context, a state.Attachment) (leas
 		g.ports.update(a.Key(), read)
 	}
 	return lease, ok && !lease.Acquired.IsZero() && lease.Server.IsValid() && !duetime.IsDue(g.keeper.Now(), lease.Expires), false
+}
+
+// isChosenByClientID reports whether a server has passed over the ADD's lease for a guest with another client identifier. Unless it
+// has just lost that lease, it has probably found one for the identifier.
+func isChosenByClientID(now time.Time, before watcher.State, lease dhcp.Lease) bool {
+	ofAdd := before.Probe
+	isInForce := ofAdd.Addr.IsValid() && !before.Void && !duetime.IsDue(now, ofAdd.Expires)
+	return isInForce && len(lease.ClientID) > 0 && !bytes.Equal(lease.ClientID, ofAdd.ClientID) && lease.Addr.Addr() != ofAdd.Addr.Addr()
 }
 
 // AskIfLeasedByMAC finds out whether the servers have leased an address to a guest's MAC address, whatever its client identifier.

@@ -46,6 +46,8 @@ type guestPort struct {
 	arrived time.Time
 	// hasSeenReports says that the port has seen the entry as the previous daemon has left it.
 	hasSeenReports bool
+	// byClientID is state.GuestPort.ByClientID.
+	byClientID netip.Addr
 	// hadLease is state.GuestPort.HadLease.
 	hadLease bool
 	// provisional is the address of a lease that only the ADD has held, or the zero Addr.
@@ -68,7 +70,7 @@ type guestPort struct {
 // newGuestPort returns a port that goes on from an attachment's record, whether that is from an ADD, from the state
 // directory or from Open vSwitch. w stands for a.Watched.
 func newGuestPort(now time.Time, a state.Attachment, w state.GuestPort) *guestPort {
-	p := &guestPort{key: a.Key(), record: a, state: w.State, hadLease: w.HadLease}
+	p := &guestPort{key: a.Key(), record: a, state: w.State, hadLease: w.HadLease, byClientID: w.ByClientID}
 	p.awaited = w.Awaited
 	p.todo = portTask{publish: w.Unpublished, sync: a.AdoptionUnsynced, unused: w.Unused}
 	p.follow(now, a.Stations)
@@ -144,6 +146,9 @@ func (p *guestPort) applySighting(now time.Time, seen watcher.Sighting) {
 	p.updateRenewal(now)
 	p.planSecondLeaseCheck(now, old)
 	if old.Lease.Addr.Addr() != p.state.Lease.Addr.Addr() {
+		if isChosenByClientID(now, old, p.state.Lease) {
+			p.byClientID = p.state.Lease.Addr.Addr()
+		}
 		p.former = guestlease.FormerLease(now, old, p.state, seen)
 		if _, hasReturned := seen.(guestlease.Returned); p.former.Lease.Addr.IsValid() && !hasReturned {
 			p.planReturn(now.Add(guestlease.OwnClientTime))

@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -54,6 +55,7 @@ type portTask struct {
 type snapshot struct {
 	state                          watcher.State
 	former                         state.FormerLease
+	byClientID                     netip.Addr
 	record                         state.Attachment
 	entries                        int
 	awaited, enabling, unannounced bool
@@ -62,7 +64,7 @@ type snapshot struct {
 func (p *guestPort) snapshot() snapshot {
 	return snapshot{
 		state: p.state, former: state.FormerLease{Lease: p.former.Lease, Renewal: p.former.Renewal}, record: p.record, entries: p.entries,
-		awaited: p.awaited, enabling: p.enabling, unannounced: p.announcing != nil,
+		awaited: p.awaited, enabling: p.enabling, unannounced: p.announcing != nil, byClientID: p.byClientID,
 	}
 }
 
@@ -257,6 +259,7 @@ func (g *Tracker) withSnapshot(a state.Attachment, s snapshot) state.Attachment 
 		w := *a.Watched
 		w.State = s.state
 		w.Former = s.former
+		w.ByClientID = s.byClientID
 		w.Awaited = s.awaited || s.enabling // the rest of the node must not use a port that drops all frames
 		w.Unannounced = s.unannounced
 		a.Watched = &w
