@@ -178,7 +178,7 @@ func networkRows() Rows {
 		Switches: []Switch{{Name: testSwitch, ExternalIDs: map[string]string{NetworkKey: "net"}}},
 		Ports: []Port{{
 			Name: "net_ovn_localnet_port", Switch: testSwitch, Type: "localnet", Addresses: []string{"unknown"},
-			Options: map[string]string{"network_name": "physnet"}, TagRequest: 100,
+			Options: map[string]string{"network_name": "physnet"}, Tag: 100, TagRequest: 100,
 		}},
 	}
 }
