@@ -126,10 +126,8 @@ func (t *Trial) checkExplained(w Workload, r Report) error {
 		want = podevent.NorthdUnavailable
 	}
 	switch {
-	case len(found) == 0 && t.Site.Fault.StopsOVN() && w.Subnet.Gateway == NoGateway:
+	case len(found) == 0 && t.Site.Fault.StopsOVN() && w.Subnet.Gateway == NoGateway && w.Kind != Guest:
 		return nil
-	case len(found) == 0 && t.Site.Fault.StopsOVN() && w.Kind == Guest && !r.HasAskedDaemons:
-		return nil // This is a blind spot: the node can't see whether the ACLs of an open port pass an address.
 	case len(found) == 0:
 		return fmt.Errorf("%s has no new finding, but pings to it fail", w.Name)
 	case want != "" && found[0].Reason != want:

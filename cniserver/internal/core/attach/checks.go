@@ -18,6 +18,7 @@ const (
 	checkMigratedLease reconcile.Name = "take over lease"
 	checkRejectedLease reconcile.Name = "decline rejected lease"
 	checkUnconfirmed   reconcile.Name = "confirm address"
+	checkGuestAddress  reconcile.Name = "confirm guest's address"
 	checkGuestPort     reconcile.Name = "restart guest's port"
 	// CheckGuestPod reads the pod of a guest whose port may have missed an update.
 	CheckGuestPod reconcile.Name = "reread guest's pod"
@@ -66,6 +67,12 @@ func (s *Attacher) Checks() []reconcile.Check {
 			Unlocked:   true, // Reading the flows must not delay a DEL.
 			FirstRetry: firstConfirmPause, LongestRetry: longestConfirmPause,
 			Failure: "can't check whether OVN lets a pod use its address; will retry", LogOnce: true,
+		},
+		{
+			Name: checkGuestAddress, Run: s.checkGuestAddress, // due after the ADD
+			Unlocked: true,
+			AtOnce:   retriesAtOnce, Timeout: s.addTimeout + state.WorkTimeout,
+			Failure: "can't check whether OVN lets a guest use its address; will retry", LogOnce: true,
 		},
 		{
 			Name: checkGuestPort, Run: reconcile.Once(s.restartGuestPort), // due after a panic

@@ -186,8 +186,8 @@ func (o *ovnWaiter) leaveAddressToGuest(ctx context.Context, a *state.Add) error
 	return nil
 }
 
-// addressForGuest returns the address that OVN must know before a guest boots, or the zero Addr. The port of a guest that sets its
-// own address is open from the start, and that of a guest which runs elsewhere gets its addresses with the migration.
+// addressForGuest returns the address that OVN must know before a guest boots, or the zero Addr. A guest that sets its own
+// address is left to confirmguest.go, and the port of a guest which runs elsewhere gets its addresses with the migration.
 func addressForGuest(a *state.Add) netip.Addr {
 	switch {
 	case a.GuestSetsIPv4(), a.IsMigrationTarget(), a.Guest.Absent:

@@ -146,6 +146,9 @@ func (s *Attacher) markRecordLive(_ context.Context, a *state.Add) error {
 	if hasUnconfirmedAddress(live) {
 		s.onConfirmation(a.Key())
 	}
+	if needsGuestCheck(a) {
+		s.reconciler.Schedule(checkGuestAddress, a.Key(), guestCheckDelay)
+	}
 	if len(s.attachments.Siblings(live)) > 0 { // their addresses must work through each other when the ADD returns
 		s.syncer.SyncFilters(live)
 	}

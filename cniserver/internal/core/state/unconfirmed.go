@@ -17,7 +17,7 @@ type Unconfirmed struct {
 	Since time.Time `json:"since,omitzero"`
 	// NextHop is the gateway or DHCP server that has not answered the ADD. It is the zero Addr if no answer was to be expected.
 	NextHop netip.Addr `json:"next_hop,omitzero"`
-	// IsDropped says that the flows of port security lack the address.
+	// IsDropped says that OVN's flows lack the address.
 	IsDropped bool `json:"dropped,omitempty"`
 }
 

@@ -32,7 +32,7 @@ const (
 	fieldIPv6Dst, fieldIPv6DstMasked = 0x8000<<16 | 27<<9 | 16, 0x8000<<16 | 27<<9 | 1<<8 | 32
 )
 
-// AddressFlows is what the flows of port security say about one address of a port.
+// AddressFlows is what OVN's flows say about one address of a port.
 type AddressFlows struct {
 	// Allowed is Untested if the flows can't be read as the daemon is set up, or if the port has none that this version recognizes.
 	Allowed outcome.Result
@@ -53,14 +53,18 @@ func (v *Switch) FlowsOfAddress(ctx context.Context, a state.Attachment, addr ne
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	request, read := requestFlowsTo, readAddressFlows
+	if a.GuestSetsIPv4() && addr.Is4() {
+		request, read = requestFlowsFrom, readGuardFlows
+	}
 	conn, err := v.dialOpenFlow(ctx, integrationBridge)
 	if err == nil {
-		_, err = conn.Write(requestFlowsTo(a.HardwareAddr()))
+		_, err = conn.Write(request(a.HardwareAddr()))
 	}
 	if err != nil {
 		return AddressFlows{Allowed: outcome.Untested}, fmt.Errorf("request the flows of bridge %s: %w", integrationBridge, err)
 	}
-	return readAddressFlows(bufio.NewReader(conn), addr)
+	return read(bufio.NewReader(conn), addr)
 }
 
 // readAddressFlows reads the replies to requestFlowsTo. Ports on several networks can have the MAC address. So unless a flow
