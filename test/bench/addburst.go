@@ -165,7 +165,8 @@ func (s *addBursts) rows(ctx context.Context) ([]row, error) {
 		yardstick: fmt.Sprintf("bare ports %s (installed %s, DORAs %s)", seconds(bare), seconds(s.installs), seconds(s.leases)),
 		ratio:     times.Ratio(s.adds.Median(), bare.Median()),
 	}
-	rows := []row{all.withGoal(judged(fmt.Sprintf("≤ %v ×", burstGoal), all.ratio <= burstGoal)), frameRow(s.frames, s.size)}
+	all = all.withGoal(judged(fmt.Sprintf("≤ %v ×", burstGoal), all.ratio <= burstGoal))
+	rows := []row{all.charted(fmt.Sprintf("%d ADDs at once", s.size)), frameRow(s.frames, s.size)}
 	steps, rest, err := s.steps(ctx, s.last)
 	if err != nil {
 		return nil, err
