@@ -7,6 +7,7 @@ import (
 	"bufio"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net/netip"
 	"os/exec"
@@ -52,12 +53,23 @@ func (l *Lab) StartPings(ctx context.Context, netns string, to netip.Addr) (*Pin
 	return l.startPings(ctx, netns, to, l.mtu()-echoHeaders)
 }
 
-// StartSmallPings is StartPings for a test that tolerates no loss. While ovs-vswitchd stalls, the packets wait in the
-// buffer of a socket, which holds more small ones.
+// StartSmallPings is StartPings for a test that tolerates no loss. While ovs-vswitchd or ping stalls on a busy machine,
+// the packets wait in the buffer of a socket. So the packets are small, and the buffers are enlarged.
 func (l *Lab) StartSmallPings(ctx context.Context, netns string, to netip.Addr) (*Pings, error) {
-	return l.startPings(ctx, netns, to, 56)
+	if err := l.enlargeSwitchBuffers(); err != nil {
+		return nil, err
+	}
+	p, err := l.startPings(ctx, netns, to, 56)
+	if err != nil {
+		return nil, err
+	}
+	if err := enlargeBuffers(p.cmd.Process.Pid); err != nil {
+		return nil, errors.Join(fmt.Errorf("enlarge the receive buffer of %q: %w", p.cmd.Args, err), p.Stop())
+	}
+	return p, nil
 }
 
+// startPings returns when ping has set up its socket, which it has done before it prints its first line.
 func (l *Lab) startPings(ctx context.Context, netns string, to netip.Addr, payload int) (*Pings, error) {
 	args := []string{"-i0.01", fmt.Sprint("-s", payload), "-Mdo", to.String()}
 	p := &Pings{cmd: l.InPhys(ctx, "ping", args...), ended: make(chan struct{})}
@@ -72,9 +84,13 @@ func (l *Lab) startPings(ctx context.Context, netns string, to netip.Addr, paylo
 	if err != nil {
 		return nil, err
 	}
+	lines := bufio.NewScanner(out)
+	if lines.Scan() {
+		p.note(time.Now(), lines.Text())
+	}
 	go func() {
 		defer close(p.ended)
-		for lines := bufio.NewScanner(out); lines.Scan(); {
+		for lines.Scan() {
 			p.note(time.Now(), lines.Text())
 		}
 	}()
