@@ -36,6 +36,24 @@ func (w *world) waitForDHCPEvent(g *lab.Guest, want netip.Prefix, kind string, n
 	}
 }
 
+// waitForFirstLease waits until a guest has the address of its ADD. The ADD of a guest that may adopt an address waits
+// only briefly for the DHCP server, so on a busy machine it may have none. The guest's own lease then becomes v.addr.
+func (w *world) waitForFirstLease(g *lab.Guest, v *vm) {
+	w.t.Helper()
+	if v.addr.IsValid() {
+		w.waitForDHCPEvent(g, v.addr, "bound", 1)
+		return
+	}
+	if e, _ := w.entry(v.pod, w.lan.Namespace+"/"+w.lan.Name); e.Adoption == nil || len(e.Adoption.Ranges) == 0 {
+		w.t.Fatalf("the ADD of %s has no address, although no range is open to its guest", v.pod.Name)
+	}
+	ctx, cancel := context.WithTimeout(w.t.Context(), waitTimeout)
+	defer cancel()
+	bound, err := g.Await(ctx, "bound", 1)
+	w.must(err)
+	v.addr = bound.Addr
+}
+
 // restartDHCPClient restarts a guest's DHCP client with these arguments, and returns the address of its n-th binding.
 func (w *world) restartDHCPClient(g *lab.Guest, n int, args ...string) netip.Prefix {
 	w.t.Helper()
@@ -92,7 +110,7 @@ func (w *world) waitForGuestReachable(g *lab.Guest, addr netip.Prefix) {
 func (w *world) bootGuestOnline(v *vm) *lab.Guest {
 	w.t.Helper()
 	g := w.startGuest(v)
-	w.waitForDHCPEvent(g, v.addr, "bound", 1)
+	w.waitForFirstLease(g, v)
 	w.waitForPing(g.Netns, w.Lab.Phys.Gateway.String())
 	return g
 }

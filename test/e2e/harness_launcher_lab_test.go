@@ -92,7 +92,7 @@ func (l *launcherPod) completeSource() {
 func (l *launcherPod) boot(name string) *lab.Guest {
 	l.t.Helper()
 	g := l.startGuest(l.nics[name])
-	l.waitForDHCPEvent(g, l.nics[name].addr, "bound", 1)
+	l.waitForFirstLease(g, l.nics[name])
 	l.waitForGuestOnline(g)
 	return g
 }

@@ -29,7 +29,7 @@ func (h worldNode) startStationHost(name string, mac net.HardwareAddr) stationHo
 	h.t.Helper()
 	m := h.machineOnLAN(name)
 	m.Annotations = readNestedGuestsExample(h.t).template.Annotations
-	v := h.startVM(m, h.node)
+	v := h.launch(m, m.Start(h.name())).nics["nic1"]
 	g := h.bootGuestOnline(v)
 	s, err := g.AddStation(h.t.Context(), mac, "station-"+name)
 	h.must(err)
