@@ -82,6 +82,7 @@ func (w *world) sendAndCollect(from *station, frames map[string][]byte, marker [
 // startLosslessPings pings a target until stop is called. stop checks that no answer was lost.
 func (w *world) startLosslessPings(netns string, target netip.Addr) (stop func()) {
 	w.t.Helper()
+	w.must(w.Lab.EnlargeSwitchBuffers())
 	cmd := w.Lab.InPhys(w.t.Context(), "ping", "-i0.1", target.String())
 	if netns != physicalNetwork {
 		cmd = w.Lab.InNetns(w.t.Context(), netns, "ping", "-i0.1", target.String())

@@ -18,9 +18,9 @@ import (
 // less than three seconds of them.
 const largeBuffer = 4 << 20
 
-// enlargeSwitchBuffers enlarges the buffers of the ports that the lab's switches have now. The userspace datapath reads
+// EnlargeSwitchBuffers enlarges the buffers of the ports that the lab's switches have now. The userspace datapath reads
 // each port through a socket, and has no setting for that socket's buffer.
-func (l *Lab) enlargeSwitchBuffers() error {
+func (l *Lab) EnlargeSwitchBuffers() error {
 	l.mu.Lock()
 	daemons := slices.Clone(l.daemons)
 	l.mu.Unlock()

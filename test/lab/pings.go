@@ -56,7 +56,7 @@ func (l *Lab) StartPings(ctx context.Context, netns string, to netip.Addr) (*Pin
 // StartSmallPings is StartPings for a test that tolerates no loss. While ovs-vswitchd or ping stalls on a busy machine,
 // the packets wait in the buffer of a socket. So the packets are small, and the buffers are enlarged.
 func (l *Lab) StartSmallPings(ctx context.Context, netns string, to netip.Addr) (*Pings, error) {
-	if err := l.enlargeSwitchBuffers(); err != nil {
+	if err := l.EnlargeSwitchBuffers(); err != nil {
 		return nil, err
 	}
 	p, err := l.startPings(ctx, netns, to, 56)
