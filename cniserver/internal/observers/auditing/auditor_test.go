@@ -4,6 +4,7 @@
 package auditing
 
 import (
+	"context"
 	"log/slog"
 	"testing"
 	"testing/synctest"
@@ -12,8 +13,12 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/filter"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/reconcile"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/observers/drops"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/testonly/checktest"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/testonly/cnitest"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/audit"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/sampler"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // newAuditorOfOnePort returns an Auditor that writes no rules, and a function that lets it follow a grant for its only attachment.
@@ -76,4 +81,41 @@ func TestSteeringEndsLateAndReturnsAtOnce(t *testing.T) {
 			}
 		}
 	})
+}
+
+// TestTurnedOffAuditorOpensNoPort runs checkReport before checkMode, while the record still has the phase that the previous
+// daemon left in it.
+func TestTurnedOffAuditorOpensNoPort(t *testing.T) {
+	for _, isTurnedOff := range []bool{false, true} {
+		a, pod, syncer := checktest.GuestAttached(t)
+		a.Audit = state.AuditActive
+		annotation, err := podnet.WithEntry("", a.NADKey, syncer.ExpectedEntry(a))
+		if err != nil {
+			t.Fatal(err)
+		}
+		pod.Annotations[podnet.Annotation], err = audit.GrantField.Write(annotation, a.NADKey, &audit.Grant{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		records := syncer.Ports.Records
+		u := New(Config{
+			Attachments: records, Pods: syncer.Pods, IsTurnedOff: isTurnedOff,
+			Drops:     drops.NewMonitor(drops.Config{Attachments: records, Lease: syncer.Ports.LeaseOf, OVNVersion: func() string { return "" }}),
+			LearnMACs: learnNoMACs,
+		})
+		t.Cleanup(u.forgetAll)
+
+		u.onPodUpdate(pod, a)
+		if _, err := u.report(t.Context(), a); err != nil {
+			t.Fatal(err)
+		}
+		if isOpen := audit.Read(pod.Annotations[podnet.Annotation])[a.NADKey].IsActive(); isOpen == isTurnedOff {
+			t.Errorf("with IsTurnedOff=%t, the annotation is %s", isTurnedOff, pod.Annotations[podnet.Annotation])
+		}
+	}
+}
+
+func learnNoMACs(ctx context.Context, _ string, _ sampler.MACTable, _ func(sampler.MACTable)) error {
+	<-ctx.Done()
+	return nil
 }

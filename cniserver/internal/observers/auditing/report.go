@@ -42,7 +42,8 @@ func (u *Auditor) report(ctx context.Context, a state.Attachment) (next time.Dur
 	var wanted *audit.Report
 	var isDue, mayWrite bool
 	u.update(a.Key(), func(p *port) {
-		if a.IsAudited() {
+		// The record follows the grant only when checkMode runs, which may be after this check.
+		if a.IsAudited() && p.entry.Grant != nil {
 			u.startLearning(ctx, a, p)
 			wanted = p.wantedReport(time.Now(), findings, isSampled)
 		} else {
