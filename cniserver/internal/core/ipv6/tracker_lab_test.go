@@ -24,8 +24,12 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/testonly/cnitest"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 )
+
+// TestMain gives the tests a network namespace of their own, because the filters write nftables rules on the node too.
+func TestMain(m *testing.M) { lab.Main(m) }
 
 // TestOrphanedLease checks that port and annotation keep the IPv4 address of a lease whose record is lost.
 func TestOrphanedLease(t *testing.T) {
