@@ -106,15 +106,7 @@ func (w layer3World) waitForLeases(p overlayPod, want ...string) {
 func (w layer3World) waitForRenewal(p overlayPod) {
 	w.t.Helper()
 	before, _ := w.entry(p.pod, "default/lan")
-	lines := map[string]bool{} // Log returns only the last lines.
-	countMentions := func() int {
-		for line := range strings.Lines(w.server.Log()) {
-			if strings.Contains(line, " "+p.addr.String()+" ") {
-				lines[line] = true
-			}
-		}
-		return len(lines)
-	}
+	countMentions := func() int { return strings.Count(w.server.Log(), " "+p.addr.String()+" ") }
 	mentions := countMentions()
 	w.eventually(func() string {
 		if countMentions() < mentions+4 { // dnsmasq logs two lines for each renewal

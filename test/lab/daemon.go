@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"net"
 	"os"
 	"os/exec"
@@ -142,6 +143,9 @@ func output(cmd *exec.Cmd) (string, error) {
 	}
 	return strings.TrimSuffix(string(out), "\n"), nil
 }
+
+// wholeLog returns all lines of a file in the form of tail.
+func wholeLog(path string) string { return tail(path, math.MaxInt) }
 
 // tail returns the last n lines of a file, indented, or why it can't be read.
 func tail(path string, n int) string {

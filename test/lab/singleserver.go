@@ -63,9 +63,9 @@ func (w *WIDE) Restart(ctx context.Context) error {
 	return w.server.start(ctx, w.program)
 }
 
-// Log returns the end of what the server has logged since its last start.
+// Log returns what the server has logged since its last start.
 func (w *WIDE) Log() string {
-	return tail(w.server.daemons[0].log, 1000)
+	return wholeLog(w.server.daemons[0].log)
 }
 
 func (l *Lab) startSingleServer(ctx context.Context, program siteProgram) (*SiteServer, error) {

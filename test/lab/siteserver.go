@@ -153,11 +153,11 @@ func (s *SiteServer) awaitClosedSockets(ctx context.Context, filter ...string) e
 	})
 }
 
-// Log returns the ends of the daemons' logs.
+// Log returns the daemons' logs. They are complete, so that a test can count messages.
 func (s *SiteServer) Log() string {
 	var b strings.Builder
 	for _, d := range s.daemons {
-		fmt.Fprintf(&b, "== %s\n%s\n", d.name, tail(d.log, 100))
+		fmt.Fprintf(&b, "== %s\n%s\n", d.name, wholeLog(d.log))
 	}
 	return b.String()
 }
