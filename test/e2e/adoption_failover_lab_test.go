@@ -27,7 +27,7 @@ func (h worldNode) startClusterMember(namespace string, own, shared []netip.Pref
 }
 
 func TestAdoptedAddressFollowsFailover(t *testing.T) {
-	testenv.Declare(t, testenv.Fabric)
+	testenv.Declare(t, testenv.Fabric, testenv.StartsFirst)
 	cases := failoverCases(testAdoptedFailover)
 	cases["given up at once"] = testNoAnnouncementForFormerHolder
 	runCases(t, startFailoverNodes, cases)

@@ -102,7 +102,7 @@ func (w *world) assertRulesHeld(r *policyTraffic) {
 // TestMigration migrates a running guest between two nodes, under policies and beside the pod of a failed
 // migration. Connections must stay open, and the guest must keep its lease.
 func TestMigration(t *testing.T) {
-	testenv.Declare(t, testenv.MainJob, testenv.Fabric)
+	testenv.Declare(t, testenv.MainJob, testenv.Fabric, testenv.StartsFirst)
 	t.Parallel()
 	hosts := filepath.Join(t.TempDir(), "hosts")
 	if err := os.WriteFile(hosts, nil, 0o644); err != nil {
