@@ -7,7 +7,6 @@ import (
 	"bufio"
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"net/netip"
 	"os/exec"
@@ -29,6 +28,8 @@ type Pings struct {
 	// answers are those since the last Result, after the last one before it.
 	answers []answer
 	tooLong string // what ping first said of a packet that was too long for the way
+	// bufferErr says why ping's receive buffer could not be enlarged.
+	bufferErr error
 }
 
 type answer struct {
@@ -59,17 +60,9 @@ func (l *Lab) StartSmallPings(ctx context.Context, netns string, to netip.Addr) 
 	if err := l.EnlargeSwitchBuffers(); err != nil {
 		return nil, err
 	}
-	p, err := l.startPings(ctx, netns, to, 56)
-	if err != nil {
-		return nil, err
-	}
-	if err := enlargeBuffers(p.cmd.Process.Pid); err != nil {
-		return nil, errors.Join(fmt.Errorf("enlarge the receive buffer of %q: %w", p.cmd.Args, err), p.Stop())
-	}
-	return p, nil
+	return l.startPings(ctx, netns, to, 56)
 }
 
-// startPings returns when ping has set up its socket, which it has done before it prints its first line.
 func (l *Lab) startPings(ctx context.Context, netns string, to netip.Addr, payload int) (*Pings, error) {
 	args := []string{"-i0.01", fmt.Sprint("-s", payload), "-Mdo", to.String()}
 	p := &Pings{cmd: l.InPhys(ctx, "ping", args...), ended: make(chan struct{})}
@@ -84,17 +77,26 @@ func (l *Lab) startPings(ctx context.Context, netns string, to netip.Addr, paylo
 	if err != nil {
 		return nil, err
 	}
-	lines := bufio.NewScanner(out)
-	if lines.Scan() {
+	go p.read(bufio.NewScanner(out))
+	return p, nil
+}
+
+// read follows ping's output until it ends. Ping sets the size of its receive buffer when it starts, so that buffer is
+// enlarged only after the first line. That line doesn't come before the first answer.
+func (p *Pings) read(lines *bufio.Scanner) {
+	defer close(p.ended)
+	for isFirst := true; lines.Scan(); isFirst = false {
+		if isFirst {
+			p.enlargeBuffer()
+		}
 		p.note(time.Now(), lines.Text())
 	}
-	go func() {
-		defer close(p.ended)
-		for lines.Scan() {
-			p.note(time.Now(), lines.Text())
-		}
-	}()
-	return p, nil
+}
+
+func (p *Pings) enlargeBuffer() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.bufferErr = enlargeBuffers(p.cmd.Process.Pid)
 }
 
 // note records what a line of ping's output reports.
@@ -133,6 +135,9 @@ func (p *Pings) result() (r PingResult, err error) {
 	defer p.mu.Unlock()
 	if p.tooLong != "" {
 		return r, fmt.Errorf("a packet of full size doesn't pass: %s", p.tooLong)
+	}
+	if p.bufferErr != nil {
+		return r, fmt.Errorf("enlarge the receive buffer of %q: %w", p.cmd.Args, p.bufferErr)
 	}
 	last := len(p.answers) - 1
 	r.Sent = int(p.answers[last].number - p.answers[0].number)

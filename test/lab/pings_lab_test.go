@@ -61,3 +61,24 @@ func TestSmallPingsOutlastStall(t *testing.T) {
 		t.Errorf("%v, error %v", result, err)
 	}
 }
+
+// TestPingsStartWithoutAnswer stands for the scenarios that ping an address to have the packets dropped.
+func TestPingsStartWithoutAnswer(t *testing.T) {
+	t.Parallel()
+	l := New(t, Options{Nodes: 1})
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	// With a permanent entry, ping has no failure of ARP to report.
+	silent := l.Phys.Gateway.Next().Next()
+	_, err := output(l.InPhys(ctx, "ip", "neigh", "replace", silent.String(), "dev", l.Phys.Bridge, "lladdr", "0a:58:0a:01:c0:01"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	pings, err := l.StartSmallPings(ctx, "", silent)
+	if err := errors.Join(err, ctx.Err()); err != nil {
+		t.Fatal(err)
+	}
+	if err := pings.Stop(); err != nil {
+		t.Error(err)
+	}
+}
