@@ -15,8 +15,9 @@ import (
 )
 
 // restart measures the controller's start when only one row is out of date: one pod's
-// annotation has changed while the controller was down. The start is over when that change is
-// in the database, since the first pass looks at everything before it writes.
+// annotation has changed while the controller was down. Our start is over when that change is
+// in the database, since the first pass looks at everything before it writes. OVN-Kubernetes
+// recreates all ports, and may not have finished by then.
 func (s *system) restart(ctx context.Context) error {
 	progress("controller: restart at %d ports", len(s.pods))
 	if err := s.running.stop(); err != nil {
