@@ -248,6 +248,7 @@ clean() {
 		for image in $("$engine" images --format '{{.Repository}}:{{.Tag}}' "$repository"); do
 			"$engine" rmi "$image"
 		done
+		"$engine" image prune --force --filter "label=$project-stage"
 		! "$engine" volume inspect "$cache" >/dev/null 2>&1 || "$engine" volume rm "$cache"
 	done
 }

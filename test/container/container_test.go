@@ -219,6 +219,17 @@ func TestCleanNeedsNoRootAndNoEngine(t *testing.T) {
 	}
 }
 
+func TestCleanContainerRemovesTheBuildStage(t *testing.T) {
+	h := newHost(t, "fedora", programs{"podman": engine})
+	h.mustMake("clean-container")
+	recipe, err := os.ReadFile("Containerfile")
+	must(t, err)
+	label := regexp.MustCompile(`(?m)^LABEL ([^=]+)=`).FindSubmatch(recipe)
+	if label == nil || !strings.Contains(h.calls(), "prune\n--force\n--filter\nlabel="+string(label[1])+"\n") {
+		t.Errorf("the stage has the label %q, and the engine was called with:\n%s", label, h.calls())
+	}
+}
+
 // TestNoTargetInstallsOnAnotherHost finds the targets that are missing in LINUX_TARGETS.
 func TestNoTargetInstallsOnAnotherHost(t *testing.T) {
 	h := newHost(t, "ubuntu", programs{"docker": engine})
