@@ -34,12 +34,14 @@ func (f *failures) Handle(_ context.Context, r slog.Record) error {
 }
 
 // syncLater runs SyncLater until end is called. reports says for each line that it has logged whether it is an error.
+// It returns when SyncLater has made its first check of the directory, which would create a missing one again.
 func syncLater(s *Store[record]) (reports func() []bool, end func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var logged failures
 	s.log = slog.New(&logged)
 	var syncing sync.WaitGroup
 	syncing.Go(func() { _ = s.SyncLater(ctx) })
+	synctest.Wait()
 	reports = func() []bool {
 		logged.mu.Lock()
 		defer logged.mu.Unlock()
@@ -87,6 +89,7 @@ func TestKeep(t *testing.T) {
 					t.Errorf("%d unwritten, records (-want +got):\n%s", s.Unwritten(), diff)
 				}
 				time.Sleep(time.Hour)
+				synctest.Wait()
 				if diff := cmp.Diff([]bool{true}, reports()); diff != "" {
 					t.Errorf("failures reported (-want +got):\n%s", diff)
 				}
