@@ -146,6 +146,11 @@ func (r request) labJob(p pass, pkg *testPackage) job {
 	if p.race {
 		j.flags = append(j.flags, "-short") // see seed.Count
 	}
+	// All timers of a synctest bubble share one context of the race detector, which crashes if two threads fire timers at the
+	// same time (https://go.dev/issue/78156). The detector finds races on one thread too.
+	if p.race && pkg.usesSynctest {
+		j.flags = append(j.flags, "-cpu=1")
+	}
 	var skipped []string
 	for _, t := range pkg.tests {
 		if !r.selects(p, t) {

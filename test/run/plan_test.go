@@ -20,6 +20,7 @@ const labFile = "//go:build lab\n\npackage p\n"
 var someSource = fstest.MapFS{
 	"dhcp/a.go": {Data: []byte("package p\nfunc f() { go f() }")},
 	"dhcp/a_test.go": {Data: []byte(`package p
+		import "testing/synctest"
 		func FuzzReply(f *testing.F) {}
 		func TestProperty(t *testing.T) { testenv.Declare(t, testenv.SlowWithRace) }`)},
 	"dhcp/a_lab_test.go": {Data: []byte(labFile + "func TestKea(t *testing.T) {}")},
@@ -115,6 +116,21 @@ func TestOnlyTheTraitLongTakesATestOutOfCI(t *testing.T) {
 		wantCI := !scenario.has(testenv.Long)
 		if !slices.ContainsFunc(suites, func(s suite) bool { return s.inCI == wantCI && s.includes(scenario) }) {
 			t.Errorf("no fitting suite runs a test with the traits %v", scenario.traits)
+		}
+	}
+}
+
+func TestRaceDetectorRunsSynctestOnOneThread(t *testing.T) {
+	for _, s := range suites {
+		jobs, err := plan(request{suite: s}, somePackages(t))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, j := range jobs {
+			want := j.pass.race && j.packages[0].folder == "./dhcp"
+			if slices.Contains(j.flags, "-cpu=1") != want {
+				t.Errorf("the pass %s of %s runs %s with the flags %q", j.pass.name, s.target, j.packages[0].folder, j.flags)
+			}
 		}
 	}
 }
