@@ -70,6 +70,8 @@ func macOfVM(name string) net.HardwareAddr {
 }
 
 // checkPingAnsweredBy pings an address from the physical network, and returns an error unless the host with a MAC address answers.
+// It flushes the address from that host's neighbor cache, and the kernel then drops the packets that wait for ARP. So pings
+// that must not be lost meanwhile have to come from another host, see addSiteHost.
 func (w *world) checkPingAnsweredBy(addr netip.Addr, mac net.HardwareAddr) error {
 	const script = "ip neighbor flush to $0; ping -qc1 -w5 $0; ip neighbor show to $0"
 	out, err := w.Lab.InPhys(w.t.Context(), "sh", "-ec", script, addr.String()).CombinedOutput()

@@ -42,7 +42,7 @@ func TestGuestKeepsReassignedAddress(t *testing.T) {
 			w := newReassignedWorld(t)
 			c.claim(w)
 			w.waitForPingAnsweredBy(w.holder.addr.Addr(), w.holder.mac)
-			stop := w.startLosslessPings(physicalNetwork, w.holder.addr.Addr())
+			stop := w.startLosslessPings(w.peer, w.holder.addr.Addr())
 			c.doubt(w)
 			stop()
 			w.must(w.checkPingAnsweredBy(w.holder.addr.Addr(), w.holder.mac))
@@ -58,10 +58,13 @@ type reassignedWorld struct {
 	guest  *lab.Guest
 	// client is paused, so that it renews only when a scenario wants that.
 	client *lab.DHCPClient
+	// peer is the network namespace of a second host on the physical network, whose neighbor cache is never flushed.
+	peer string
 }
 
 func newReassignedWorld(t *testing.T) *reassignedWorld {
 	w := &reassignedWorld{serviceWorld: newServiceWorld(t, 2, lab.ServiceConfig{Kind: lab.ServerDhcpd})}
+	w.peer = w.addSiteHost("peer", "02:00:00:00:ff:05", w.hostPrefix(5))
 	reserved := w.Lab.Phys.Host(50)
 	w.scope = lab.Scope{
 		LeaseTime: 12 * time.Hour, T1: 5 * time.Second, T2: 10 * time.Hour,
