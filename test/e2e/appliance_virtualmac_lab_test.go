@@ -67,7 +67,7 @@ func TestVirtualMAC(t *testing.T) {
 		"DHCP from the own MAC address": udpFrame(broadcast, member.mac, member.addr, broadcastIPv4, [2]uint16{68, 67}, "own"),
 	})
 	g.waitForVirtualMACResolved()
-	pings := w.startPings(physicalNetwork, exampleVirtualIP)
+	pings := w.startSmallPings(physicalNetwork, exampleVirtualIP)
 	w.waitForPingReplies("to the virtual IP", pings, 10)
 	g.testMemberStaysWithinGrant(member)
 	w.testVirtualMACIsNotTaken(gatewayMAC)
