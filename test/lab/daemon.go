@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"net"
 	"os"
 	"os/exec"
@@ -144,15 +143,17 @@ func output(cmd *exec.Cmd) (string, error) {
 	return strings.TrimSuffix(string(out), "\n"), nil
 }
 
-// wholeLog returns all lines of a file in the form of tail.
-func wholeLog(path string) string { return tail(path, math.MaxInt) }
+// readLog returns a whole file, or why it can't be read.
+func readLog(path string) string {
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return err.Error()
+	}
+	return string(data)
+}
 
 // tail returns the last n lines of a file, indented, or why it can't be read.
 func tail(path string, n int) string {
-	data, err := os.ReadFile(path)
-	if err != nil {
-		return "\t" + err.Error()
-	}
-	lines := strings.Split(strings.TrimRight(string(data), "\n"), "\n")
+	lines := strings.Split(strings.TrimRight(readLog(path), "\n"), "\n")
 	return "\t" + strings.Join(lines[max(0, len(lines)-n):], "\n\t")
 }

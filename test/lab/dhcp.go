@@ -145,11 +145,7 @@ func (s *DHCPServer) ForgetLeases() error { return os.Remove(s.leaseFile) }
 
 // Log returns the server's log, with the options of each message.
 func (s *DHCPServer) Log() string {
-	log, err := os.ReadFile(s.logFile)
-	if err != nil {
-		return err.Error()
-	}
-	return string(log)
+	return readLog(s.logFile)
 }
 
 // Leases returns the DHCPv4 leases in the server's lease file.

@@ -178,11 +178,7 @@ func (k *Kea) logFile() string    { return filepath.Join(k.dir, "kea.log") }
 
 // Log returns the server's log.
 func (k *Kea) Log() string {
-	log, err := os.ReadFile(k.logFile())
-	if err != nil {
-		return err.Error()
-	}
-	return string(log)
+	return readLog(k.logFile())
 }
 
 // Holder returns the MAC address or DUID of the client that has leased an address; "" if it isn't

@@ -65,7 +65,7 @@ func (w *WIDE) Restart(ctx context.Context) error {
 
 // Log returns what the server has logged since its last start.
 func (w *WIDE) Log() string {
-	return wholeLog(w.server.daemons[0].log)
+	return readLog(w.server.daemons[0].log)
 }
 
 func (l *Lab) startSingleServer(ctx context.Context, program siteProgram) (*SiteServer, error) {

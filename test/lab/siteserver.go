@@ -157,7 +157,7 @@ func (s *SiteServer) awaitClosedSockets(ctx context.Context, filter ...string) e
 func (s *SiteServer) Log() string {
 	var b strings.Builder
 	for _, d := range s.daemons {
-		fmt.Fprintf(&b, "== %s\n%s\n", d.name, wholeLog(d.log))
+		fmt.Fprintf(&b, "== %s\n%s\n", d.name, readLog(d.log))
 	}
 	return b.String()
 }
