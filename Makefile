@@ -289,7 +289,7 @@ size: build
 ##@ Measure
 
 .PHONY: bench bench-leases bench-programs
-bench: $(if $(OVNKUBE),ovnkube) $(if $(OVN_KUBERNETES),bench-cluster) needs-kube bench-programs $(if $(BASE),bench-base) ## measure, each figure beside a yardstick of the same run (PARTS="add controller", SAVE=FILE, OVNKUBE=DIR, OVN_KUBERNETES=DIR, BASE=REVISION)
+bench: $(if $(OVNKUBE),ovnkube) $(if $(OVN_KUBERNETES),bench-cluster) needs-kube bench-programs $(if $(BASE),bench-base) ## measure, each figure beside a baseline of the same run (PARTS="add controller", SAVE=FILE, OVNKUBE=DIR, OVN_KUBERNETES=DIR, BASE=REVISION)
 	@$(BIN)/bench/bench -logs $(BIN)/bench/logs $(if $(SAVE),-save "$(SAVE)") $(if $(OVNKUBE),-ovnkube "$(OVNKUBE)") \
 		$(if $(OVN_KUBERNETES),-ovn-kubernetes "$(OVN_KUBERNETES)") $(if $(BASE),-against $(BIN)/base) $(BIN) $(BIN)/bench/hello $(PARTS)
 

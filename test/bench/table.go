@@ -114,7 +114,7 @@ func (t *table) print() error {
 	}{
 		{"figure", func(r row) string { return r.figure }},
 		{"p50 / p95", func(r row) string { return r.got }},
-		{"yardstick of this run", func(r row) string { return r.yardstick }},
+		{"baseline of this run", func(r row) string { return r.yardstick }},
 		{"ratio", func(r row) string {
 			if r.ratio == 0 {
 				return ""

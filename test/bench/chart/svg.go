@@ -64,7 +64,7 @@ func (c chart) svg() string {
 		d.most = max(d.most, min(math.Ceil(f.Ratio), longestBar))
 	}
 	bottom := headroom + len(all)*rowHeight + (len(c.groups)-1)*groupGap
-	d.text("title", margin, 28, "ovn-dhcp-ipam divided by a yardstick from the same run (shorter is better)")
+	d.text("title", margin, 28, "ovn-dhcp-ipam divided by a baseline from the same run (shorter is better)")
 	d.axis(bottom)
 	y := headroom
 	for i, group := range c.groups {
@@ -98,7 +98,7 @@ func (d *drawing) axis(bottom int) {
 	for ratio := 0.0; ratio <= d.most; ratio++ {
 		class, label := "grid", fmt.Sprintf("%.0f ×", ratio)
 		if ratio == 1 {
-			class, label = "yardstick", "yardstick"
+			class, label = "yardstick", "baseline"
 		}
 		d.line(class, d.x(ratio), headroom-4, d.x(ratio), bottom)
 		fmt.Fprintf(d, `<text class="note" x="%d" y="%d" text-anchor="middle">%s</text>`+"\n", d.x(ratio), headroom-10, label)
