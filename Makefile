@@ -158,7 +158,7 @@ image: ## build the container image for amd64 and arm64 into bin/image/, with it
 
 .PHONY: push
 push: ## build the image and push it to your registry (IMAGE=REGISTRY/REPOSITORY:TAG, ARCHES, PLAIN_HTTP=1)
-	$(if $(IMAGE),,$(error IMAGE is not set: make push IMAGE=registry.example.com/ovn-dhcp-ipam:v0.10.0-dev))
+	$(if $(IMAGE),,$(error IMAGE is not set: make push IMAGE=registry.example.com/ovn-dhcp-ipam:v0.11.0-dev))
 	$(BUILD_IMAGE) --push $(if $(PLAIN_HTTP),--plain-http=$(PLAIN_HTTP))
 
 .PHONY: kustomization

@@ -16,6 +16,6 @@ fi
 
 # TestVersionFollowsRecordings looks for the same texts.
 before='ovn-dhcp-ipam:v|^appVersion: v|^  tag: v|# or v|sourceVersion = "v|^Versions: +v| pods\), v'
-git grep -lE "($before)$pattern" -- Makefile README.md cmd deploy docs internal/diagnose/commands/preflight/manifests test/cluster test/e2e |
+git grep -lE "($before)$pattern" -- Makefile README.md cmd deploy docs internal/diagnose/commands test/cluster test/e2e |
 	xargs sed -i -E "s/($before)$pattern/\\1${version#v}/g"
 sed -i -E "s/^version: .*/version: ${version#v}/" deploy/chart/Chart.yaml

@@ -41,7 +41,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
       - name: controller
-        image: ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:v0.10.0-dev
+        image: ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:v0.11.0-dev
         args:
         - controller
         - --leader-elect-resource-namespace=$(NAMESPACE)

@@ -34,7 +34,7 @@ spec:
       terminationGracePeriodSeconds: 40
       initContainers:
       - name: install
-        image: ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:v0.10.0-dev
+        image: ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:v0.11.0-dev
         args: [install, --cni-bin-dir=/host/opt/cni/bin]
         terminationMessagePolicy: FallbackToLogsOnError
         env:
@@ -57,7 +57,7 @@ spec:
       # The node daemon asks ovn-controller for its version and status through this sidecar. Only the sidecar mounts the directory
       # of ovn-controller's socket, because that directory can also contain the sockets of OVN's databases.
       - name: appctl-proxy
-        image: ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:v0.10.0-dev
+        image: ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:v0.11.0-dev
         args: [appctl-proxy]
         restartPolicy: Always
         terminationMessagePolicy: FallbackToLogsOnError
@@ -74,7 +74,7 @@ spec:
         - {name: appctl-proxy, mountPath: /var/run/ovn}
       containers:
       - name: node
-        image: ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:v0.10.0-dev
+        image: ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:v0.11.0-dev
         args:
         - node
         - --node-name=$(NODE_NAME)

@@ -43,7 +43,7 @@ type options struct {
 
 func main() {
 	var o options
-	flag.StringVar(&o.name, "name", "ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:v0.10.0-dev", "`name` of the image, as REGISTRY/REPOSITORY:TAG")
+	flag.StringVar(&o.name, "name", "ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:v0.11.0-dev", "`name` of the image, as REGISTRY/REPOSITORY:TAG")
 	flag.StringVar(&o.arches, "arch", "amd64,arm64", "`architectures`, a comma list")
 	flag.StringVar(&o.out, "out", "../../bin/image", "`folder` to write to: the image as an OCI layout, the same in image.tar, and for each architecture the programs and their SBOM")
 	flag.BoolVar(&o.build, "build", true, "build the image; with false, take the one that is in the folder of --out")

@@ -20,7 +20,7 @@ import (
 )
 
 // pushedImage is in the registry that control.sh starts.
-const pushedImage = "172.31.77.1:5000/ovn-dhcp-ipam:v0.10.0-dev"
+const pushedImage = "172.31.77.1:5000/ovn-dhcp-ipam:v0.11.0-dev"
 
 // TestInstall runs the commands of quickstart.md and first-day.md in docs/getting-started in a clone of this checkout. The nodes have
 // thick Multus, another folder of CNI plugins than the default, and have to pull the image.

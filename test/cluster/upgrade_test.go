@@ -18,12 +18,12 @@ import (
 	"time"
 )
 
-// lastRelease is the commit of v0.9.0.
-const lastRelease = "7ca1608a"
+// lastRelease is the commit of v0.10.0.
+const lastRelease = "a27d11b5"
 
 const (
 	// lastReleaseTag is the tag that a user would give that commit's image.
-	lastReleaseTag = "v0.9.0-" + lastRelease
+	lastReleaseTag = "v0.10.0-" + lastRelease
 	repository     = "ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam"
 )
 

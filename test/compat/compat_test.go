@@ -9,6 +9,7 @@
 //
 //   - stored.txtar has the kinds of workload, policy and QoS on localnet that workloads_lab_test.go lists.
 //   - stored-layer2.txtar has a layer2 network on OVN 25.03, since v0.3.0.
+//   - stored-layer3.txtar has a layer3 network across two zones, since v0.10.0.
 //   - stored-dhcp.txtar has the state directory of the dhcp command, since v0.3.0.
 //   - stored-conditions.txtar has the Leases and conditions of two zones, since v0.4.0.
 //   - stored-zones.txtar has two zones with NetworkGrants, published leases, nodes' addresses and migrations, since v0.5.0.

@@ -26,6 +26,8 @@ const (
 type setup struct {
 	// Layer2 makes the networks layer2 networks, whose DHCP server is behind OVN's relay.
 	Layer2 bool `json:",omitempty"`
+	// Layer3 makes them layer3 networks instead, with a subnet for each node.
+	Layer3 bool `json:",omitempty"`
 	// StaticRanges is the value of the controller's --static-ranges.
 	StaticRanges string `json:",omitempty"`
 	// RouterAdvertisements makes the physical network's router advertise ipv6Prefix for SLAAC.
@@ -43,10 +45,10 @@ func (c setup) start(t *testing.T, source string) testSite {
 	if c.StaticRanges != "" {
 		options.ControllerArgs = []string{"--static-ranges", c.StaticRanges}
 	}
-	if c.Layer2 {
+	if c.Layer2 || c.Layer3 {
 		ovn, err := lab.OVN25()
 		must(t, err)
-		options.Lab = lab.Options{OVN: ovn, OverlayGateways: 1}
+		options.Lab = lab.Options{OVN: ovn, OverlayGateways: 1, Layer3: c.Layer3}
 	} else {
 		options.Lab.DNSMasqArgs = []string{"--dhcp-range=" + ipv6Prefix + "100," + ipv6Prefix + "1ff,64,12h"}
 	}
@@ -85,7 +87,10 @@ func (s testSite) configureRouter() {
 
 // network returns a network of the site's topology.
 func (s testSite) network(name string) site.Network {
-	if s.Lab.Overlay != nil {
+	if s.setup.Layer3 {
+		return s.Layer3(name)
+	}
+	if s.setup.Layer2 {
 		return s.Overlay(name)
 	}
 	network := s.LAN()

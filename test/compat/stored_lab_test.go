@@ -44,6 +44,7 @@ var migrated = map[string][]*regexp.Regexp{
 	"1ce64497": {unusedRangeGuard},
 	"5d86734f": {announcementGuard},
 	"7ca1608a": {announcementGuard},
+	"a27d11b5": {announcementGuard},
 }
 
 // announcementGuard matches the ACL against the gratuitous ARP of a migration's source. These recordings were made on OVN 23.03, and a
@@ -115,6 +116,16 @@ func TestStoredDataOnLayer2InZones(t *testing.T) {
 	forEachRelease(t, "stored-layer2-zones.txtar", record, checkUpgrade)
 }
 
+// TestStoredDataOnLayer3 is TestStoredData for a layer3 network, with a router in each of two zones.
+func TestStoredDataOnLayer3(t *testing.T) {
+	testenv.Declare(t, testenv.System)
+	t.Parallel()
+	record := func(t *testing.T, source string) []byte {
+		return recordStoredData(t, source, layer3Setup, layer3Workloads)
+	}
+	forEachRelease(t, "stored-layer3.txtar", record, checkUpgrade)
+}
+
 func checkUpgrade(t *testing.T, name string, archive []byte) {
 	s, sandboxes := replay(t, archive)
 	stored := s.facts(sandboxes)
@@ -125,7 +136,7 @@ func checkUpgrade(t *testing.T, name string, archive []byte) {
 		s.on(i).checkRenewal(sandboxesOn(sandboxes, i))
 	}
 	replaced := slices.Clone(migrated[name])
-	if s.Lab.Overlay != nil {
+	if s.setup.Layer2 {
 		replaced = append(replaced, migratedOnLayer2, routerAgeThreshold)
 	}
 	s.checkKept(s.withRenamedSets(stored, storedSets), s.facts(sandboxes), replaced...)
@@ -150,6 +161,7 @@ func TestStoredDataWithoutStateDirectory(t *testing.T) {
 		"b0298c7/stored", "82dac3d/stored", "82dac3d/stored-layer2", "85ba8c5a/stored", "85ba8c5a/stored-layer2",
 		"1ce64497/stored", "1ce64497/stored-layer2", "025d0162/stored", "025d0162/stored-layer2", "14b56ea7/stored", "14b56ea7/stored-layer2",
 		"5d86734f/stored", "5d86734f/stored-layer2", "7ca1608a/stored", "7ca1608a/stored-layer2",
+		"a27d11b5/stored", "a27d11b5/stored-layer2",
 	} {
 		t.Run(file, func(t *testing.T) {
 			t.Parallel()

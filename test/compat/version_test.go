@@ -48,7 +48,7 @@ func TestVersionFollowsRecordings(t *testing.T) {
 	if !version.MustParseGeneric(current).GreaterThan(version.MustParseGeneric(newest[1])) {
 		t.Errorf("the chart has the version %s, but %s is released: run deploy/set-version.sh", current, newest[1])
 	}
-	for _, root := range []string{"Makefile", "README.md", "cmd", "deploy", "docs", "internal/diagnose/commands/preflight/manifests", "test/cluster", "test/e2e"} {
+	for _, root := range []string{"Makefile", "README.md", "cmd", "deploy", "docs", "internal/diagnose/commands", "test/cluster", "test/e2e"} {
 		must(t, fs.WalkDir(os.DirFS(checkout), root, func(path string, entry fs.DirEntry, err error) error {
 			if err == nil && entry.Type().IsRegular() {
 				checkOwnVersion(t, path, current)

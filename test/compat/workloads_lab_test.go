@@ -96,6 +96,15 @@ var layer2ZonesWorkloads = []workload{
 	{name: "fixed", network: "lan", node: 1, static: "10.50.0.20", annotations: layer2DefaultRoute},
 }
 
+var layer3Setup = setup{Layer3: true, DirectoryZones: true}
+
+// layer3Workloads are in the subnets of both nodes, of which only the first has the uplink.
+var layer3Workloads = []workload{
+	{name: "web", network: "lan", annotations: bandwidthLimits},
+	{name: "other", network: "lan"},
+	{name: "db", network: "lan", node: 1},
+}
+
 // ipamFields holds the fields that each network adds to its "ipam".
 var ipamFields = map[string]map[string]any{
 	"answered": {"answer": "ovn"},

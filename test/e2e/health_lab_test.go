@@ -30,7 +30,7 @@ func TestHealth(t *testing.T) {
 	w.createDaemonPod("ovn-dhcp-ipam", "node", true, true)
 	w.createDaemonPod("ovn-dhcp-ipam", "controller", true, true)
 	for _, name := range []string{"node-x", "controller-x"} {
-		patch := `[{"op": "replace", "path": "/spec/containers/0/image", "value": "ovn-dhcp-ipam:v0.10.0-dev"}]`
+		patch := `[{"op": "replace", "path": "/spec/containers/0/image", "value": "ovn-dhcp-ipam:v0.11.0-dev"}]`
 		_, err := w.api.Client.CoreV1().Pods("ovn-dhcp-ipam").Patch(t.Context(), name, types.JSONPatchType, []byte(patch), metav1.PatchOptions{})
 		w.must(err)
 	}

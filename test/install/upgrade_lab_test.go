@@ -23,8 +23,8 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
-// lastRelease is the commit of v0.9.0.
-const lastRelease = "7ca1608a"
+// lastRelease is the commit of v0.10.0.
+const lastRelease = "a27d11b5"
 
 // releasedDeploy returns a copy of the last release's folder deploy.
 func releasedDeploy(t *testing.T) string {
@@ -210,7 +210,6 @@ func testKustomizeUpgrade(c *accountCluster) {
 	daemon.Name = "node"
 	_, err = c.plane.Client.CoreV1().Pods(namespace).Create(t.Context(), daemon, metav1.CreateOptions{})
 	must(t, err)
-	c.checkHealthSays(c.kubeconfig, "still has a ConfigMap as its parameter")
 
 	c.run(kubectl, "apply", "-k", "overlays/interconnect")
 	c.checkProtected(false)

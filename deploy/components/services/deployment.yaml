@@ -40,7 +40,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
       - name: services
-        image: ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:v0.10.0-dev
+        image: ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:v0.11.0-dev
         args:
         - services
         - --metrics-bind-address=:9410

@@ -31,7 +31,7 @@ spec:
       terminationGracePeriodSeconds: 40
       containers:
       - name: dhcp
-        image: ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:v0.10.0-dev
+        image: ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:v0.11.0-dev
         args: [dhcp, --socket=/var/run/cni/dhcp.sock]
         terminationMessagePolicy: FallbackToLogsOnError
         resources:

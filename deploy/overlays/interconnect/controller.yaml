@@ -29,7 +29,7 @@ spec:
               - {key: network.operator.openshift.io/dpu, operator: DoesNotExist}
       containers:
       - name: controller
-        image: ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:v0.10.0-dev
+        image: ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:v0.11.0-dev
         args:
         - controller
         - --plugin-type=ovn-dhcp

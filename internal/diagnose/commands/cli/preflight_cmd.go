@@ -44,7 +44,7 @@ If you may create pods, it creates the daemons' pods as a dry run, to find what 
 The exit status is 1 if preflight can't propose an install command that works on the cluster.`,
 		Example: examples(program, `
 # Print only the install command, for an image in your registry
-$ preflight --image registry.example.com/ovn-dhcp-ipam:v0.10.0-dev -o command`),
+$ preflight --image registry.example.com/ovn-dhcp-ipam:v0.11.0-dev -o command`),
 		RunE: func(cmd *cobra.Command, args []string) error { return c.run(cmd.Context(), args) },
 	}
 	flags := cmd.Flags()

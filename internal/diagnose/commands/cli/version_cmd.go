@@ -12,7 +12,7 @@ import (
 )
 
 // sourceVersion is the version that the chart and the manifests have too. deploy/set-version.sh changes it.
-const sourceVersion = "v0.10.0-dev"
+const sourceVersion = "v0.11.0-dev"
 
 // addVersion adds the command version and the flag --version, which print the same line.
 func addVersion(root *cobra.Command) {
