@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/wire"
 )
 
 // callerListener is a listener that wraps each connection in a callerConn.

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package policyquery has the question whether the rules of a policy allow a connection, and its answer. Package
-// controller/policy answers it from the parsed rules that it also compiles into ACLs.
+// internal/policy answers it from the parsed rules that it also compiles into ACLs.
 package policyquery
 
 import (

@@ -15,7 +15,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/status"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/status"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/chaos"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
 )

@@ -12,7 +12,7 @@ import (
 	"net/netip"
 	"strings"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/status"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/status"
 )
 
 // runInPhys runs a shell script in the physical network's namespace.

@@ -25,7 +25,7 @@ const (
 // layers lists the product's layers, lowest first. A package may import only from its own layer and lower ones.
 var layers = []layer{
 	// The base, the contract between the daemons, its readers, and the libraries.
-	{"internal", "api", "models", "deploy", "cniserver/wire"},
+	{"internal", "api", "models", "deploy", "internal/daemonapi/wire"},
 	{"podnet"},
 	{"internal/config", "internal/annotation", "internal/grants", "internal/installation", "internal/base/metrics/bynetwork", "internal/records"},
 	{"internal/daemonapi"},
@@ -35,7 +35,7 @@ var layers = []layer{
 	{assess + "siterules", assess + "startrules", assess + "droprules", assess + "kuberules"},
 	{"internal/diagnose/assess"},
 	{assess + "auditrules", assess + "healthrules", assess + "connrules"},
-	{"dhcp", "vfio", "nbdb", "sbdb", "trace", "status", "networks", "cniserver/watcher", "controller/policy"},
+	{"dhcp", "vfio", "nbdb", "sbdb", "trace", "internal/diagnose/status", "internal/networks", "cniserver/watcher", "internal/policy"},
 
 	// The node daemon's core, and its work for guests.
 	{core + "cnierr", core + "fault", core + "netdev", core + "addqueue", guests + "takeover", guests + "adoption", "cniserver/internal/offering"},

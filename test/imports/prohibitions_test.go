@@ -58,22 +58,22 @@ var prohibitions = []prohibition{
 		reason:         "the controller reaches OVN only through nbdb and sbdb, which tests replace by fakes",
 	},
 	{
-		except: []string{"cmd", "status", "trace", "cniserver", "internal/diagnose"},
+		except: []string{"cmd", "trace", "cniserver", "internal/diagnose"},
 		banned: []string{module + "internal/diagnose"},
 		reason: "the diagnosis only explains, so the controller and the libraries can be read and used without it",
 	},
 	{
-		folders: []string{"cniserver/internal/core", "cniserver/internal/guests", "cniserver/internal/offering", "cniserver/watcher", "cniserver/wire"},
+		folders: []string{"cniserver/internal/core", "cniserver/internal/guests", "cniserver/internal/offering", "cniserver/watcher", "internal/daemonapi/wire"},
 		banned:  observersAndDiagnosis,
 		reason:  "the node's core reaches its observers only through package hooks, so that it can be read and run without them",
 	},
 	{
-		folders: []string{"internal/diagnose/assess", "trace", "status"},
+		folders: []string{"internal/diagnose/assess", "trace", "internal/diagnose/status"},
 		banned:  []string{module + "dhcp", module + "vfio", libovsdb},
 		reason:  "a diagnosis judges only what the daemons and the API report, so that it can run anywhere",
 	},
 	{
-		folders: []string{"cmd/ovn-k8s-cni-overlay", "cniserver/wire"},
+		folders: []string{"cmd/ovn-k8s-cni-overlay", "internal/daemonapi/wire"},
 		banned:  []string{"k8s.io", libovsdb, netlink},
 		reason:  "the shim starts for every CNI call, so it has to stay small",
 	},

@@ -16,7 +16,7 @@ import (
 )
 
 // Port security lets a guest that sets its own address send from any while its port is open. But the ACLs of
-// controller/policy/guestguard.go drop what its MAC address sends, except from the addresses that the controller has listed.
+// internal/policy/guestguard.go drop what its MAC address sends, except from the addresses that the controller has listed.
 
 // flowTable is the offset of the table's number in a flow's statistics.
 const flowTable = 2

@@ -10,8 +10,8 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/input"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/policy"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/namedport"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/policy"
 )
 
 // pendingPortsListName returns the name of a member list that no database row uses. It lists the ports that a policy

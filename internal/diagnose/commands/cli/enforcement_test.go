@@ -18,8 +18,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/kuberules"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/status"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/status"
 )
 
 func TestStatusDoubtsDropsWithoutController(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/status"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/status"
 )
 
 func TestDisabledObserversOfPod(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/status"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/status"
 )
 
 func TestStatusNamesInvalidFiles(t *testing.T) {

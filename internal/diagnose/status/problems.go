@@ -24,7 +24,7 @@ type Problem struct {
 	Advisory bool `json:"advisory,omitempty"`
 }
 
-// Finding is a Problem with its subject, impact, observations, causes and remedies. status.schema.json describes it.
+// Finding is a Problem with its subject, impact, observations, causes and remedies. docs/reference/status.schema.json describes it.
 type Finding = finding.Finding
 
 // AddFindings adds findings to the attachment, and a Problem for each. Causes come before their consequences.

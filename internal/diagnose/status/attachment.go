@@ -26,7 +26,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// Attachment is one interface of a pod on a network with DHCP. status.schema.json describes it.
+// Attachment is one interface of a pod on a network with DHCP. docs/reference/status.schema.json describes it.
 type Attachment struct {
 	Namespace string `json:"namespace"`
 	Pod       string `json:"pod"`

@@ -178,7 +178,7 @@ func TestWatchedJSON(t *testing.T) {
 
 // TestSchema checks that the output in JSON and YAML matches the schema.
 func TestSchema(t *testing.T) {
-	data, err := os.ReadFile("status.schema.json")
+	data, err := os.ReadFile("../../../docs/reference/status.schema.json")
 	if err != nil {
 		t.Fatal(err)
 	}
