@@ -111,7 +111,7 @@ func connectionFault(status string, err error) error {
 	return nil
 }
 
-// nodeKnower is an optional interface of Pods.
+// nodeKnower is an optional interface of Pods. Only the commands' own Pods have it, which no other module can get or wrap.
 type nodeKnower interface {
 	// KnownNode returns the daemon's Node from memory, or nil.
 	KnownNode(name string) *corev1.Node
@@ -133,7 +133,7 @@ func (s *Server) checkChassis(ctx context.Context) error {
 	return chassis.Check(requested, hostname)
 }
 
-// denialKnower is an optional interface of Pods.
+// denialKnower is an optional interface of Pods, like nodeKnower.
 type denialKnower interface {
 	// DeniedWrite returns when and why the last write of a pod was denied, if that still matters.
 	DeniedWrite(namespace, name string) (time.Time, error)

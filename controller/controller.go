@@ -67,6 +67,10 @@ type Database interface {
 // Config configures a Controller.
 type Config struct {
 	Source Source
+	// Unwrapped is the source that Source wraps, if it is one of this module's. These have features for which
+	// [FullSource] has no method, so a wrapper can't pass them on. Objects and reports still go through Source.
+	// informersource.Configure sets it, and a program that then wraps or replaces Source leaves it as it is.
+	Unwrapped Source
 	// NB is the endpoint of OVN's northbound database: "unix:/path", "tcp:host:port",
 	// "ssl:host:port", or a comma-separated list of these. Of a list, the controller
 	// uses the cluster's leader.

@@ -90,15 +90,13 @@ func newLoop(cfg Config, p *pending) *loop {
 	source := resolveSource(cfg.Source, cfg.Log)
 	problems := problem.NewReporter(source, cfg.Log, m.reported, m.problems)
 	problems.Recorded = cfg.AnnotatePod != nil
-	revisions, _ := cfg.Source.(revisionRecorder)
-	idleness, _ := cfg.Source.(idleRecorder)
 	dependencies, _ := metrics.Dependencies(cfg.Metrics) // Controller.register returns the error.
 	l := &loop{
 		source:     source,
-		packedPod:  packedPodsOf(cfg.Source),
-		published:  publishedAddressesIn(cfg.Source),
-		revisions:  revisions,
-		idleness:   idleness,
+		packedPod:  packedPodsOf(cfg),
+		published:  publishedAddressesIn(cfg),
+		revisions:  sourceFeature[revisionRecorder](cfg),
+		idleness:   sourceFeature[idleRecorder](cfg),
 		annotation: cfg.AnnotationKey,
 		log:        cfg.Log,
 		panics:     catcher,
@@ -116,7 +114,7 @@ func newLoop(cfg Config, p *pending) *loop {
 		learning:   newLearning(cfg.AnnotatePod),
 		adopting:   newAdopting(),
 		publishing: publishing,
-		granting:   newGranting(cfg.Source),
+		granting:   newGranting(cfg),
 		flood:      newFloodRepairs(),
 		outages:    map[string]string{},
 

@@ -91,11 +91,25 @@ type packedPodSource interface {
 }
 
 // packedPodsOf returns a function that returns a source's pod if the source has it in packed form, and otherwise nil.
-func packedPodsOf(source Source) func(namespace, name string) *packed.Pod {
-	if source, ok := source.(packedPodSource); ok {
+// A wrapper may hide or alter a pod, so the packed form counts only if it is what the wrapper returns.
+func packedPodsOf(cfg Config) func(namespace, name string) *packed.Pod {
+	if source, ok := cfg.Source.(packedPodSource); ok {
 		return source.PackedPod
 	}
-	return func(_, _ string) *packed.Pod { return nil }
+	unwrapped, ok := cfg.Unwrapped.(packedPodSource)
+	if !ok {
+		return func(_, _ string) *packed.Pod { return nil }
+	}
+	return func(namespace, name string) *packed.Pod {
+		stored := unwrapped.PackedPod(namespace, name)
+		if stored == nil {
+			return nil
+		}
+		if pod := cfg.Source.Pod(namespace, name); pod == nil || !stored.Equal(packed.NewPod(pod)) {
+			return nil
+		}
+		return stored
+	}
 }
 
 // storePod reads a pod from the source, and stores it in the state.
@@ -113,8 +127,9 @@ type nodeAddressSource interface {
 }
 
 // publishedAddressesIn returns a function that returns what a source has of a node's addresses apart from the Node.
-func publishedAddressesIn(source Source) func(node string) string {
-	if source, ok := source.(nodeAddressSource); ok {
+// These count whether or not there is a Node, so also for one that a wrapper hides.
+func publishedAddressesIn(cfg Config) func(node string) string {
+	if source := sourceFeature[nodeAddressSource](cfg); source != nil {
 		return source.NodeAddresses
 	}
 	return func(string) string { return "" }

@@ -67,6 +67,17 @@ type FullSource interface {
 	AdoptionStore
 }
 
+// sourceFeature returns the implementation of an unexported interface of this module's sources, or nil. A wrapper can't
+// embed such an interface, so the source inside it is asked as well. T must not replace a method that the wrapper may have
+// overridden.
+func sourceFeature[T any](cfg Config) T {
+	feature, ok := cfg.Source.(T)
+	if !ok {
+		feature, _ = cfg.Unwrapped.(T)
+	}
+	return feature
+}
+
 // Recomputer is an optional interface of a Database. Without it, the controller doesn't repair ports that receive
 // no broadcasts.
 type Recomputer interface {

@@ -24,6 +24,7 @@ type rightsChecker interface {
 }
 
 // grantStatusUpdater is an optional interface of a GrantStatusWriter, with which one change needs no copy of all statuses.
+// It replaces SetGrantStatuses, which a wrapper may have overridden. So a wrapper gets the same statuses through that method.
 type grantStatusUpdater interface {
 	// UpdateGrantStatuses replaces some of the statuses that NetworkGrants should have, and forgets those that are nil.
 	UpdateGrantStatuses(changes map[types.UID]*v1alpha1.NetworkGrantStatus)
@@ -38,10 +39,9 @@ type granting struct {
 	nextStatus time.Time
 }
 
-func newGranting(source Source) granting {
-	writer, _ := source.(GrantStatusWriter)
-	rights, _ := source.(rightsChecker)
-	return granting{writer: writer, rights: rights}
+func newGranting(cfg Config) granting {
+	writer, _ := cfg.Source.(GrantStatusWriter)
+	return granting{writer: writer, rights: sourceFeature[rightsChecker](cfg)}
 }
 
 func (l *loop) updateRanges() {

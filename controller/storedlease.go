@@ -50,8 +50,8 @@ func newPublishing(cfg Config) publishing {
 		derived:      derived,
 		setDerived:   sync.OnceFunc(func() { close(derived) }),
 	}
-	source, ok := cfg.Source.(storedLeaseSource)
-	if ok && source.StoredLeases() != nil && cfg.Zone != "" && cfg.AnnotatePod != nil {
+	source := sourceFeature[storedLeaseSource](cfg)
+	if source != nil && source.StoredLeases() != nil && cfg.Zone != "" && cfg.AnnotatePod != nil {
 		p.store = storedlease.NewStore(source.StoredLeases(), cfg.Log)
 	}
 	return p

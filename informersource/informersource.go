@@ -70,7 +70,7 @@ var (
 	_ controller.GrantStatusWriter = (*kube.Source)(nil)
 )
 
-// Configure sets cfg.Source and cfg.AnnotatePod, for one run of one controller. Set cfg.Log, cfg.Zone and
+// Configure sets cfg.Source, cfg.Unwrapped and cfg.AnnotatePod, for one run of one controller. Set cfg.Log, cfg.Zone and
 // cfg.PluginType first: conditions are named after the last two. It sends no request and adds no handler.
 // The Source is a [controller.FullSource] and a [controller.GrantStatusWriter].
 func Configure(cfg *controller.Config, host Host) error {
@@ -101,6 +101,7 @@ func Configure(cfg *controller.Config, host Host) error {
 		return fmt.Errorf("informersource: field Host.VMLabelPrefixes: %w", err)
 	}
 	cfg.Source = source
+	cfg.Unwrapped = source
 	cfg.AnnotatePod = client.AnnotatePod
 	return nil
 }

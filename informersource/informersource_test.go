@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 
 	"github.com/google/go-cmp/cmp"
+	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -230,5 +231,33 @@ func TestInvalidVMLabelPrefix(t *testing.T) {
 		host := startInformers(t, dynamicObjects(t)).host()
 		host.VMLabelPrefixes = "example.com"
 		wantError(t, Configure(&controller.Config{Log: slog.Default()}, host), `Host.VMLabelPrefixes: prefix "example.com"`)
+	})
+}
+
+// withoutPods is a wrapper, written as README.md shows, that hides all pods.
+type withoutPods struct {
+	controller.FullSource
+	controller.GrantStatusWriter
+}
+
+func (withoutPods) Pod(_, _ string) *corev1.Pod { return nil }
+
+// TestWrappedSource checks Configure's part. The controller's tests check each feature that it takes from Unwrapped.
+func TestWrappedSource(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		db := &nbdb.Fake{}
+		cfg := controller.Config{Database: db, Log: slog.New(slog.DiscardHandler)}
+		must(t, Configure(&cfg, startInformers(t, typedObjects(t)).host()))
+		if cfg.Unwrapped != cfg.Source {
+			t.Errorf("Unwrapped is a %T, want the Source", cfg.Unwrapped)
+		}
+		cfg.Source = withoutPods{cfg.Source.(controller.FullSource), cfg.Source.(controller.GrantStatusWriter)}
+		c, err := controller.New(cfg)
+		must(t, err)
+		go c.Run(t.Context())
+		settle()
+		if rows := db.String(); strings.Contains(rows, portRow) || !strings.Contains(rows, "localnet") {
+			t.Errorf("want the network without the pod's port:\n%s", rows)
+		}
 	})
 }

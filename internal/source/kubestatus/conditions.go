@@ -55,10 +55,13 @@ func (w *Writer) SetCompiled(kind, namespace, name string, from *unstructured.Un
 // reportedRevision returns the revision that a report on a policy or QoS is about. If the controller has last found the object
 // gone, that is the zero revision: the cached object is a new one, which it has yet to read. w.mu is held.
 func (w *Writer) reportedRevision(o objectName, cached *unstructured.Unstructured) revision {
-	if w.compiled == nil {
+	compiled, exists := w.compiled[o]
+	// A wrapper of the source may have given the controller a copy without the UID or the generation.
+	isUnnamed := exists && (compiled.uid == "" || compiled.generation == 0)
+	if w.compiled == nil || isUnnamed {
 		return revisionOf(cached)
 	}
-	return w.compiled[o]
+	return compiled
 }
 
 // SetProblems records the problems that the controller has found in an object, by their reasons, and has its condition

@@ -45,4 +45,12 @@ func TestReportOnDeletedPolicyIsNotAboutItsSuccessor(t *testing.T) {
 	if len(writes) != 1 || !strings.Contains(<-writes, `"status":"False"`) {
 		t.Error("the invalid policy got no false condition")
 	}
+
+	rebuilt := successor.DeepCopy() // by a wrapper of the source
+	rebuilt.SetUID("")
+	s.SetCompiled(KindPolicy, "ns", "p", rebuilt)
+	report(nil)
+	if len(writes) != 1 || !strings.Contains(<-writes, `"status":"True"`) {
+		t.Error("a policy that the controller has read without its UID got no condition")
+	}
 }
