@@ -22,30 +22,6 @@ import (
 
 var update = flag.Bool("update", false, "write what is generated in the documentation")
 
-// isWritten checks that a file has the text want between after and before. With -update it writes that text.
-func isWritten(t *testing.T, path, after, want, before string) {
-	t.Helper()
-	text := read(t, path)
-	head, rest, ok := strings.Cut(text, after)
-	end := strings.Index(rest, before)
-	if before == "" {
-		end = len(rest)
-	}
-	if !ok || end < 0 {
-		t.Fatalf("%s has no part between %q and %q", path, after, before)
-	}
-	if rest[:end] == want {
-		return
-	}
-	if !*update {
-		t.Errorf("%s: after %q it is not what the code says; \"make generate\" writes it. Want\n%s", path, after, want)
-		return
-	}
-	if err := os.WriteFile(path, []byte(head+after+want+rest[end:]), 0o644); err != nil {
-		t.Fatal(err)
-	}
-}
-
 // printed returns what a function prints on the standard output, and its error.
 func printed(t *testing.T, run func() error) (string, error) {
 	t.Helper()

@@ -20,7 +20,7 @@ import (
 )
 
 // Only this package knows the daemons' flags and metrics, so its tests write their reference.
-//go:generate go test -vet off -run ^(TestReference|TestChartFlags|TestAlerts)$ . -update
+//go:generate go test -vet off -run ^(TestReference|TestChartFlags)$ . -update
 
 func main() {
 	os.Exit(cli.Main(cli.Program, daemons()...))

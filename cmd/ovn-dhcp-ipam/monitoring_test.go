@@ -76,8 +76,7 @@ func TestMetrics(t *testing.T) {
 	}
 }
 
-// TestAlerts checks that each alert links to its section in the runbook, and that
-// prometheusrule.yaml has the same rules. TestPromtool checks that the rules work.
+// TestAlerts checks that each alert links to its section in the runbook. TestPromtool checks that the rules work.
 func TestAlerts(t *testing.T) {
 	rules, runbook := read(t, monitoring+"alerts.yaml"), read(t, "../../docs/operations/monitoring.md")
 	alerts := regexp.MustCompile(`(?s)- alert: (\w+)\n.*?runbook_url: (\S+)\n`).FindAllStringSubmatch(rules, -1)
@@ -92,8 +91,6 @@ func TestAlerts(t *testing.T) {
 			t.Errorf("docs/operations/monitoring.md has no heading %s", a[1])
 		}
 	}
-	_, groups, _ := strings.Cut(rules, "\ngroups:\n")
-	isWritten(t, monitoring+"prometheusrule.yaml", "  groups:\n", strings.ReplaceAll("  "+strings.TrimSuffix(groups, "\n"), "\n", "\n  ")+"\n", "")
 }
 
 // TestLogLevel checks that callers on the same machine, and no others, can change the log's level.

@@ -1,4 +1,4 @@
-# The daemons' namespace and service accounts. rbac.yaml has the rights of the accounts.
+# The daemons' namespace. The chart has no template for it, because Helm needs a release's namespace before it installs the chart.
 apiVersion: v1
 kind: Namespace
 metadata:
@@ -7,15 +7,3 @@ metadata:
   labels: {pod-security.kubernetes.io/enforce: privileged}
   # On OpenShift, the cluster's default node selector would otherwise keep the DaemonSets off some nodes.
   annotations: {openshift.io/node-selector: ""}
----
-apiVersion: v1
-kind: ServiceAccount
-metadata:
-  name: ovn-dhcp-ipam-node
-  namespace: ovn-dhcp-ipam
----
-apiVersion: v1
-kind: ServiceAccount
-metadata:
-  name: ovn-dhcp-ipam-controller
-  namespace: ovn-dhcp-ipam

@@ -20,8 +20,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/yaml"
 )
 
-// TestForms checks that the three forms of the installation have the same objects: the
-// overlays, install.yaml, and the Helm chart, which also has deploy/monitoring.
+// TestForms checks that each overlay, with its handwritten patches and lists of files, has the same objects as the chart's form
+// of that name. The chart also has deploy/monitoring, and install.yaml also has the overlay's namespace.
 func TestForms(t *testing.T) {
 	t.Parallel()
 	generated, err := os.ReadFile("../../deploy/install.yaml")
@@ -59,7 +59,7 @@ func TestForms(t *testing.T) {
 				checkTerminationMessages(t, key, object)
 			}
 			if diff := cmp.Diff(want, got); diff != "" {
-				t.Errorf("the chart differs from the overlay (-overlay +chart), run \"make manifests\" or change its templates:\n%s", diff)
+				t.Errorf("the chart differs from the overlay (-overlay +chart), run \"make manifests\" or change the overlay's kustomization.yaml:\n%s", diff)
 			}
 			elsewhere := string(tool(t, "helm", append(install, "--namespace", "elsewhere", "--set", "node.args={--log-level=debug}")...))
 			if regexp.MustCompile(`namespace: "?`+namespace).MatchString(elsewhere) || strings.Contains(elsewhere, "serviceaccount:"+namespace) {

@@ -16,13 +16,13 @@ of these, so that a user can override their form by either name.
 {{- coalesce $form $overlay .Values.defaultForm "in-place" -}}
 {{- end }}
 
-{{- /* The fields of a container that name its image. */}}
+{{- /* The fields of a container that name its image. The name has quotes only if it needs them, since scripts replace it in install.yaml. */}}
 {{- define "ovn-dhcp-ipam.image" -}}
 {{- $image := .Values.image -}}
 {{- if regexMatch "^[^@]*:[^/@]*$" $image.repository -}}
 {{- fail (printf "image.repository: %q has a tag, which belongs in image.tag" $image.repository) -}}
 {{- end -}}
-image: {{ printf "%s:%s" $image.repository ($image.tag | default .Chart.AppVersion) | quote }}
+image: {{ printf "%s:%s" $image.repository ($image.tag | default .Chart.AppVersion) | toYaml }}
 {{- if ne $image.pullPolicy "IfNotPresent" }}
 imagePullPolicy: {{ $image.pullPolicy }}
 {{- end }}

@@ -73,6 +73,7 @@ Those of the section replace general ones of the same name, because server-side 
 updateStrategy:
   type: {{ $type }}
   {{- if eq $type "RollingUpdate" }}
+  # Never set maxSurge, because two such daemons can't share a node's directory with the DHCP leases, or its OVN zone.
   rollingUpdate: {maxUnavailable: {{ toJson $unavailable }}}
   {{- end }}
 {{- end }}

@@ -48,13 +48,4 @@ spec:
     - {key: app.kubernetes.io/name, operator: In, values: [ovn-dhcp-ipam-controller, ovn-dhcp-ipam-crd, ovn-dhcp-ipam-services]}
   podMetricsEndpoints:
   - port: metrics
----
-apiVersion: monitoring.coreos.com/v1
-kind: PrometheusRule
-metadata:
-  name: ovn-dhcp-ipam
-  namespace: {{ include "ovn-dhcp-ipam.namespace" $ | quote }}
-  {{- include "ovn-dhcp-ipam.metadata" (list $ (dict "labels" .Values.monitorLabels)) }}
-spec:
-  {{- .Files.Get "files/alerts.yaml" | replace "namespace: ovn-dhcp-ipam}" (printf "namespace: %q}" (include "ovn-dhcp-ipam.namespace" $)) | nindent 2 }}
 {{- end }}

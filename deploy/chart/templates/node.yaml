@@ -40,6 +40,7 @@ spec:
       {{- end }}
       priorityClassName: {{ .Values.node.priorityClassName | default "system-node-critical" | quote }}
       {{- include "ovn-dhcp-ipam.nodePod" . | nindent 6 }}
+      # The pod avoids DPUs and their hosts, because the Open vSwitch of such a host runs on its DPU.
       affinity: {{- include "ovn-dhcp-ipam.affinityWithoutDPUs" . | nindent 8 }}
       # After SIGTERM, running CNI calls get 20 seconds to finish, and then 15 seconds to be undone.
       terminationGracePeriodSeconds: 40
@@ -101,6 +102,7 @@ spec:
         - node
         - --node-name=$(NODE_NAME)
         - --metrics-bind-address=127.0.0.1:{{ $localPort }}
+        # Prometheus scrapes this port. See docs/operations/prometheus.md.
         - --metrics-secure-bind-address=:9412
         {{- if ne (include "ovn-dhcp-ipam.form" .) "in-place" }}
         - --plugin-type=ovn-dhcp
@@ -168,9 +170,11 @@ spec:
           appArmorProfile: {type: Unconfined}
           {{- end }}
         volumeMounts:
+        # deploy/README.md says what each directory is for. None of them contains the container runtime's socket.
         {{- include "ovn-dhcp-ipam.volumeMounts" $mounts | trim | nindent 8 }}
         - {name: state, mountPath: /var/lib/ovn-dhcp-ipam}
         - {name: pod-resources, mountPath: /var/lib/kubelet/pod-resources, readOnly: true}
+        # The daemon changes the IPv6 settings of interfaces here, because the container's own /proc/sys is read-only.
         - {name: sysctl-net, mountPath: /host/proc/sys/net}
         {{- if and $plugins (not (hasKey $mounts $plugins)) }}
         - {name: cni-bin, mountPath: {{ $plugins }}, readOnly: true}

@@ -1,4 +1,5 @@
 {{- if or (ne (include "ovn-dhcp-ipam.form" .) "dhcp") .Values.securityContextConstraints }}
+# rbac.yaml has the rights of these accounts.
 apiVersion: v1
 kind: ServiceAccount
 metadata:

@@ -34,6 +34,7 @@ spec:
       serviceAccountName: ovn-dhcp-ipam-controller
       priorityClassName: {{ .Values.controller.priorityClassName | default "system-node-critical" | quote }}
       {{- include "ovn-dhcp-ipam.nodePod" . | nindent 6 }}
+      # The pod avoids DPUs and their hosts, because the Open vSwitch of such a host runs on its DPU.
       affinity: {{- include "ovn-dhcp-ipam.affinityWithoutDPUs" . | nindent 8 }}
       containers:
       - name: controller
@@ -70,7 +71,7 @@ spec:
           valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
         {{- with include "ovn-dhcp-ipam.extraEnv" (list . "controller") }}{{ trim . | nindent 8 }}{{ end }}
         securityContext:
-          runAsUser: 0 # for the sockets
+          runAsUser: 0 # only root can open the sockets of OVN's databases
           readOnlyRootFilesystem: true
           allowPrivilegeEscalation: false
           capabilities:
@@ -88,6 +89,7 @@ spec:
         {{- end }}
       volumes:
       {{- if $usesOVNRun }}
+      # OVN-Kubernetes puts OVN's sockets in this directory of the host.
       - name: ovn
         hostPath: {path: {{ clean $ovnRun }}, type: {{ if or $nb $sb }}DirectoryOrCreate{{ else }}Directory{{ end }}}
       {{- end }}

@@ -5,6 +5,7 @@ resources:
 - rbac.yaml
 - admission.yaml
 - deployment.yaml
+# deployment.yaml has the form in-place, which this replaces with the overlay's.
 replacements:
 - source: {kind: DaemonSet, name: ovn-dhcp-ipam-node, fieldPath: 'spec.template.spec.containers.0.env.[name=INSTALLATION_FORM].value'}
   targets:

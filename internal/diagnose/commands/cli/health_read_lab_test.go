@@ -58,7 +58,7 @@ func TestRejectedPodsAreExplained(t *testing.T) {
 	for _, file := range []string{"node.yaml", "view.yaml"} {
 		shipped, err := os.ReadFile("../../../../deploy/base/" + file)
 		must(nil, err)
-		manifests += "---\n" + strings.ReplaceAll(string(shipped), "namespace: ovn-dhcp-ipam", "namespace: dhcp")
+		manifests += "---\n" + strings.ReplaceAll(string(shipped), `namespace: "ovn-dhcp-ipam"`, "namespace: dhcp")
 	}
 	create := exec.CommandContext(ctx, kube.ToolPath(t, "kubectl")+"/kubectl", "--kubeconfig", kubeconfig, "create", "--validate=false", "-f", "-")
 	create.Stdin = strings.NewReader(manifests)

@@ -21,8 +21,8 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
 )
 
-// manifestFiles has the Namespace, DaemonSets and Deployments of each form. "make manifests" takes them from deploy/overlays,
-// which the chart must equal.
+// manifestFiles has the Namespace of each form, and the chart's templates with DaemonSets and Deployments, as "make manifests"
+// renders them.
 //
 //go:embed manifests/*.yaml
 var manifestFiles embed.FS
@@ -79,14 +79,15 @@ func loadManifests(form installation.Form, o Options) (m manifests, err error) {
 		}
 		w.Labels = merged(w.Labels, o.Labels)
 		w.Annotations = merged(w.Annotations, o.Annotations)
-		if w.Kind == "Namespace" {
+		switch w.Kind {
+		case "Namespace":
 			m.namespace = corev1.Namespace{TypeMeta: w.TypeMeta, ObjectMeta: w.ObjectMeta}
 			m.namespace.Name = o.Namespace
-			continue
+		case "DaemonSet", "Deployment":
+			w.Namespace = ""
+			applyOptions(&w.Spec.Template, o)
+			m.workloads = append(m.workloads, w)
 		}
-		w.Namespace = ""
-		applyOptions(&w.Spec.Template, o)
-		m.workloads = append(m.workloads, w)
 	}
 	return m, nil
 }
