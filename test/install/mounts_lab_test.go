@@ -106,8 +106,6 @@ func TestConfiguredPathsAreMounted(t *testing.T) {
 		{"-f chart/values-openshift.yaml --set node.args={--max-ports=200}", node, always + "/var/run/openvswitch,ro! proxy:/var/run/ovn-ic /var/run/ovn-dhcp"},
 		{zones, node, always + "/var/run/openvswitch,ro! /var/run/ovn-dhcp"},
 		{zones + "--set paths.ovnRun=/var/run/ovn", node, always + ovs + "/var/run/ovn-dhcp"},
-		{"--set image.tag=v0.8.0", node, always + socket + "/var/run/openvswitch,ro! /var/run/ovn,ro"},
-		{"--set image.tag=0.2.1-corp", node, always + ovs + socket},
 		{"--set node.args={--max-ports=150}", node, always + ovs + socket},
 		{"--set node.args={--plugin-type=lan}", node, always + ovs + "/var/run/lan"},
 		{"--set node.args={--cni-socket=/var/run/lan/cni.sock}", node, always + ovs + "/var/run/lan"},

@@ -28,14 +28,6 @@ imagePullPolicy: {{ $image.pullPolicy }}
 {{- end }}
 {{- end }}
 
-{{- /*
-Not empty if image.tag names one of the versions v0.1.0 to v0.8.0, given the values. Their images have no sidecar, and
-"helm upgrade --reuse-values" can keep one.
-*/}}
-{{- define "ovn-dhcp-ipam.hasOldImage" -}}
-{{- if regexMatch "^v0\\.[1-8]\\.0(-|$)" .image.tag }}true{{ end }}
-{{- end }}
-
 {{- /* The variables by which a container checks that the form fits the cluster. */}}
 {{- define "ovn-dhcp-ipam.env" -}}
 - {name: INSTALLATION_FORM, value: {{ include "ovn-dhcp-ipam.form" . }}}

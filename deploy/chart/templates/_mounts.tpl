@@ -115,7 +115,7 @@ directory of Open vSwitch, as with OVN-Kubernetes' chart.
 {{- $name := ternary "ovn-ic" "ovn" (contains "/ovn-ic/" $databasePaths) }}
 {{- $ovn := printf "%s/%s" (dir $ovs) $name }}
 {{- if not (or (hasKey $mounts $ovn) (contains "$(" $ovn)) }}
-{{- $_ := set $mounts $ovn (dict "readOnly" true "proxied" (not (include "ovn-dhcp-ipam.hasOldImage" $values))) }}
+{{- $_ := set $mounts $ovn (dict "readOnly" true "proxied" true) }}
 {{- end }}
 {{- end }}
 

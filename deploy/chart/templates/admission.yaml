@@ -59,8 +59,7 @@ spec:
 # pod's primary network in k8s.ovn.org/pod-networks.
 #
 # Never give a policy a ConfigMap or another built-in kind as its parameter: every aggregated API server would have to list all
-# objects of that kind, and stays unready if it may not. Up to v0.9.0 this policy had one. It keeps its name and is part of every
-# form, so that "kubectl apply" overwrites it.
+# objects of that kind, and stays unready if it may not.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -192,7 +191,7 @@ spec:
       variables.changed[1].all(k, k == "ovn-dhcp-ipam/network-resources" ||
       k == "ovn-dhcp-ipam/node-addresses" && variables.after.?annotations[?k].hasValue())
     message: of the annotations only ovn-dhcp-ipam/node-addresses and ovn-dhcp-ipam/network-resources may be changed
-  # Node daemons of v0.7.0 write these labels, and later versions remove them.
+  # A Node can still have these labels from v0.7.0, and the node daemon removes them.
   - expression: variables.changed[0].all(k, k.startsWith("answered.ovn-dhcp-ipam.io/") || k.startsWith("asks.ovn-dhcp-ipam.io/"))
     message: of the labels only answered.ovn-dhcp-ipam.io/* and asks.ovn-dhcp-ipam.io/* may be changed
   - expression: >-
