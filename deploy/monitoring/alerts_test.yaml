@@ -72,15 +72,6 @@ tests:
   - eval_time: 18m
     alertname: OVNDHCPZoneWithoutController
     exp_alerts: []
-- name: OVNDHCPZoneWithoutController is quiet while a controller is too old to name its zone
-  interval: 1m
-  input_series:
-  - {series: 'ovn_dhcp_ipam_node_zone_info{instance="n1",ovn_zone="a"}', values: '1x20'}
-  - {series: 'ovn_dhcp_ipam_controller_leading{instance="c1"}', values: '1x20'}
-  alert_rule_test:
-  - eval_time: 18m
-    alertname: OVNDHCPZoneWithoutController
-    exp_alerts: []
 - name: OVNDHCPZoneWithoutController is quiet if no zone has one, since OVNDHCPNoController fires
   interval: 1m
   input_series:
@@ -353,13 +344,6 @@ tests:
       exp_annotations:
         summary: "Node n1 has no working ovn-dhcp-ipam daemon that Prometheus can reach, so the DHCP leases of its pods may not be renewed."
         runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpnodewithoutdaemon
-- name: OVNDHCPNodeWithoutDaemon is quiet while a daemon is too old to name its node
-  interval: 1m
-  input_series:
-  - {series: 'ovn_dhcp_ipam_controller_node_attachments{instance="c",ovn_node="n1"}', values: '3x20'}
-  - {series: 'ovn_dhcp_ipam_node_waiting_adds{instance="a"}', values: '0x20'}
-  alert_rule_test:
-  - {eval_time: 18m, alertname: OVNDHCPNodeWithoutDaemon, exp_alerts: []}
 - name: A silent server pages once for all networks of a VLAN, and again when leases are lost
   interval: 1m
   input_series:

@@ -52,7 +52,6 @@ spec:
       expr: |
         count by (namespace, ovn_zone) (ovn_dhcp_ipam_node_zone_info or ovn_dhcp_ipam_controller_zone_synced{ovn_zone!=""} or (last_over_time(ovn_dhcp_ipam_controller_zone_synced{ovn_zone!=""}[1d]) unless on (ovn_zone) last_over_time(ovn_dhcp_ipam_node_zone_info[25h])))
         unless on (ovn_zone) ovn_dhcp_ipam_controller_zone_synced == 1
-        unless on () (ovn_dhcp_ipam_controller_leading == 1 unless on (instance) ovn_dhcp_ipam_controller_zone_synced)
         unless on () ALERTS{alertname="OVNDHCPNoController", alertstate="firing"}
         unless on (ovn_zone) (ovn_dhcp_ipam_controller_zone_synced and on (instance) ovn_dhcp_ipam_dependency_up{dependency=~"api-read|node|api-write"} == 0)
       for: 5m
@@ -169,8 +168,8 @@ spec:
           {{- end }}
         runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpobserverdisabled
     # A missing node daemon can't report itself, so the controller says which nodes have workloads. The rule looks back an hour, because
-    # a node's controller can vanish with the node. It stays silent while daemons of v0.6.0 or earlier run, which don't name their node,
-    # and while the Kubernetes API is down, when a node daemon can't check Prometheus' token.
+    # a node's controller can vanish with the node. It stays silent while the Kubernetes API is down, when a node daemon can't check
+    # Prometheus' token.
     - alert: OVNDHCPNodeWithoutDaemon
       expr: |
         (
@@ -181,7 +180,6 @@ spec:
         ) > 0
         unless on (ovn_node) ovn_dhcp_ipam_node_info
         unless on (ovn_node) (ovn_dhcp_ipam_controller_node_attachments and on (instance) ovn_dhcp_ipam_dependency_up{dependency=~"api-read|node"} == 0)
-        unless on () (ovn_dhcp_ipam_node_waiting_adds unless on (instance) ovn_dhcp_ipam_node_info)
         or max by (namespace, ovn_node) (ovn_dhcp_ipam_findings{impact!="advice", kind!="start", reason="NodeDaemonNotReady"})
       for: 5m
       labels: {severity: critical}
