@@ -106,6 +106,14 @@ func (l Overlay) Transit() string { return l.name("zones") }
 // SwitchToTransit returns the name of the port of Switch behind which the other zones are.
 func (l Overlay) SwitchToTransit() string { return l.name("switch_to_zones") }
 
+// ZonesPort returns Topology.ZonesPort for a network with a transit switch. On layer3, the other zones are behind the router.
+func (l Overlay) ZonesPort() string {
+	if l.topology == podnet.TopologyLayer3 {
+		return ""
+	}
+	return l.SwitchToTransit()
+}
+
 // RouterToTransit returns the name of the Logical_Router_Port that takes the place of SwitchToTransit on layer3.
 func (l Overlay) RouterToTransit() string { return l.name("router_to_zones") }
 

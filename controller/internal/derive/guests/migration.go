@@ -182,7 +182,7 @@ func (mig *Migrations) MayStandBy(e input.Entry) bool {
 }
 
 // HasStandbyTarget reports whether a port in any zone is on standby for the guest of a port.
-func (mig *Migrations) HasStandbyTarget(p *input.Pod, e input.Entry, layout netdef.Layout) bool {
+func (mig *Migrations) HasStandbyTarget(p *input.Pod, e input.Entry, layout netdef.PortLayout) bool {
 	return layout.LearnsLocations() && mig.networks.AnyOtherPodOfNIC(p, e, func(other *input.Pod, theirs input.Entry) bool {
 		return other.Namespace == p.Namespace && other.Launcher.Awaited() && mig.MayStandBy(theirs)
 	})
@@ -190,7 +190,7 @@ func (mig *Migrations) HasStandbyTarget(p *input.Pod, e input.Entry, layout netd
 
 // HasTargetWithoutNIC reports whether the guest of a port is to migrate to a pod that has no port for the same NIC, or none
 // yet. Another plugin may serve the NIC there, and then nothing announces the guest's departure in time.
-func (mig *Migrations) HasTargetWithoutNIC(p *input.Pod, e input.Entry, layout netdef.Layout) bool {
+func (mig *Migrations) HasTargetWithoutNIC(p *input.Pod, e input.Entry, layout netdef.PortLayout) bool {
 	if !layout.LearnsLocations() || p.Launcher.Awaited() {
 		return false
 	}

@@ -4,8 +4,6 @@
 package nbrows
 
 import (
-	"fmt"
-	"net/netip"
 	"slices"
 	"strings"
 
@@ -125,27 +123,6 @@ func (rows *Existing) StoreTopology(network string, switches []nbdb.Switch) {
 func (rows *Existing) HasOtherTopology(conf *podnet.NetConf) bool {
 	existing := rows.Topologies.Get(conf.Name)
 	return existing != "" && existing != conf.Topology
-}
-
-// DisruptiveChange describes how conf would change its network in a way that running pods can't follow, or returns "" if
-// it wouldn't. The nodes have set the pods up for the current topology, and their leases depend on the subnet and its
-// router. The subnet of a layer2 network may grow. That of a layer3 network may not, since each pod has a route to it.
-func (rows *Existing) DisruptiveChange(conf *podnet.NetConf) string {
-	known := rows.LastKnownSettings(conf.Name)
-	if rows.HasOtherTopology(conf) || known != (netsettings.Settings{}) && known.Topology != netsettings.Of(conf).Topology {
-		return fmt.Sprintf("its topology to %q", conf.Topology)
-	}
-	router, routed := topology.RouterOf(conf, "")
-	old, err := netip.ParsePrefix(known.Subnet)
-	if !routed || err != nil {
-		return ""
-	}
-	subnet := router.Routed()
-	hasGrown := conf.Topology == podnet.TopologyLayer2 && subnet.Addr() == old.Addr() && subnet.Bits() < old.Bits()
-	if subnet != old && !hasGrown {
-		return fmt.Sprintf("subnets from %s to %s", old, subnet)
-	}
-	return ""
 }
 
 // indexNodePort adds the existing logical port of a node's daemon to the indexes if n is 1, and removes it if n is -1.

@@ -7,10 +7,14 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strconv"
+
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derived"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/netsettings"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -27,6 +31,24 @@ type layer2Layout struct {
 
 func (l layer2Layout) whyUnsupported() string { return l.nets.unsupported.Get(podnet.TopologyLayer2) }
 
+// disruptiveSubnetChange lets the subnet grow. Nothing else may change, because the pods' leases depend on it and its router.
+func (l layer2Layout) disruptiveSubnetChange(known netsettings.Settings) string {
+	old, err := netip.ParsePrefix(known.Subnet)
+	if err != nil || isSameOrGrown(old, l.router.Subnet()) {
+		return ""
+	}
+	return describeSubnetChange(old, l.router.Subnet())
+}
+
+// isSameOrGrown reports whether a subnet still has all of its old addresses, and the same first one for its router.
+func isSameOrGrown(old, subnet netip.Prefix) bool {
+	return subnet.Addr() == old.Addr() && subnet.Bits() <= old.Bits()
+}
+
+func describeSubnetChange(old, subnet netip.Prefix) string {
+	return fmt.Sprintf("subnets from %s to %s until no pod is left", old, subnet)
+}
+
 func (layer2Layout) AddPortIDs(ids map[string]string) { ids[nbdb.OwnTopologyKey] = nbdb.OwnTopology }
 
 // DisabledPortAddresses returns a placeholder, because ovn-northd reads the first address of each port on a switch with
@@ -35,6 +57,8 @@ func (layer2Layout) AddPortIDs(ids map[string]string) { ids[nbdb.OwnTopologyKey]
 func (layer2Layout) DisabledPortAddresses() []string { return []string{nbrows.PlaceholderMAC} }
 
 func (layer2Layout) HasNodePorts() bool { return true }
+
+func (layer2Layout) NodesWithEarlyPort() []string { return nil }
 
 // LearnsLocations is false, because OVN learns nothing on ports with port security. It would send a copy of each frame
 // through a tunnel to every node that takes part in any migration on the network.
@@ -194,6 +218,32 @@ func (l zonedLayer2Layout) SiteRows(pods nbdb.Switch) derived.Outcome {
 		ExternalIDs:  map[string]string{nbrows.OwnNetworkKey: l.conf.Name, nbdb.OwnTopologyKey: nbdb.OwnTopology},
 	})
 	return out
+}
+
+// transitUsers returns the nodes that have had a pod on the network.
+func (l zonedLayer2Layout) transitUsers() sets.Set[string] {
+	users := sets.New(l.nets.Transits.UsedBy(l.conf.Name)...)
+	for _, nad := range l.nets.Transits.nadsOf(l.conf.Name) {
+		users.Insert(slices.Collect(l.nets.ports.NodesByNAD.Get(nad))...)
+	}
+	return users
+}
+
+func (l zonedLayer2Layout) connectOwnPort(port *nbdb.Port) {
+	port.Type = "switch"
+	port.Addresses = []string{nbrows.UnknownAddress}
+	port.Peer = l.names.SwitchToTransit()
+}
+
+func (zonedLayer2Layout) remoteAddresses(string) []string { return []string{nbrows.UnknownAddress} }
+
+func (l zonedLayer2Layout) routerLocation(switchKey int) *derived.RouterLocation {
+	return &derived.RouterLocation{
+		MAC:         l.router.GatewayMAC().String(),
+		SwitchKey:   switchKey,
+		PortKey:     l.nets.objects.IDOfNode(l.nets.gateways.activeGateway(l.conf).node),
+		IsUnsettled: l.nets.gateways.hasReturningNode(l.conf),
+	}
 }
 
 // The option mac_binding_age_threshold of a router can have a threshold for each prefix. ovn-northd deletes a neighbor by the

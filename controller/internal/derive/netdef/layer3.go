@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strconv"
 
+	"k8s.io/apimachinery/pkg/util/sets"
+
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derived"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/input"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
@@ -57,6 +59,9 @@ func (l layer3Layout) CheckAddress(a netip.Addr) error {
 // HasNodePorts is false for a node without a subnet, whose switch has no way to the DHCP server.
 func (l layer3Layout) HasNodePorts() bool { return l.router.Gateway.IsValid() }
 
+// NodesWithEarlyPort returns the zone's node, so that "trace network" can check its scope before it has a pod.
+func (l layer3Layout) NodesWithEarlyPort() []string { return []string{l.node} }
+
 func (l layer3Layout) SiteRows(pods nbdb.Switch) derived.Outcome {
 	out := l.routerRows(pods)
 	rows := &out.Rows
@@ -95,12 +100,32 @@ func (l layer3Layout) addRouteThrough(rows *nbdb.Rows, node, id, prefix string) 
 	rows.StaticRoutes = append(rows.StaticRoutes, l.route(id, prefix, topology.TransitAddress(nodeID).Addr().String()))
 }
 
-// takenNodeSubnet describes how conf would take addresses from the pods of a node, or returns "" if it wouldn't. A node's subnet
-// may grow.
-func (nets *Networks) takenNodeSubnet(conf *podnet.NetConf) string {
-	for node, old := range nets.rows.LastKnownSettings(conf.Name).SubnetsByNode() {
-		subnet := topology.NodeSubnet(conf, node)
-		if subnet.Addr() == old.Addr() && subnet.Bits() <= old.Bits() || !nets.hasPodsOn(conf, node) {
+// transitUsers returns the nodes that have a subnet.
+func (l layer3Layout) transitUsers() sets.Set[string] {
+	return sets.KeySet(l.conf.DHCP.Relay.NodeSubnets)
+}
+
+func (l layer3Layout) connectOwnPort(port *nbdb.Port) {
+	port.Type = "router"
+	port.Addresses = []string{"router"}
+	port.Options["router-port"] = l.names.RouterToTransit()
+}
+
+func (l layer3Layout) remoteAddresses(node string) []string {
+	address := topology.TransitAddress(l.nets.objects.IDOfNode(node)).Addr()
+	return []string{topology.MACOf(address).String() + " " + address.String()}
+}
+
+func (layer3Layout) routerLocation(int) *derived.RouterLocation { return nil }
+
+// disruptiveSubnetChange lets a node's subnet grow, but not that of the network, since each pod has a route to it.
+func (l layer3Layout) disruptiveSubnetChange(known netsettings.Settings) string {
+	if old, err := netip.ParsePrefix(known.Subnet); err == nil && old != l.router.Routed() {
+		return describeSubnetChange(old, l.router.Routed())
+	}
+	for node, old := range known.SubnetsByNode() {
+		subnet := topology.NodeSubnet(l.conf, node)
+		if isSameOrGrown(old, subnet) || !l.nets.hasPodsOn(l.conf, node) {
 			continue
 		}
 		if !subnet.IsValid() {

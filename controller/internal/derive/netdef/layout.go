@@ -9,6 +9,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derived"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/netsettings"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -17,14 +18,39 @@ import (
 // Layout abstracts the differences between the topologies, except for the names of their
 // rows, which are in package topology.
 type Layout interface {
+	NetworkLayout
+	PortLayout
+	AddressLayout
+}
+
+// NetworkLayout is the part of a Layout that is about the network as a whole.
+type NetworkLayout interface {
 	// whyUnsupported says why this installation can't have the network; "" if it can.
 	whyUnsupported() string
+	// disruptiveSubnetChange describes how the configuration would change the known subnets in a way that running pods
+	// can't follow, and until when. It is "" if it wouldn't. The known settings must not be those of another topology.
+	disruptiveSubnetChange(known netsettings.Settings) string
 	// SiteRows returns the network's switch, and the rows that join it to the physical network.
 	SiteRows(pods nbdb.Switch) derived.Outcome
+	// HasNodePorts reports whether a node daemon needs a logical port of its own to send packets on the network.
+	HasNodePorts() bool
+	// NodesWithEarlyPort returns the nodes that get such a port before their first pod.
+	NodesWithEarlyPort() []string
+}
+
+// PortLayout is the part of a Layout that shapes the rows of a pod's port.
+type PortLayout interface {
 	// AddPortIDs adds the topology's own keys to the external_ids of a pod's port.
 	AddPortIDs(ids map[string]string)
 	// DisabledPortAddresses returns the value of the addresses column for a disabled port.
 	DisabledPortAddresses() []string
+	// LearnsLocations reports whether the frames for a MAC address that no port lists go only to the node that has last
+	// sent from it.
+	LearnsLocations() bool
+}
+
+// AddressLayout is the part of a Layout that says which addresses pods may use.
+type AddressLayout interface {
 	// CheckMAC and CheckAddress return an error for an address that no pod on the network may use.
 	CheckMAC(mac string) error
 	CheckAddress(a netip.Addr) error
@@ -32,11 +58,6 @@ type Layout interface {
 	GatewayAndServer() []netip.Addr
 	// Subnets returns the subnets of the network's link and uplink, if they are known without a lease.
 	Subnets() []netip.Prefix
-	// HasNodePorts reports whether a node daemon needs a logical port of its own to send packets on the network.
-	HasNodePorts() bool
-	// LearnsLocations reports whether the frames for a MAC address that no port lists go only to the node that has last
-	// sent from it.
-	LearnsLocations() bool
 }
 
 // localnetLayout holds what is specific to the localnet topology, in which the switch is connected to the physical
@@ -51,7 +72,10 @@ func (localnetLayout) AddPortIDs(map[string]string)    {}
 func (localnetLayout) DisabledPortAddresses() []string { return nil }
 func (localnetLayout) GatewayAndServer() []netip.Addr  { return nil }
 func (localnetLayout) HasNodePorts() bool              { return false }
+func (localnetLayout) NodesWithEarlyPort() []string    { return nil }
 func (localnetLayout) LearnsLocations() bool           { return true }
+
+func (localnetLayout) disruptiveSubnetChange(netsettings.Settings) string { return "" }
 
 func (l localnetLayout) CheckMAC(mac string) error {
 	if l.conf == nil {
@@ -106,8 +130,29 @@ func RouterPeerPort(name, switchName, routerPort string, ids map[string]string) 
 
 // LayoutOf returns the topology-specific rules of a network with a valid configuration, for this zone.
 func (nets *Networks) LayoutOf(conf *podnet.NetConf) Layout {
+	return nets.newLayout(conf, nets.objects.OwnNode)
+}
+
+// LayoutOfPort returns the topology-specific rules of a port's network, for the node of its pod. If the port's NAD is not
+// served, the result imposes no restrictions.
+func (nets *Networks) LayoutOfPort(k rowgroup.Key) Layout {
+	conf := nets.NADStatusOfPort(k).Conf
+	if conf == nil {
+		return localnetLayout{}
+	}
+	return nets.newLayout(conf, func() string {
+		if p := nets.objects.Pods.Get(k.PodName()); p != nil {
+			return p.Node
+		}
+		return nets.objects.OwnNode()
+	})
+}
+
+// newLayout chooses the layout of a configuration. It calls node only if the layout differs between nodes, because
+// rows are derived again whenever a fact that they have read changes.
+func (nets *Networks) newLayout(conf *podnet.NetConf, node func() string) Layout {
 	if conf.Topology == podnet.TopologyLayer3 {
-		return nets.layer3Layout(conf, nets.objects.OwnNode())
+		return nets.layer3Layout(conf, node())
 	}
 	router, ok := topology.RouterOf(conf, "")
 	if !ok {
@@ -118,20 +163,4 @@ func (nets *Networks) LayoutOf(conf *podnet.NetConf) Layout {
 		return zonedLayer2Layout{layout}
 	}
 	return layout
-}
-
-// LayoutOfPort returns the topology-specific rules of a port's network, for the node of its pod. If the port's NAD is not
-// served, the result imposes no restrictions.
-func (nets *Networks) LayoutOfPort(k rowgroup.Key) Layout {
-	conf := nets.NADStatusOfPort(k).Conf
-	if conf == nil {
-		return localnetLayout{}
-	}
-	if conf.Topology != podnet.TopologyLayer3 {
-		return nets.LayoutOf(conf)
-	}
-	if p := nets.objects.Pods.Get(k.PodName()); p != nil {
-		return nets.layer3Layout(conf, p.Node)
-	}
-	return nets.LayoutOf(conf)
 }

@@ -129,14 +129,17 @@ func (nets *Networks) UpdateNADStatus() {
 	nets.Neighbors.SetAll(neighborsAmong(now.networks))
 	nets.Disputes.SetAll(now.disputes)
 	nets.routerMACs.SetAll(now.uplinks.routerMACs)
-	for network := range now.networks {
+	for network, nads := range now.networks {
 		nets.derivations.Begin(rowgroup.Network(network))
 		nets.derivations.Begin(rowgroup.NodeAddresses(network))
-		if nads := now.networks[network]; len(nads) > 0 && nets.tunnelKeyOf(network, nads[0].Settings()) != 0 {
+		if len(nads) == 0 {
+			continue
+		}
+		if nets.tunnelKeyOf(network, nads[0].Settings()) != 0 {
 			nets.derivations.Begin(rowgroup.Transit(network))
 		}
-		if nads := now.networks[network]; len(nads) > 0 && nads[0].Conf.Topology == podnet.TopologyLayer3 {
-			nets.derivations.Begin(rowgroup.NodePort(network, nets.objects.OwnNode()))
+		for _, node := range nets.LayoutOf(nads[0].Conf).NodesWithEarlyPort() {
+			nets.derivations.Begin(rowgroup.NodePort(network, node))
 		}
 	}
 }
@@ -285,10 +288,12 @@ func (nets *Networks) agreedSettings(network string, nads []*input.NAD) (s netse
 
 // disruptiveChange returns the field disruptive of a nadCandidate.
 func (nets *Networks) disruptiveChange(conf *podnet.NetConf) string {
-	if change := nets.rows.DisruptiveChange(conf); change != "" {
-		return change + " until no pod is left"
+	known := nets.rows.LastKnownSettings(conf.Name)
+	// The nodes have set the pods up for the current topology.
+	if nets.rows.HasOtherTopology(conf) || known != (netsettings.Settings{}) && known.Topology != netsettings.Of(conf).Topology {
+		return fmt.Sprintf("its topology to %q until no pod is left", conf.Topology)
 	}
-	return nets.takenNodeSubnet(conf)
+	return nets.LayoutOf(conf).disruptiveSubnetChange(known)
 }
 
 func (nets *Networks) nadHasPorts(n *input.NAD) bool { return nets.rows.NetworksByNAD.Has(n.Name) }

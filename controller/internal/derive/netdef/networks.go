@@ -158,8 +158,8 @@ func (nets *Networks) PortHasIPv4(e input.Entry, network string) bool {
 func (nets *Networks) Topology(network string) topology.Topology {
 	if nads := nets.Served.Get(network); len(nads) > 0 {
 		names := topology.Of(nads[0].Conf.Topology, network)
-		if names.Name == podnet.TopologyLayer2 && nets.Transits.ConfOf(network) != nil {
-			names.ZonesPort = topology.Layer2(network).SwitchToTransit()
+		if nets.Transits.ConfOf(network) != nil {
+			names.ZonesPort = topology.OverlayOf(names.Name, network).ZonesPort()
 		}
 		return names
 	}

@@ -44,6 +44,20 @@ const optionTunnelKey = "requested-tnl-key"
 // locationAgeSeconds is how many seconds a transit switch remembers behind which node a silent MAC address is.
 const locationAgeSeconds = "300"
 
+// transitLayout is what the Layout of a network with a transit switch has in addition.
+type transitLayout interface {
+	// transitUsers returns the nodes whose pods may need the transit switch.
+	transitUsers() sets.Set[string]
+	// connectOwnPort joins the port of this zone's node to the network's other rows.
+	connectOwnPort(port *nbdb.Port)
+	// remoteAddresses returns the addresses column for the port of another zone's node.
+	remoteAddresses(node string) []string
+	// routerLocation says behind which port the pods' router is. It is nil if each zone has its own.
+	routerLocation(switchKey int) *derived.RouterLocation
+}
+
+var _, _ transitLayout = zonedLayer2Layout{}, layer3Layout{}
+
 // Transits derives the transit switches.
 type Transits struct {
 	nets    *Networks
@@ -81,6 +95,11 @@ func (t *Transits) ConfOf(network string) *podnet.NetConf {
 	return nads[0].Conf
 }
 
+// layoutOf returns the layout of a configuration that ConfOf has returned.
+func (t *Transits) layoutOf(conf *podnet.NetConf) transitLayout {
+	return t.nets.LayoutOf(conf).(transitLayout)
+}
+
 // nadsWithPods returns those NADs of a network's transit switch that have attached pods in any zone.
 func (t *Transits) nadsWithPods(network string) []string {
 	return slices.DeleteFunc(slices.Clone(t.written.Get(network).nads), func(nad string) bool { return !t.nets.ports.AttachedNADs.Has(nad) })
@@ -115,21 +134,9 @@ func (t *Transits) nadsOf(network string) []string {
 	return sets.List(nads)
 }
 
-// usersOf returns the nodes that have had a pod on a layer2 network, or that have a subnet on a layer3 network.
-func (t *Transits) usersOf(conf *podnet.NetConf) sets.Set[string] {
-	if conf.Topology == podnet.TopologyLayer3 {
-		return sets.KeySet(conf.DHCP.Relay.NodeSubnets)
-	}
-	users := sets.New(t.UsedBy(conf.Name)...)
-	for _, nad := range t.nadsOf(conf.Name) {
-		users.Insert(slices.Collect(t.nets.ports.NodesByNAD.Get(nad))...)
-	}
-	return users
-}
-
-// nodesOf returns the nodes that need a port, and the usersOf the network.
-func (t *Transits) nodesOf(conf *podnet.NetConf) (all []string, used sets.Set[string]) {
-	used = t.usersOf(conf)
+// nodesOf returns the nodes that need a port, and the transitUsers of the network.
+func (t *Transits) nodesOf(conf *podnet.NetConf, layout transitLayout) (all []string, used sets.Set[string]) {
+	used = layout.transitUsers()
 	all = sets.List(used.Clone().Insert(conf.DHCP.Relay.Nodes...).Insert(t.nets.objects.OwnNode()))
 	return slices.DeleteFunc(all, t.nets.objects.IsNodeMissing), used
 }
@@ -147,62 +154,41 @@ func (t *Transits) Desired(network string) derived.Outcome {
 		OtherConfig: map[string]string{"interconn-ts": names.Transit(), optionTunnelKey: strconv.Itoa(key), "fdb_age_threshold": locationAgeSeconds},
 		ExternalIDs: map[string]string{nbrows.OwnNetworkKey: network, nbrows.PluginKey: t.nets.objects.Plugin, nadsKey: strings.Join(t.nadsOf(network), " ")},
 	}}}
-	nodes, used := t.nodesOf(conf)
+	layout := t.layoutOf(conf)
+	nodes, used := t.nodesOf(conf, layout)
 	for _, node := range nodes {
 		if !t.nets.gateways.lacksID(node) {
-			rows.Ports = append(rows.Ports, t.portOf(conf, node, used.Has(node)))
+			rows.Ports = append(rows.Ports, t.portOf(conf, layout, node, used.Has(node)))
 		}
 	}
-	if conf.Topology == podnet.TopologyLayer3 {
-		return derived.Outcome{Rows: rows}
-	}
-	router, _ := topology.RouterOf(conf, "")
-	active := t.nets.gateways.activeGateway(conf).node
-	return derived.Outcome{Rows: rows, Router: &derived.RouterLocation{
-		MAC:         router.GatewayMAC().String(),
-		SwitchKey:   key,
-		PortKey:     t.nets.objects.IDOfNode(active),
-		IsUnsettled: t.nets.gateways.hasReturningNode(conf),
-	}}
+	return derived.Outcome{Rows: rows, Router: layout.routerLocation(key)}
 }
 
-func (t *Transits) portOf(conf *podnet.NetConf, node string, isUsed bool) nbdb.Port {
+func (t *Transits) portOf(conf *podnet.NetConf, layout transitLayout, node string, isUsed bool) nbdb.Port {
 	names := topology.OverlayOf(conf.Topology, conf.Name)
 	port := nbdb.Port{
 		Name:        names.TransitPort(node),
 		Switch:      names.Transit(),
-		Addresses:   []string{nbrows.UnknownAddress},
 		Options:     map[string]string{optionTunnelKey: strconv.Itoa(t.nets.objects.IDOfNode(node))},
 		ExternalIDs: map[string]string{nbrows.OwnNetworkKey: conf.Name, nbdb.OwnTopologyKey: nbdb.OwnTopology},
 	}
 	if isUsed {
 		port.ExternalIDs[usedByKey] = node
 	}
-	isOwn, isLayer3 := node == t.nets.objects.OwnNode(), conf.Topology == podnet.TopologyLayer3
-	if isOwn && isLayer3 {
-		port.Type = "router"
-		port.Addresses = []string{"router"}
-		port.Options["router-port"] = names.RouterToTransit()
-		return port
-	}
-	if isOwn {
-		port.Type = "switch"
-		port.Peer = names.SwitchToTransit()
+	if node == t.nets.objects.OwnNode() {
+		layout.connectOwnPort(&port)
 		return port
 	}
 	port.Type = "remote"
+	port.Addresses = layout.remoteAddresses(node)
 	port.Options["requested-chassis"] = t.nets.objects.ChassisOfNode(node)
-	if isLayer3 {
-		address := topology.TransitAddress(t.nets.objects.IDOfNode(node)).Addr()
-		port.Addresses = []string{topology.MACOf(address).String() + " " + address.String()}
-	}
 	return port
 }
 
-// Faults says why this zone can't exchange frames with some of a network's nodes.
+// Faults says why this zone can't exchange frames with some of a network's nodes. conf is a result of ConfOf.
 func (t *Transits) Faults(conf *podnet.NetConf) (faults []string) {
 	byID := map[int]string{}
-	nodes, _ := t.nodesOf(conf)
+	nodes, _ := t.nodesOf(conf, t.layoutOf(conf))
 	for _, node := range nodes {
 		id := t.nets.objects.IDOfNode(node)
 		switch {

@@ -4,6 +4,8 @@
 package switchrows
 
 import (
+	"slices"
+
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derived"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/input"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
@@ -11,13 +13,12 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // On a layer2 network, a node's daemon needs a logical port to send packets without a pod: a late DHCP RELEASE, an
 // address probe, or a search for DHCP servers. This node port is created with the node's first pod on the network. It
 // remains after the last pod, whose RELEASE may still have to be sent, and is deleted with the node or the network.
-// On layer3, each node with a subnet has its port from the start, so that "trace network" can check its scope.
+// On layer3, each node with a subnet has its port from the start.
 
 // NodePorts derives the logical ports that node daemons use on layer2 networks.
 type NodePorts struct {
@@ -55,9 +56,9 @@ func (np *NodePorts) Desired(k rowgroup.Key) derived.Outcome {
 	if len(nads) == 0 {
 		return derived.Outcome{Keep: exists && (nads != nil || np.rows.ByNetwork.Has(network))}
 	}
-	isLayer3 := nads[0].Conf.Topology == podnet.TopologyLayer3
-	wanted := isLayer3 && node == np.objects.OwnNode() || np.members.HasMembers(k.String()) || exists && !np.objects.IsNodeMissing(node)
-	if !wanted || !np.networks.LayoutOf(nads[0].Conf).HasNodePorts() {
+	layout := np.networks.LayoutOf(nads[0].Conf)
+	wanted := slices.Contains(layout.NodesWithEarlyPort(), node) || np.members.HasMembers(k.String()) || exists && !np.objects.IsNodeMissing(node)
+	if !wanted || !layout.HasNodePorts() {
 		return derived.Outcome{}
 	}
 	if np.rows.Topologies.Get(network) != nads[0].Conf.Topology {
