@@ -81,5 +81,5 @@ func accepts(t *testing.T, command, name, value string) bool {
 		return err == nil
 	}
 	err := cli.Run(t.Context(), cli.Program, []string{command, name + "=" + value, "--undefined"}, daemons()...)
-	return strings.Contains(fmt.Sprint(err), "not defined: --undefined")
+	return strings.Contains(fmt.Sprint(err), "unknown flag: --undefined")
 }

@@ -226,6 +226,8 @@ type lineRate int
 
 func (r *lineRate) String() string { return strconv.Itoa(int(*r)) }
 
+func (*lineRate) Type() string { return "int" }
+
 func (r *lineRate) Set(text string) error {
 	n, err := strconv.ParseInt(text, 10, 32)
 	if err != nil || n < 1 {

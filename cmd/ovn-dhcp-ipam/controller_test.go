@@ -16,7 +16,7 @@ func TestACLLoggingRateLimitFlag(t *testing.T) {
 		if want > 0 && (err != nil || cfg.ACLLoggingRateLimit != want) {
 			t.Errorf("%s: rate %d, error %v", value, cfg.ACLLoggingRateLimit, err)
 		}
-		if want == 0 && (err == nil || !strings.Contains(err.Error(), `"`+value+`" for flag --acl-logging-rate-limit`)) {
+		if want == 0 && (err == nil || !strings.Contains(err.Error(), `"`+value+`" for "--acl-logging-rate-limit" flag`)) {
 			t.Errorf("%s: error %v, want one with flag and value", value, err)
 		}
 	}

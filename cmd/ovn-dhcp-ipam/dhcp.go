@@ -7,10 +7,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"os"
 	"time"
+
+	"github.com/spf13/pflag"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp/cnirpc"
 )
@@ -38,11 +39,10 @@ func parseDHCPFlags(args []string) (*dhcpOptions, error) {
 	o := &dhcpOptions{}
 	flags := newFlags("dhcp", "Run a replacement for the CNI dhcp plugin's daemon. systemd can start this daemon by socket activation. As \"dhcp daemon\", this command takes the stock daemon's flags.")
 	timeoutFlag := "timeout"
-	if len(args) > 0 && args[0] == stockCommand {
-		args = args[1:]
+	isStock := len(args) > 0 && args[0] == stockCommand
+	if isStock {
 		timeoutFlag = "resendtimeout"
-		flags.usage = "dhcp " + stockCommand
-		flags.set.Init(flags.usage, flag.ContinueOnError)
+		flags.set.Init("dhcp "+stockCommand, pflag.ContinueOnError)
 		o.addStockFlags(flags.set)
 	} else {
 		flags.set.StringVar(&o.socket, "socket", cnirpc.DefaultSocket, socketUsage)
@@ -54,6 +54,9 @@ func parseDHCPFlags(args []string) (*dhcpOptions, error) {
 	flags.set.BoolVar(&o.Probe, "probe", false, probeUsage)
 	o.metrics = flags.addMetrics()
 	o.Metrics = o.metrics.registry
+	if isStock {
+		args = withTwoDashes(flags.set, args[1:])
+	}
 	var err error
 	if o.Log, err = flags.parse(args); err != nil {
 		return nil, err

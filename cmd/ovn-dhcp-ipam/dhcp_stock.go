@@ -5,12 +5,15 @@ package main
 
 import (
 	"errors"
-	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
+
+	"github.com/spf13/pflag"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp/cnirpc"
 )
@@ -22,7 +25,7 @@ const stockCommand = "daemon"
 const stockResendTimeout = 208 * time.Second
 
 // addStockFlags adds the flags of the stock daemon (plugins/ipam/dhcp/main.go), with their defaults.
-func (o *dhcpOptions) addStockFlags(set *flag.FlagSet) {
+func (o *dhcpOptions) addStockFlags(set *pflag.FlagSet) {
 	set.StringVar(&o.socket, "socketpath", cnirpc.DefaultSocket, socketUsage)
 	set.StringVar(&o.HostPrefix, "hostprefix", "", hostPrefixUsage)
 	set.DurationVar(&o.Timeout, "resendtimeout", stockResendTimeout, leaseTimeoutUsage)
@@ -40,6 +43,19 @@ func (o *dhcpOptions) addStockFlags(set *flag.FlagSet) {
 				"remove the flag, and use --resendtimeout to limit how long a pod waits for its lease")
 		})
 	}
+}
+
+// withTwoDashes returns args with a second dash before each flag of set that has only one. The stock daemon's command lines
+// have flags such as -socketpath, which pflag would read as a row of one-letter flags.
+func withTwoDashes(set *pflag.FlagSet, args []string) []string {
+	args = slices.Clone(args)
+	for i, arg := range args {
+		flag, _, _ := strings.Cut(arg, "=")
+		if name, hasDash := strings.CutPrefix(flag, "-"); hasDash && set.Lookup(name) != nil {
+			args[i] = "-" + arg
+		}
+	}
+	return args
 }
 
 // writePIDFile writes the process ID to a file, in the stock daemon's format.

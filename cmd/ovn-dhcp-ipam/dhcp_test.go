@@ -30,6 +30,7 @@ func TestDHCPCommandLines(t *testing.T) {
 		"--socket /s --host-prefix /host --timeout 8s": {socket: "/s", hostPrefix: "/host", timeout: 8 * time.Second},
 		"daemon":                        {socket: cnirpc.DefaultSocket, timeout: 208 * time.Second},
 		"daemon -socketpath= -pidfile=": {socket: cnirpc.DefaultSocket, timeout: 208 * time.Second},
+		"daemon -broadcast -hostprefix=-pidfile -log-level warn":                                 {cnirpc.DefaultSocket, "-pidfile", "", 208 * time.Second, true},
 		"daemon -socketpath /s -hostprefix /host --resendtimeout 8s -broadcast=true -pidfile /p": {"/s", "/host", "/p", 8 * time.Second, true},
 	} {
 		o, err := parseDHCPFlags(strings.Fields(line))
@@ -45,12 +46,13 @@ func TestDHCPCommandLines(t *testing.T) {
 
 func TestDHCPCommandLineErrors(t *testing.T) {
 	for line, want := range map[string]string{
-		"daemon -timeout 2s":       `"2s" for flag --timeout: this daemon repeats unanswered requests on a fixed schedule`,
-		"daemon -resendmax 8s":     `"8s" for flag --resendmax: this daemon repeats unanswered requests on a fixed schedule`,
+		"daemon -timeout 2s":       `"2s" for "--timeout" flag: this daemon repeats unanswered requests on a fixed schedule`,
+		"daemon -resendmax 8s":     `"8s" for "--resendmax" flag: this daemon repeats unanswered requests on a fixed schedule`,
 		"daemon -resendtimeout 0s": "flag --resendtimeout: 0s: must be more than 0",
-		"daemon -pidfile dhcp.pid": `"dhcp.pid" for flag --pidfile: must be an absolute path`,
-		"daemon -socket /s":        `not defined: --socket; see "ovn-dhcp-ipam dhcp daemon --help"`,
-		"-socketpath /s":           `not defined: --socketpath; see "ovn-dhcp-ipam dhcp --help"`,
+		"daemon -pidfile dhcp.pid": `"dhcp.pid" for "--pidfile" flag: must be an absolute path`,
+		"daemon -socket /s":        `in -socket; see "ovn-dhcp-ipam dhcp daemon --help"`,
+		"-socketpath /s":           `in -socketpath; see "ovn-dhcp-ipam dhcp --help"`,
+		"-hostprefix /host":        `; see "ovn-dhcp-ipam dhcp --help"`,
 		"--timeout 0s":             "flag --timeout: 0s: must be more than 0",
 		"--probe daemon":           `unexpected argument "daemon"`,
 	} {

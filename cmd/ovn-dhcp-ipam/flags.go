@@ -6,17 +6,14 @@ package main
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
-	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strconv"
-	"strings"
 
 	"github.com/go-logr/logr"
+	"github.com/spf13/pflag"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/klog/v2"
@@ -31,40 +28,15 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// options has what the flags of all commands have in common.
-type options struct {
-	set *flag.FlagSet
-	// usage is the command with its arguments, and about says what it does.
-	usage, about                    string
-	objects, kubeconfig, pluginType string
-}
-
-func newOptions(usage, about string) options {
-	name, _, _ := strings.Cut(usage, " ")
-	o := options{set: flag.NewFlagSet(name, flag.ContinueOnError), usage: usage, about: about}
-	o.set.SetOutput(io.Discard) // main prints the error of a wrong flag, once
-	return o
-}
-
-// parse parses flags and arguments, in any order, and returns the arguments.
-func (o *options) parse(args []string) (arguments []string, err error) {
-	for len(args) > 0 {
-		if err := o.set.Parse(args); errors.Is(err, flag.ErrHelp) {
-			fmt.Print(o.help())
-			return nil, err
-		} else if err != nil {
-			return nil, fmt.Errorf("%s; see \"%s %s --help\"", withTwoDashes(err), cli.Program, o.set.Name())
-		}
-		if args = o.set.Args(); len(args) > 0 {
-			arguments, args = append(arguments, args[0]), args[1:]
-		}
-	}
-	return arguments, nil
-}
-
 // common has the flags of every daemon.
 type common struct {
-	options
+	set *pflag.FlagSet
+	// about says what the command does.
+	about     string
+	wantsHelp bool
+
+	objects, kubeconfig, pluginType string
+
 	learn  string
 	level  slog.LevelVar
 	format string // of the log
@@ -75,7 +47,10 @@ type common struct {
 }
 
 func newFlags(name, about string) *common {
-	c := &common{options: newOptions(name, about)}
+	c := &common{set: pflag.NewFlagSet(name, pflag.ContinueOnError), about: about}
+	// Without this flag, pflag would take a mistake such as -host-prefix for -h, and the daemon would exit with status 0.
+	c.set.BoolVarP(&c.wantsHelp, "help", "h", false, "")
+	c.set.Lookup("help").Hidden = true
 	c.set.TextVar(&c.level, "log-level", &slog.LevelVar{}, "minimum `level` to log: debug, info, warn or error")
 	c.set.StringVar(&c.format, "log-format", "text", "log `format`: text or json")
 	return c
@@ -102,16 +77,20 @@ func (c *common) addPluginType() {
 	c.set.StringVar(&c.pluginType, "plugin-type", controller.DefaultPluginType, "CNI plugin `type` to serve, which is also the file name of the plugin")
 }
 
+// parse parses and checks the flags, and starts the log. If it has printed the help instead, the error is pflag.ErrHelp.
 func (c *common) parse(args []string) (*slog.Logger, error) {
-	arguments, err := c.options.parse(args)
-	if err != nil {
-		return nil, err
+	if err := c.set.Parse(args); err != nil {
+		return nil, fmt.Errorf("%w; see \"%s %s --help\"", err, cli.Program, c.set.Name())
+	}
+	if c.wantsHelp {
+		fmt.Printf("%s\n\nUsage: %s %s [FLAGS]\n\nFlags:\n%s", c.about, cli.Program, c.set.Name(), c.set.FlagUsages())
+		return nil, pflag.ErrHelp
 	}
 	if f := c.set.Lookup("plugin-type"); f != nil && c.pluginType != f.DefValue && c.pluginType != filepath.Base(c.pluginType) {
 		return nil, fmt.Errorf("flag --plugin-type: %q is not a file name", c.pluginType)
 	}
-	if len(arguments) > 0 {
-		return nil, fmt.Errorf("unexpected argument %q", arguments[0])
+	if c.set.NArg() > 0 {
+		return nil, fmt.Errorf("unexpected argument %q", c.set.Arg(0))
 	}
 	if c.learn != "" && !podnet.ValidLearn(c.learn) {
 		return nil, fmt.Errorf("flag --learn: %q is not off, auto or all", c.learn)
@@ -216,26 +195,4 @@ func (c *common) addMaxFrameRate(limit *int) {
 		}
 		return framebudget.CheckCap(*limit)
 	})
-}
-
-// Package flag accepts a flag with one dash or two, but prints one. The other commands and the manual have two,
-// so the functions below add the second dash to what that package prints.
-
-// help returns the help of a daemon's command.
-func (o *options) help() string {
-	var flags strings.Builder
-	previous := o.set.Output()
-	o.set.SetOutput(&flags)
-	o.set.PrintDefaults()
-	o.set.SetOutput(previous)
-	list := strings.ReplaceAll("\n"+flags.String(), "\n  -", "\n  --")
-	return fmt.Sprintf("%s\n\nUsage: %s %s [FLAGS]\n\nFlags:%s", o.about, cli.Program, o.usage, list)
-}
-
-// beforeFlagName matches an error of package flag up to the flag's name. It skips a quoted value, which may hold any text.
-var beforeFlagName = regexp.MustCompile(`^(flag provided but not defined:|flag needs an argument:|invalid (boolean )?value "(\\.|[^"\\])*" for( flag)?) -`)
-
-// withTwoDashes returns the text of an error of package flag, with two dashes before the flag's name.
-func withTwoDashes(err error) string {
-	return beforeFlagName.ReplaceAllString(err.Error(), "${0}-")
 }

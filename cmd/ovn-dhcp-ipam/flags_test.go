@@ -61,35 +61,35 @@ func TestHelpHasTwoDashes(t *testing.T) {
 	oneDash := regexp.MustCompile(`(?m)(^|\s)-[a-z][a-z-]+`)
 	for _, daemon := range daemons() {
 		help := helpOf(t, daemon.Name())
-		if flag := oneDash.FindString(help); flag != "" || !strings.Contains(help, "\n  --log-level level\n") {
+		if flag := oneDash.FindString(help); flag != "" || !strings.Contains(help, " --log-level level ") {
 			t.Errorf("the help of %s lacks --log-level, or has a flag with one dash (%q):\n%s", daemon.Name(), flag, help)
 		}
 	}
 }
 
-func TestFlagErrorsHaveTwoDashes(t *testing.T) {
+func TestFlagErrorsNameTheFlag(t *testing.T) {
 	for argument, want := range map[string]string{
-		"-colour":                    "flag provided but not defined: --colour;",
-		"--colour":                   "flag provided but not defined: --colour;",
-		"--log-level":                "flag needs an argument: --log-level;",
-		"-log-level=loud":            `invalid value "loud" for flag --log-level:`,
-		`--log-level=a" for flag -b`: `invalid value "a\" for flag -b" for flag --log-level:`,
-		"--pprof=maybe":              `invalid boolean value "maybe" for --pprof:`,
+		"--colour":         "unknown flag: --colour;",
+		"--log-level":      "flag needs an argument: --log-level;",
+		"--log-level=loud": `invalid argument "loud" for "--log-level" flag:`,
+		"--pprof=maybe":    `invalid argument "maybe" for "--pprof" flag:`,
+		"-log-level=debug": "unknown shorthand flag: 'l' in -log-level=debug;",
 	} {
 		flags := newFlags("node", "")
 		flags.addMetrics()
-		_, err := flags.options.parse([]string{argument})
-		if err == nil || !strings.HasPrefix(err.Error(), want) {
-			t.Errorf("%s: error %v, want one that starts with %q", argument, err, want)
+		_, err := flags.parse([]string{argument})
+		if err == nil || !strings.HasPrefix(err.Error(), want) || !strings.HasSuffix(err.Error(), `; see "ovn-dhcp-ipam node --help"`) {
+			t.Errorf("%s: error %v, want one that starts with %q and points to the help", argument, err, want)
 		}
 	}
 }
 
-func TestOneDashIsAccepted(t *testing.T) {
-	flags := newFlags("node", "")
-	_, err := flags.options.parse([]string{"-log-format", "json"})
-	if err != nil || flags.format != "json" {
-		t.Errorf("format %q and error %v, want json", flags.format, err)
+func TestHelpIsNoError(t *testing.T) {
+	for line, usage := range map[string]string{"node -h": "node", "node --probe --help": "node", "dhcp daemon -help": "dhcp daemon"} {
+		help, err := printed(t, func() error { return cli.Run(t.Context(), cli.Program, strings.Fields(line), daemons()...) })
+		if err != nil || strings.Count(help, "\nUsage: ovn-dhcp-ipam "+usage+" [FLAGS]\n") != 1 {
+			t.Errorf("%s: error %v, and the output is:\n%s", line, err, help)
+		}
 	}
 }
 

@@ -10,11 +10,11 @@ package main
 import (
 	"context"
 	"errors"
-	"flag"
 	"os"
 	"runtime/debug"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/commands/cli"
 )
@@ -48,7 +48,7 @@ func daemon(name, summary string, run func(ctx context.Context, args []string) e
 		DisableFlagParsing: true,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			err := run(cmd.Context(), args)
-			if errors.Is(err, flag.ErrHelp) {
+			if errors.Is(err, pflag.ErrHelp) {
 				return nil
 			}
 			return err

@@ -203,8 +203,8 @@ func (f flagHelp) cell() string {
 }
 
 var (
-	// flagEntry matches a flag as cobra prints it, on one line, and as the daemons do, on two.
-	flagEntry = regexp.MustCompile(`(?m)^ +((?:-\w, )?--[\w-]+(?: \S+)?)(?:\[=true\|false\])?(?:  +|\n\s+)(.+)$`)
+	// flagEntry matches a flag as pflag prints it.
+	flagEntry = regexp.MustCompile(`(?m)^ +((?:-\w, )?--[\w-]+(?: \S+)?)(?:\[=true\|false\])?  +(.+)$`)
 	// variable matches an environment variable that sets a flag's default.
 	variable = regexp.MustCompile(`\$([A-Z_]+)`)
 	// code matches what a description has of flags, environment variables and YAML.
