@@ -3,6 +3,7 @@ module github.com/ovn-dhcp-ipam/ovn-dhcp-ipam
 go 1.26.0
 
 require (
+	al.essio.dev/pkg/shellescape v1.6.1
 	github.com/cenkalti/backoff/v4 v4.3.0
 	github.com/cilium/ebpf v0.22.0
 	github.com/containernetworking/cni v1.3.1

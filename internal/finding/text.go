@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"al.essio.dev/pkg/shellescape"
 	"sigs.k8s.io/yaml"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plaintext"
@@ -183,7 +184,7 @@ func (p Patch) command() string {
 	if p.Namespace != "" {
 		words = append(words, "-n", p.Namespace)
 	}
-	return plaintext.ShellLine(append(words, "--type", "merge", "--patch-file", "FILE"))
+	return shellescape.QuoteCommand(append(words, "--type", "merge", "--patch-file", "FILE"))
 }
 
 // printableYAML uses flow style if some text has to be escaped, because the YAML library prints bidirectional overrides as they are.

@@ -59,8 +59,9 @@ func Shorten(text string, limit int) string {
 }
 
 // command matches a command within a message. A part of one can do something else than the whole, so this package neither
-// cuts nor wraps it. A message must end it with a double quote, a bracket or a punctuation mark.
-var command = regexp.MustCompile(`\b(?:kubectl|virtctl|ovs-vsctl|ovn-trace --\S+)(?: (?:'[^']*'|\.|[^\s"'();]*[^\s"'();,.:]))+`)
+// cuts nor wraps it. A message must end it with a double quote, a bracket or a punctuation mark. Package shellescape
+// writes a single quote within a quoted word as '"'"'.
+var command = regexp.MustCompile(`\b(?:kubectl|virtctl|ovs-vsctl|ovn-trace --\S+)(?: (?:'[^']*'(?:"'"'[^']*')*|\.|[^\s"'();]*[^\s"'();,.:]))+`)
 
 // commandAround returns the bounds of the command that a cut at some byte would divide. Without one, both are that position.
 func commandAround(text string, cut int) (start, end int) {

@@ -12,6 +12,8 @@ import (
 	"unicode/utf8"
 
 	"sigs.k8s.io/yaml"
+
+	"al.essio.dev/pkg/shellescape"
 )
 
 var samples = map[string]string{
@@ -70,11 +72,12 @@ func TestDocumentsKeepTheirValues(t *testing.T) {
 
 func TestCommandIsNeverDivided(t *testing.T) {
 	for whole, message := range map[string]string{
-		"kubectl ovn-dhcp release 192.0.2.15 --network lan":                                "ask somebody to run %q",
-		"kubectl -n shop annotate --overwrite pod db.1 ovn-dhcp-ipam/skip=true":            "run: %s",
-		"virtctl migrate-cancel -n shop db":                                                "run %s, and wait",
-		"ovs-vsctl set Open_vSwitch . external_ids:ovn-bridge-mappings=EXISTING,site:br-0": "map it: %s (or ask)",
-		`ovn-trace --ct=new lan 'inport == "web" && (arp)'`:                                "run this: %s",
+		"kubectl ovn-dhcp release 192.0.2.15 --network lan":                                 "ask somebody to run %q",
+		"kubectl -n shop annotate --overwrite pod db.1 ovn-dhcp-ipam/skip=true":             "run: %s",
+		"virtctl migrate-cancel -n shop db":                                                 "run %s, and wait",
+		"ovs-vsctl set Open_vSwitch . external_ids:ovn-bridge-mappings=EXISTING,site:br-0":  "map it: %s (or ask)",
+		shellescape.QuoteCommand([]string{"ovn-trace", "--ct=new", "a'; echo b; '", "arp"}): "run this: %s",
+		`ovn-trace --ct=new lan 'inport == "web" && (arp)'`:                                 "run this: %s",
 	} {
 		prose := strings.Repeat(" größe", 5)
 		text := prose + "; " + fmt.Sprintf(message, whole) + ";" + prose

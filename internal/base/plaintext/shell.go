@@ -3,10 +3,7 @@
 
 package plaintext
 
-import (
-	"regexp"
-	"strings"
-)
+import "regexp"
 
 // plainName is short enough for a command to fit at the end of a shortened message.
 var plainName = regexp.MustCompile(`^\w[\w./-]{0,159}$`)
@@ -18,15 +15,4 @@ func Argument(name, placeholder string) string {
 		return placeholder
 	}
 	return name
-}
-
-// ShellLine returns a command for a shell. It quotes words, since tenants choose the names of networks.
-func ShellLine(command []string) string {
-	quoted := make([]string, len(command))
-	for i, word := range command {
-		if quoted[i] = word; word == "" || strings.Trim(word, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_=.") != "" {
-			quoted[i] = "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
-		}
-	}
-	return strings.Join(quoted, " ")
 }

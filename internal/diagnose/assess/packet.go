@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 
+	"al.essio.dev/pkg/shellescape"
+
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/observer"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
@@ -231,7 +233,7 @@ func (p Packet) finding() Result {
 	case way.output != "":
 		return warning(podevent.PacketUnanswered, "%s; it %s", said, course.does).advise(course.beyond)
 	}
-	remedy := "to see whether OVN drops it, run this where OVN's tools are: " + plaintext.ShellLine(p.Command)
+	remedy := "to see whether OVN drops it, run this where OVN's tools are: " + shellescape.QuoteCommand(p.Command)
 	if plaintext.Line(remedy) != remedy { // A tenant's names would keep the command from being printed as it is.
 		remedy = "to see whether OVN drops it, follow it with ovn-trace"
 	}

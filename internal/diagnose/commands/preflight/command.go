@@ -5,9 +5,10 @@ package preflight
 
 import (
 	"encoding/json"
-	"regexp"
 	"slices"
 	"strings"
+
+	"al.essio.dev/pkg/shellescape"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plaintext"
 )
@@ -99,15 +100,8 @@ func (h *helmCommand) text(verb, flags string) string {
 	return strings.Join(append(slices.Clone(h.steps), strings.Join(lines, " \\\n    ")), " &&\n")
 }
 
-var plainWord = regexp.MustCompile(`^[\w./:=,@-]+$`)
-
 // shellWord quotes a text from the cluster, so that it is one word to the shell and plain text to the terminal.
-func shellWord(text string) string {
-	if plainWord.MatchString(text) {
-		return text
-	}
-	return "'" + strings.ReplaceAll(plaintext.Escape(text), "'", `'\''`) + "'"
-}
+func shellWord(text string) string { return shellescape.Quote(plaintext.Escape(text)) }
 
 // kubectl returns a command with the flags that choose the user's cluster.
 func (a *analysis) kubectl(arguments string) string {
