@@ -13,6 +13,4 @@ var errReadOnly = errors.New("writing to an object directory is not supported on
 
 func replaceFile(string, []byte, os.FileMode) error { return errReadOnly }
 
-func updateFile(string, []byte) error { return errReadOnly }
-
 func tryLock(*os.File) (bool, error) { return false, errReadOnly }

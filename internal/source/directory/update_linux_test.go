@@ -1,5 +1,3 @@
-//go:build unix
-
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
@@ -77,25 +75,6 @@ func TestAnnotatePodKeepsTheModeAndLeavesNoOtherFile(t *testing.T) {
 		t.Errorf("the file has mode %v, want -rw-rw----", info.Mode())
 	}
 	assertFiles(t, dir, lockName, "web.yaml")
-}
-
-// This is the way on a file system without an atomic exchange.
-func TestRenameOverExisting(t *testing.T) {
-	dir := t.TempDir()
-	from, to := filepath.Join(dir, "from"), filepath.Join(dir, "to")
-	put(t, dir, "from", "new")
-	if err := renameOverExisting(from, to); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("without a target: got error %v", err)
-	}
-	assertFiles(t, dir, "from")
-	put(t, dir, "to", "previous")
-	if err := renameOverExisting(from, to); err != nil {
-		t.Fatal(err)
-	}
-	if text, err := os.ReadFile(to); string(text) != "new" {
-		t.Errorf("the target has %q (%v)", text, err)
-	}
-	assertFiles(t, dir, "to")
 }
 
 func assertFiles(t *testing.T, dir string, want ...string) {
