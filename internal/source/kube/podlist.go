@@ -21,8 +21,11 @@ import (
 	"k8s.io/client-go/tools/cache"
 )
 
-// allPods lists and watches the pods of the cluster. It trims each pod of a list as it arrives, where client-go
-// would first decode all of them. A streaming list does the same, but takes the API server several times as
+// allPods lists and watches the pods of the cluster. It decodes only what is kept of a pod, as the list arrives.
+//
+// client-go's List decodes whole pods, a page at a time. For 5,000 pods of 5 KiB and the controller's GOGC, its pages of 500 add
+// 30 MiB to the peak memory instead of 5 MiB, and take six times the processor time. Pages of 100 add 12 MiB, and take eleven
+// times as much. With a zone for each node, every node would pay that. A streaming list takes the API server several times as
 // long, and older servers have none.
 type allPods struct{ *cache.ListWatch }
 

@@ -17,8 +17,9 @@ import (
 	"k8s.io/client-go/rest"
 )
 
-// proxyNamer is a transport that says which proxy a failed connection went through. Go's own error for a proxy that refuses
-// is only the text of the status, such as "Forbidden", which reads like an answer of the API server.
+// proxyNamer is a transport that says which proxy a failed connection went through. client-go chooses and uses the proxy,
+// but its error for one that refuses is only the text of the status, such as "Forbidden". health would then seem to quote the
+// API server, and send its reader to the daemon's rights instead of NO_PROXY.
 type proxyNamer struct {
 	next  http.RoundTripper
 	proxy func(*http.Request) (*url.URL, error)

@@ -11,7 +11,9 @@ import (
 	"testing"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	utilnet "k8s.io/apimachinery/pkg/util/net"
+	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/dependency"
@@ -23,12 +25,15 @@ func TestFailedConnectionNamesProxy(t *testing.T) {
 	defer forbidding.Close()
 	dead := httptest.NewServer(nil)
 	dead.Close()
-	read := func(server string, proxy *httptest.Server) error {
+	configOf := func(server string, proxy *httptest.Server) *rest.Config {
 		config := &rest.Config{Host: server}
 		if proxy != nil {
 			config.Proxy = http.ProxyURL(&url.URL{Scheme: "http", User: url.UserPassword("alice", "secret"), Host: proxy.Listener.Addr().String()})
 		}
-		api, err := NewAPI(config, "test")
+		return config
+	}
+	read := func(server string, proxy *httptest.Server) error {
+		api, err := NewAPI(configOf(server, proxy), "test")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -49,5 +54,10 @@ func TestFailedConnectionNamesProxy(t *testing.T) {
 	}
 	if err := read(dead.URL, nil); err == nil || strings.Contains(err.Error(), "proxy") {
 		t.Errorf("without a proxy: got %v", err)
+	}
+
+	plain := kubernetes.NewForConfigOrDie(configOf("https://api.invalid", forbidding))
+	if _, err := plain.CoreV1().Pods("default").Get(t.Context(), "web", metav1.GetOptions{}); err == nil || !strings.HasSuffix(err.Error(), `/web": Forbidden`) {
+		t.Errorf("client-go's own error is now %v; if that names the proxy, delete proxyNamer", err)
 	}
 }

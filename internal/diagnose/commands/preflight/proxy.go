@@ -30,6 +30,9 @@ func (p Proxy) bypass() corev1.EnvVar {
 
 // injectedProxy looks at our containers in a pod that the API server has admitted. It returns nil if they connect directly.
 // serviceIP is the address of the Service "kubernetes", or "" if that is not known.
+//
+// client-go's proxy handling can't answer this, because it reads only the environment of its own process. Without the answer,
+// preflight would print a command whose daemons never reach the API server.
 func injectedProxy(admitted *corev1.Pod, serviceIP string) (*Proxy, error) {
 	for _, container := range containersOf(&admitted.Spec) {
 		if valueOfContainer[container.Name] == "" {
