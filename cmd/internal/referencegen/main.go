@@ -29,7 +29,7 @@ import (
 )
 
 // folders hold the code that can make a CNI call fail, and the node daemon's Events.
-var folders = []string{"cmd/ovn-k8s-cni-overlay", "cniserver", "dhcp", "internal/source/kube", "internal/config/nadconfig", "podnet", "vfio"}
+var folders = []string{"cmd/ovn-k8s-cni-overlay", "cniserver", "dhcp", "internal/source/kube", "internal/config/nadconfig", "internal/daemonapi/wire", "podnet", "vfio"}
 
 func main() {
 	if len(os.Args) != 2 {
