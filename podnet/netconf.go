@@ -15,6 +15,7 @@ import (
 	"github.com/containernetworking/cni/pkg/types"
 	"github.com/containernetworking/cni/pkg/utils"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	utilerrors "k8s.io/apimachinery/pkg/util/errors"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/parse/jsonerr"
@@ -182,10 +183,25 @@ func ParseNetConf(config []byte) (*NetConf, error) {
 	conf.MTU = cmp.Or(conf.MTU, defaultMTU(conf.Topology))
 	conf.PhysicalNetworkName = cmp.Or(conf.PhysicalNetworkName, conf.Name)
 	if err := conf.validate().ToAggregate(); err != nil {
-		return nil, fmt.Errorf("network configuration: %w", err)
+		return nil, fmt.Errorf("network configuration: %w", fieldErrors{err})
 	}
 	conf.MTU = min(conf.MTU, maxLinkMTU)
 	return conf, nil
+}
+
+// fieldErrors has the same message as its Aggregate, whose own method takes time in the square of the number of errors.
+// A NAD can have an error in each of many thousand options.
+type fieldErrors struct{ utilerrors.Aggregate }
+
+func (e fieldErrors) Error() string {
+	var messages []string
+	for _, err := range e.Errors() {
+		messages = append(messages, err.Error())
+	}
+	if len(messages) == 1 {
+		return messages[0]
+	}
+	return "[" + strings.Join(messages, ", ") + "]"
 }
 
 // whyNoSubnets explains why subnets and excludeSubnets are rejected.
