@@ -84,7 +84,7 @@ func withIPs(raw json.RawMessage, ips []string) json.RawMessage {
 	hasKey := func(key string) func(jsonobject.Member) bool {
 		return func(m jsonobject.Member) bool { return strings.EqualFold(m.Key, key) } // as encoding/json compares keys
 	}
-	object := jsonobject.Parse(raw)
+	object := jsonobject.Parse(raw).Object
 	place := slices.IndexFunc(object, hasKey("ips"))
 	if place < 0 {
 		place = slices.IndexFunc(object, hasKey("interface")) + 1
@@ -92,7 +92,7 @@ func withIPs(raw json.RawMessage, ips []string) json.RawMessage {
 	object = slices.DeleteFunc(object, hasKey("ips"))
 	if len(ips) > 0 {
 		list, _ := json.Marshal(ips) // strings can't fail to marshal
-		object = slices.Insert(object, place, jsonobject.Member{Key: "ips", Value: list})
+		object = slices.Insert(object, place, jsonobject.Member{Key: "ips", Value: jsonobject.Value{Text: list}})
 	}
 	return object.Encode()
 }

@@ -25,18 +25,20 @@ type configDocument struct {
 	ours    int // the index of our plugin in plugins
 }
 
-// parseDocument splits a configuration into its plugins. It also finds a plugin list under a misspelled key.
-func parseDocument(config []byte, pluginType string) (configDocument, error) {
-	if err := json.Unmarshal(config, &struct{}{}); err != nil {
-		return configDocument{}, fmt.Errorf("network configuration: %w", jsonerr.Explain(config, err))
+// splitPlugins splits a configuration into its plugins. top is its parsed top-level object, or nil if it has none.
+// splitPlugins also finds a plugin list under a misspelled key.
+func splitPlugins(config []byte, top jsonobject.Object, pluginType string) (configDocument, error) {
+	if top == nil {
+		// The error of encoding/json says what is wrong, and where.
+		if err := json.Unmarshal(config, &struct{}{}); err != nil {
+			return configDocument{}, fmt.Errorf("network configuration: %w", jsonerr.Explain(config, err))
+		}
 	}
-	top := jsonobject.Parse(config)
 	for _, m := range slices.Backward(top) {
 		if _, ok := spelling.Nearest(m.Key, []string{"plugins"}); !ok {
 			continue
 		}
-		plugins := jsonobject.ParseList(m.Value)
-		if len(plugins) > 0 {
+		if plugins := m.Value.Elements; len(plugins) > 0 {
 			return configDocument{list: top, plugins: plugins, ours: indexOfOurPlugin(plugins, pluginType)}, nil
 		}
 		if m.Key == "plugins" {
@@ -68,7 +70,7 @@ func (d configDocument) ourPluginConfig() jsonobject.Object {
 		plugin = append(inherited, plugin...)
 	}
 	for _, key := range []string{"name", "cniVersion"} {
-		if value := d.list.Get(key); value != nil {
+		if value := d.list.Get(key); value.Text != nil {
 			plugin = plugin.With(key, value)
 		}
 	}
@@ -76,18 +78,18 @@ func (d configDocument) ourPluginConfig() jsonobject.Object {
 }
 
 // firstPluginName returns the name of a list's first plugin, which the first release used as the network's name.
-// It returns nil if there is none.
-func (d configDocument) firstPluginName() json.RawMessage {
+// It returns the zero Value if there is none.
+func (d configDocument) firstPluginName() jsonobject.Value {
 	if d.list == nil {
-		return nil
+		return jsonobject.Value{}
 	}
 	return d.plugins[0].Get("name")
 }
 
 // stringValue decodes a JSON string. It returns "" for any other value.
-func stringValue(value json.RawMessage) string {
+func stringValue(value jsonobject.Value) string {
 	var s string
-	_ = json.Unmarshal(value, &s)
+	_ = json.Unmarshal(value.Text, &s)
 	return s
 }
 
@@ -123,7 +125,8 @@ func Edit(config, pluginType string, settings map[string]any) (string, error) {
 	if StandardType(pluginType) { // The NADs of one network may have either.
 		pluginType = guessPluginType(config, readDeclaredNetwork(config))
 	}
-	d, err := parseDocument([]byte(config), pluginType)
+	text := []byte(config)
+	d, err := splitPlugins(text, jsonobject.Parse(text).Object, pluginType)
 	if err != nil {
 		return "", err
 	}
@@ -132,7 +135,7 @@ func Edit(config, pluginType string, settings map[string]any) (string, error) {
 		if err != nil {
 			return "", err
 		}
-		d.plugins[d.ours] = withSetting(d.plugins[d.ours], path, value)
+		d.plugins[d.ours] = withSetting(d.plugins[d.ours], path, jsonobject.Parse(value))
 	}
 	if d.list == nil {
 		return string(d.plugins[0].Encode()), nil
@@ -141,19 +144,20 @@ func Edit(config, pluginType string, settings map[string]any) (string, error) {
 	for _, plugin := range d.plugins {
 		plugins = append(plugins, string(plugin.Encode()))
 	}
-	return string(withSetting(d.list, "plugins", []byte("["+strings.Join(plugins, ",")+"]")).Encode()), nil
+	list := jsonobject.Value{Text: []byte("[" + strings.Join(plugins, ",") + "]")}
+	return string(withSetting(d.list, "plugins", list).Encode()), nil
 }
 
-func withSetting(o jsonobject.Object, path string, value json.RawMessage) jsonobject.Object {
+func withSetting(o jsonobject.Object, path string, value jsonobject.Value) jsonobject.Object {
 	key, rest, isNested := strings.Cut(path, ".")
 	if isNested {
-		value = withSetting(jsonobject.Parse(o.Get(key)), rest, value).Encode()
+		value = withSetting(o.Get(key).Object, rest, value).AsValue()
 	}
 	hasKey := func(m jsonobject.Member) bool { return strings.EqualFold(m.Key, key) }
 	place := slices.IndexFunc(o, hasKey)
 	o = slices.DeleteFunc(o, hasKey)
 	switch {
-	case string(value) == "null":
+	case string(value.Text) == "null":
 		return o
 	case place < 0:
 		return o.With(key, value)

@@ -88,16 +88,16 @@ func (c *keyChecker) isHarmless(m Mistake) bool {
 		return false
 	}
 	if value, ok := c.set[m.Meant]; ok {
-		return bytes.Equal(value, m.correction.Value)
+		return bytes.Equal(value, m.correction.Value.Text)
 	}
-	return slices.Contains([]string{`null`, `""`, `0`, `false`}, string(m.correction.Value))
+	return slices.Contains([]string{`null`, `""`, `0`, `false`}, string(m.correction.Value.Text))
 }
 
 // checkObject checks each key of the object at a path against the keys that this kind of object allows.
 func (c *keyChecker) checkObject(o jsonobject.Object, path string, s *objectSchema) {
 	for _, m := range o {
 		if jsonkeys.Contains(s.accepted, m.Key) {
-			c.findMisplacedKeys(jsonobject.Parse(m.Value), path+m.Key+".")
+			c.findMisplacedKeys(m.Value.Object, path+m.Key+".")
 			continue
 		}
 		meantScope, key := s.resolveKey(m.Key)
@@ -118,19 +118,19 @@ func (c *keyChecker) checkObject(o jsonobject.Object, path string, s *objectSche
 // recordKnown records a key that is correctly spelled and placed, and checks the objects in its value.
 func (c *keyChecker) recordKnown(m jsonobject.Member, path string) {
 	path += m.Key
-	c.recordValue(path, m.Value)
+	c.recordValue(path, m.Value.Text)
 	switch m.Key {
 	case "ipam":
-		c.checkObject(jsonobject.Parse(m.Value), path+".", ipamScope)
+		c.checkObject(m.Value.Object, path+".", ipamScope)
 	case "relay":
-		c.checkObject(jsonobject.Parse(m.Value), path+".", relayScope)
+		c.checkObject(m.Value.Object, path+".", relayScope)
 	case "provide":
-		c.checkElements(m.Value, path, provideScope)
+		c.checkElements(m.Value.Elements, path, provideScope)
 	case "request":
-		c.checkElements(m.Value, path, requestScope)
+		c.checkElements(m.Value.Elements, path, requestScope)
 	case "nodeSubnets":
-		for _, node := range jsonobject.Parse(m.Value) {
-			c.recordValue(path+"."+node.Key, node.Value)
+		for _, node := range m.Value.Object {
+			c.recordValue(path+"."+node.Key, node.Value.Text)
 		}
 	}
 }
@@ -143,8 +143,8 @@ func (c *keyChecker) recordValue(path string, value json.RawMessage) {
 	c.set[path] = value
 }
 
-func (c *keyChecker) checkElements(list json.RawMessage, path string, s *objectSchema) {
-	for i, element := range jsonobject.ParseList(list) {
+func (c *keyChecker) checkElements(list []jsonobject.Object, path string, s *objectSchema) {
+	for i, element := range list {
 		c.checkObject(element, fmt.Sprintf("%s[%d].", path, i), s)
 	}
 }
@@ -155,18 +155,20 @@ var emptyValues = []string{`null`, `""`, `{}`, `[]`}
 
 // recordUnknown records a key that this plugin doesn't read, unless its value is empty.
 func (c *keyChecker) recordUnknown(m jsonobject.Member, path string) {
-	if slices.Contains(emptyValues, string(m.Value)) {
+	if slices.Contains(emptyValues, string(m.Value.Text)) {
 		return
 	}
 	c.unknown = append(c.unknown, path+m.Key)
-	c.findMisplacedKeys(jsonobject.Parse(m.Value), path+m.Key+".")
+	// Each mistake inside has its own copy of the path, so that has only as much of the key as a message shows.
+	c.findMisplacedKeys(m.Value.Object, fmt.Sprintf("%s%.*s.", path, maxQuoted, m.Key))
 }
 
 // findMisplacedKeys looks for our keys in an object whose own keys we don't know, such as another plugin's.
 func (c *keyChecker) findMisplacedKeys(o jsonobject.Object, path string) {
 	for _, m := range o {
 		for _, meantScope := range []*objectSchema{pluginScope, ipamScope} {
-			if _, key := meantScope.resolveKey(m.Key); jsonkeys.Contains(meantScope.keys, m.Key) && !jsonkeys.Contains(commonKeys, m.Key) {
+			if jsonkeys.Contains(meantScope.keys, m.Key) && !jsonkeys.Contains(commonKeys, m.Key) {
+				_, key := meantScope.resolveKey(m.Key)
 				c.recordMisplaced(path+m.Key, meantScope, jsonobject.Member{Key: key, Value: m.Value})
 			}
 		}
@@ -189,10 +191,10 @@ func correctMistakes(plugin jsonobject.Object, mistakes []Mistake) jsonobject.Ob
 		case ipamScope:
 			ipam = append(ipam, m.correction)
 		case relayScope:
-			ipam = append(ipam, jsonobject.Member{Key: "relay", Value: jsonobject.Object{m.correction}.Encode()})
+			ipam = append(ipam, jsonobject.Member{Key: "relay", Value: jsonobject.Object{m.correction}.AsValue()})
 		}
 	}
-	return plugin.With("ipam", ipam.Encode()) // encoding/json merges duplicate ipam objects
+	return plugin.With("ipam", ipam.AsValue()) // encoding/json merges duplicate ipam objects
 }
 
 // objectSchema describes one kind of JSON object in a network configuration, such as ipam, and the keys that it allows.
@@ -263,6 +265,9 @@ var commonKeys = []string{"name", "type", "role", "mtu", "deviceID", "ipam", "pr
 // nearestKey returns the key of this kind of JSON object that a possibly misspelled key stands for. The key may include
 // the object's path, as in "ipam.answer".
 func (s *objectSchema) nearestKey(key string) (string, bool) {
+	if slices.Contains(s.keys, key) {
+		return key, true
+	}
 	if meant, ok := s.aliases[strings.ToLower(key)]; ok {
 		return meant, true
 	}
@@ -297,21 +302,21 @@ const WhyMACSecurity = "leases, port security and policies rely on each port sen
 // macSecurityWarning returns a warning if a plugin's configuration asks for anything but port security.
 func macSecurityWarning(plugin jsonobject.Object) string {
 	value := plugin.Get(macSecurityKey)
-	if value == nil || slices.Contains(emptyValues, string(value)) || stringValue(value) == "enabled" {
+	if value.Text == nil || slices.Contains(emptyValues, string(value.Text)) || stringValue(value) == "enabled" {
 		return ""
 	}
 	return fmt.Sprintf("%s: %s is ignored, and MAC security stays on: %s", macSecurityKey, formatValue(value), WhyMACSecurity)
 }
 
 // formatValue returns a JSON value in a form that is short and safe to print.
-func formatValue(value json.RawMessage) string {
+func formatValue(value jsonobject.Value) string {
 	var decoded any
-	_ = json.Unmarshal(value, &decoded) // it is part of a valid document
+	_ = json.Unmarshal(value.Text, &decoded) // it is part of a valid document
 	switch decoded.(type) {
 	case bool, float64:
 		return fmt.Sprint(decoded)
 	case string:
 		return quoteASCII(stringValue(value))
 	}
-	return quoteASCII(string(value))
+	return quoteASCII(string(value.Text))
 }

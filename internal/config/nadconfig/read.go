@@ -58,15 +58,26 @@ type Config struct {
 // Read reads the spec.config of the NAD "namespace/name". With an empty name, Conf.NADName is only what the
 // configuration says, which may be nothing. daemonType is the daemons' plugin type, or "" for that of any installation.
 func Read(name, config, daemonType string) Config {
-	c := Config{Declared: readDeclaredNetwork(config)}
-	pluginType := writtenType(config, c.Declared, daemonType)
-	c.PluginType = pluginType
-	if !isMeantForPlugin(pluginType, config, c.Declared) {
+	c := identify(config, daemonType)
+	if !c.Ours {
 		return c
 	}
-	c.Ours = true
-	c.OtherPlugins = readOtherPlugins([]byte(config), pluginType)
-	doc, err := parseDocument([]byte(config), pluginType)
+	text := []byte(config)
+	return c.withSettings(name, text, jsonobject.Parse(text).Object)
+}
+
+// identify returns a Config that says only which network and which plugin a configuration is meant for.
+func identify(config, daemonType string) Config {
+	declared := readDeclaredNetwork(config)
+	pluginType := writtenType(config, declared, daemonType)
+	return Config{Declared: declared, PluginType: pluginType, Ours: isMeantForPlugin(pluginType, config, declared)}
+}
+
+// withSettings completes the result of identify for a configuration of ours, whose parsed top-level object is top.
+func (c Config) withSettings(name string, config []byte, top jsonobject.Object) Config {
+	pluginType := c.PluginType
+	c.OtherPlugins = readOtherPlugins(config, pluginType)
+	doc, err := splitPlugins(config, top, pluginType)
 	if err != nil {
 		c.Err = err
 		return c
@@ -84,7 +95,7 @@ func Read(name, config, daemonType string) Config {
 	}
 	c.Err = nil
 	c.Declared = Declaration{Network: c.Conf.Name, Plugin: pluginType, DHCP: true}
-	if legacy := doc.firstPluginName(); legacy != nil && stringValue(legacy) != c.Conf.Name {
+	if legacy := doc.firstPluginName(); legacy.Text != nil && stringValue(legacy) != c.Conf.Name {
 		c.Legacy, _ = parsePlugin(name, written.With("name", legacy), pluginType)
 	}
 	return c
@@ -93,11 +104,13 @@ func Read(name, config, daemonType string) Config {
 // ReadCall reads the configuration of a CNI call. The runtime has called this plugin, so a configuration that is
 // meant for another one is an error.
 func ReadCall(config []byte, pluginType string) Config {
-	c := Read("", string(config), pluginType)
-	c.Runtime = readRuntime(config)
-	if !c.Ours {
-		c.Conf, c.Err = parseNetConf("", config, c.PluginType)
+	top := jsonobject.Parse(config).Object
+	c := identify(string(config), pluginType)
+	c.Runtime = readRuntime(config, top)
+	if c.Ours {
+		return c.withSettings("", config, top)
 	}
+	c.Conf, c.Err = parseNetConf("", config, c.PluginType)
 	return c
 }
 
@@ -176,8 +189,11 @@ func joinFirstFew[T any](all []T, separator string, format func(T) string) strin
 	return strings.Join(parts, separator)
 }
 
+// maxQuoted is how many characters of a key or value a message shows.
+const maxQuoted = 60
+
 // quoteASCII quotes and shortens a text. It escapes letters outside ASCII, since they can look like the correct ones.
-func quoteASCII(path string) string { return fmt.Sprintf("%+.60q", path) }
+func quoteASCII(path string) string { return fmt.Sprintf("%+.*q", maxQuoted, path) }
 
 // Runtime holds the requests that a container runtime or Multus adds to the configuration of one CNI call, following
 // CNI's conventions. The values are not validated.
@@ -188,13 +204,11 @@ type Runtime struct {
 	IPs, ArgsIPs json.RawMessage
 }
 
-func readRuntime(config []byte) Runtime {
-	top := jsonobject.Parse(config)
-	args := jsonobject.Parse(top.GetExact("args"))
+func readRuntime(config []byte, top jsonobject.Object) Runtime {
 	return Runtime{
 		MAC:     readRuntimeMAC(config),
-		IPs:     jsonobject.Parse(top.GetExact("runtimeConfig")).Get("ips"),
-		ArgsIPs: jsonobject.Parse(args.GetExact("cni")).Get("ips"),
+		IPs:     top.GetExact("runtimeConfig").Object.Get("ips").Text,
+		ArgsIPs: top.GetExact("args").Object.GetExact("cni").Object.Get("ips").Text,
 	}
 }
 

@@ -5,6 +5,7 @@ package nadconfig
 
 import (
 	"reflect"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -150,6 +151,33 @@ func TestScopesHaveAllFields(t *testing.T) {
 			if !slices.Contains(slices.Concat(s.keys, s.accepted, []string{"", "-"}), key) {
 				t.Errorf("keys.go lacks the key %q of %v", key, fields)
 			}
+		}
+	}
+}
+
+// TestCostIsLinear compares the bytes that are allocated for a configuration and for one of eight times its size.
+func TestCostIsLinear(t *testing.T) {
+	repeat := strings.Repeat
+	for name, members := range map[string]func(n int) string{
+		"deep":    func(n int) string { return dhcp + `,"args":` + repeat(`{"a":`, n) + "1" + repeat("}", n) },
+		"cut off": func(n int) string { return dhcp + `,"args":` + repeat(`{"a":`, n) },
+		"invalid options": func(n int) string {
+			return `"ipam":{"type":"dhcp","provide":[` + repeat(`{},`, n) + `{}]}`
+		},
+		"mistakes under a long key": func(n int) string {
+			return dhcp + `,"` + repeat("x", 100*n) + `":{` + repeat(`"vlanID":7,`, n) + `"vlanID":7}`
+		},
+	} {
+		allocated := func(n int) uint64 {
+			config := single(members(n))
+			var before, after runtime.MemStats
+			runtime.ReadMemStats(&before)
+			Read("default/lan", config, plugintype.OVNKubernetes)
+			runtime.ReadMemStats(&after)
+			return after.TotalAlloc - before.TotalAlloc
+		}
+		if small, large := allocated(200), allocated(8*200); large > 2*8*small {
+			t.Errorf("%s: %d bytes for the small configuration, but %d for the large one", name, small, large)
 		}
 	}
 }

@@ -10,7 +10,6 @@ import (
 	"net/netip"
 	"strings"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/parse/jsonobject"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 )
 
@@ -38,8 +37,8 @@ func (e Element) RequestedAddress(runtime nadconfig.Runtime, ipArg string) (Addr
 	var address Address
 	var first ipsSource
 	for _, source := range []ipsSource{
-		{"field ips", e.fields.Get("ips")},
-		{"field cni-args.ips", jsonobject.Parse(e.fields.Get("cni-args")).Get("ips")},
+		{"field ips", e.fields.Get("ips").Text},
+		{"field cni-args.ips", e.fields.Get("cni-args").Object.Get("ips").Text},
 		{"runtimeConfig.ips", runtime.IPs},
 		{"args.cni.ips", runtime.ArgsIPs},
 		{"IP in CNI_ARGS", argument},

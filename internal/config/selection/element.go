@@ -73,9 +73,9 @@ func (e Element) Check() (ignored []string, err error) {
 			return nil, fmt.Errorf("unknown field %.64q: did you mean %q?", f.Key, meant)
 		case seen[f.Key]:
 			return nil, fmt.Errorf("duplicate field %q", f.Key)
-		case f.Key == "ipam-claim-reference" && !isEmpty(f.Value):
+		case f.Key == "ipam-claim-reference" && !isEmpty(f.Value.Text):
 			ignored = append(ignored, `field "ipam-claim-reference" is ignored: the DHCP server assigns the addresses`)
-		case f.Key == "default-route" && isEmpty(f.Value) && string(f.Value) != "null" && !e.hasDefaultRoute:
+		case f.Key == "default-route" && isEmpty(f.Value.Text) && string(f.Value.Text) != "null" && !e.hasDefaultRoute:
 			ignored = append(ignored, `field "default-route" is empty, so this network provides no default route: list the gateway's address`)
 		}
 		seen[f.Key] = true
@@ -127,7 +127,7 @@ func (s Selections) DelegatedFields() []Delegated {
 	for _, e := range s.Elements() {
 		nad := e.Namespace + "/" + e.Name
 		for _, f := range e.fields {
-			if capability, ok := capabilities[f.Key]; ok && !isEmpty(f.Value) {
+			if capability, ok := capabilities[f.Key]; ok && !isEmpty(f.Value.Text) {
 				fields = append(fields, Delegated{nad: nad, field: f.Key, capability: capability, defaultNetwork: e.isDefault})
 			}
 		}
@@ -139,11 +139,11 @@ func (s Selections) DelegatedFields() []Delegated {
 }
 
 // argsForOtherPlugins returns the paths of the keys in cni-args that are not for this plugin.
-func argsForOtherPlugins(value json.RawMessage) []string {
-	if isEmpty(value) {
+func argsForOtherPlugins(value jsonobject.Value) []string {
+	if isEmpty(value.Text) {
 		return nil
 	}
-	args := normalizeKeys(jsonobject.Parse(value))
+	args := normalizeKeys(slices.Clone(value.Object))
 	if args == nil {
 		return []string{"cni-args"}
 	}

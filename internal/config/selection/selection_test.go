@@ -122,8 +122,8 @@ func FuzzElements(f *testing.F) {
 		}
 		isJSON := strings.HasPrefix(strings.TrimSpace(annotation), "[")
 		for _, e := range elements {
-			if isJSON != (e.fields.Get("name") != nil) {
-				t.Errorf("%q: the element of %s has the fields %q", annotation, e.NADKey, e.fields)
+			if isJSON != (e.fields.Get("name").Text != nil) {
+				t.Errorf("%q: the element of %s has the fields %q", annotation, e.NADKey, e.fields.Encode())
 			}
 		}
 	})

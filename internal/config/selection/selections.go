@@ -64,7 +64,7 @@ func parseElements(annotation, namespace string, isDefault bool) ([]Element, err
 		elements[i] = Element{Selection: s, isDefault: isDefault}
 	}
 	if list := strings.TrimSpace(annotation); strings.HasPrefix(list, "[") {
-		for i, fields := range jsonobject.ParseList([]byte(list)) {
+		for i, fields := range jsonobject.Parse([]byte(list)).Elements {
 			elements[i].fields = normalizeKeys(fields)
 		}
 	}
