@@ -59,7 +59,7 @@ type clusterNode struct {
 	isDown bool
 	// isCutOff says that its switch port has lost the VLAN.
 	isCutOff bool
-	// awaitsUpgrade says that its next daemon finds only what the last release stores.
+	// awaitsUpgrade says that its next daemon finds only what format 9 stores.
 	awaitsUpgrade bool
 }
 

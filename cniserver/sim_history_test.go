@@ -23,7 +23,7 @@ type history struct {
 	hasZones   bool
 	// learnsAll says that the network has learn: all.
 	learnsAll bool
-	// hasOldState says that the first restart of the first node's daemon is an upgrade from the last release.
+	// hasOldState says that the first restart of the first node's daemon is an upgrade from format 9.
 	hasOldState bool
 	// hasNoObservers says that the nodes run only their core, which must keep the same promises.
 	hasNoObservers bool

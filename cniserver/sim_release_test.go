@@ -16,13 +16,13 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// releasedFields has the JSON names of the last release's types state.Attachment ("record") and podnet.DHCPStatus ("dhcp"). Each line
+// releasedFields has the JSON names that format 9 has for the types state.Attachment ("record") and podnet.DHCPStatus ("dhcp"). Each line
 // is the path of an object, followed by its fields.
 //
 //go:embed testdata/released-fields.txt
 var releasedFields string
 
-// keepOnlyReleasedFields makes the records and entries of a stopped daemon look as if the last release had written them.
+// keepOnlyReleasedFields makes the records and entries of a stopped daemon look as if they had format 9.
 func (w *cluster) keepOnlyReleasedFields(n *clusterNode) {
 	records, err := store.Open[json.RawMessage](filepath.Join(n.stateDir, "attachments"), w.log)
 	w.must(err)
@@ -45,7 +45,7 @@ func (w *cluster) keepOnlyReleasedFields(n *clusterNode) {
 	}
 }
 
-// asReleased removes the fields that the last release lacks from the value at a path.
+// asReleased removes the fields that format 9 lacks from the value at a path.
 func (w *cluster) asReleased(path string, value json.RawMessage) json.RawMessage {
 	_, rest, isObject := strings.Cut(releasedFields, "\n"+path+" ")
 	if !isObject {

@@ -3,8 +3,7 @@
 
 """MkDocs hooks that make a site of pages which are written for GitHub.
 
-The manual's pages are in the folders of docs/, and docs/README.md is their index. For the addresses that earlier
-versions name, the site has redirects, which redirects.txt lists.
+The manual's pages are in the folders of docs/, and docs/README.md is their index.
 """
 
 import html
@@ -24,15 +23,6 @@ log.addFilter(warning_filter)
 
 LINK = re.compile(r"\]\(([^)\s]+)\)")
 TITLED_LINK = re.compile(r"\[([^]]+)" + LINK.pattern)
-
-# The script keeps the anchor, by which an alert names its section. Without one, it goes to the section that the page has become.
-REDIRECT = """<!DOCTYPE html>
-<meta charset="utf-8">
-<title>This page has moved</title>
-<link rel="canonical" href="{url}">
-<script>location.replace("{url}" + (location.hash || "{section}"))</script>
-<a href="{url}{section}">This page has moved.</a>
-"""
 
 
 def on_config(config):
@@ -80,15 +70,7 @@ def on_post_build(config):
     site = Path(config["site_dir"])
     shutil.copytree(os.environ["MERMAID"], site / "assets/mermaid", dirs_exist_ok=True)
     shutil.copy(Path(__file__).with_name("manual.css"), site / "assets")
-    write_redirects(site)
     check_links(site.resolve())
-
-
-def write_redirects(site):
-    for line in Path(__file__).with_name("redirects.txt").read_text().splitlines()[1:]:
-        old, new = line.replace(".md", ".html").split()
-        page, mark, anchor = new.partition("#")
-        (site / old).write_text(REDIRECT.format(url=get_relative_url(page, old), section=mark + anchor))
 
 
 def check_links(site):

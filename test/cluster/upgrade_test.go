@@ -16,24 +16,23 @@ import (
 	"sync"
 	"testing"
 	"time"
-)
 
-// lastRelease is the commit of v0.10.0.
-const lastRelease = "a27d11b5"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
+)
 
 const (
 	// lastReleaseTag is the tag that a user would give that commit's image.
-	lastReleaseTag = "v0.10.0-" + lastRelease
+	lastReleaseTag = testenv.LastReleaseVersion + "-" + testenv.LastRelease
 	repository     = "ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam"
 )
 
 // TestUpgradeUnderTraffic upgrades from the last release's chart and image, and rolls back, while a host outside pings each pod.
 func TestUpgradeUnderTraffic(t *testing.T) {
-	released := olderVersion(t, lastRelease)
+	released := olderVersion(t, testenv.LastRelease)
 	if released == "" {
-		t.Skipf(`NOT TESTED: the repository lacks revision %s to upgrade from; "git fetch --unshallow" gets it`, lastRelease)
+		t.Skipf(`NOT TESTED: the repository lacks revision %s to upgrade from; "git fetch --unshallow" gets it`, testenv.LastRelease)
 	}
-	shell(t, "for node in n1 n2; do node $node ctr --namespace k8s.io images tag --force "+repository+":at-"+lastRelease+" "+repository+":"+lastReleaseTag+"; done")
+	shell(t, "for node in n1 n2; do node $node ctr --namespace k8s.io images tag --force "+repository+":at-"+testenv.LastRelease+" "+repository+":"+lastReleaseTag+"; done")
 	remove(t)
 	t.Run("in-place", func(t *testing.T) {
 		all := upgradeUnderTraffic(t, released, "databases.northbound=$OVN_NB_DB,databases.southbound=$OVN_SB_DB", "network.yaml")
@@ -111,7 +110,7 @@ func awaitImages(t *testing.T, isReleased bool) {
 	eventually(t, func() string {
 		images := shell(t, "kubectl -n ovn-dhcp-ipam get pods -o jsonpath='{.items[*].spec.containers[*].image}'")
 		for image := range strings.FieldsSeq(images) {
-			if strings.HasSuffix(image, lastRelease) != isReleased {
+			if strings.HasSuffix(image, testenv.LastRelease) != isReleased {
 				return "a pod still has the image " + image
 			}
 		}

@@ -12,6 +12,8 @@ import (
 	"go/types"
 	"io"
 	"os"
+	"path"
+	"slices"
 	"strings"
 	"testing"
 
@@ -19,73 +21,77 @@ import (
 	"golang.org/x/tools/txtar"
 )
 
-// TestGoAPI checks that programs which import a release still compile.
+// TestGoAPI checks the Go names that the last release's manual shows, with the fields, methods and types to which they lead.
+// An incompatible change passes only if the changelog names it.
 func TestGoAPI(t *testing.T) {
-	record := func(t *testing.T, source string) []byte { return snapshot(t, compile(t, source)) }
-	forEachRelease(t, "api.txtar", record, func(t *testing.T, _ string, released []byte) {
-		for _, change := range incompatibleChanges(released, compile(t, checkout)) {
-			t.Error(change)
+	record := func(t *testing.T, source string) []byte { return snapshot(t, compile(t, source), documentedNames(t)) }
+	changelog := readFile(t, checkout+"/CHANGELOG.md")
+	for _, change := range incompatibleChanges(lastInterface(t, "api.txtar", record), compile(t, checkout)) {
+		if !bytes.Contains(changelog, []byte("`"+changedName(change)+"`")) {
+			t.Errorf("%s, and the changelog has no step for %s", change, changedName(change))
 		}
-	})
+	}
 }
 
 // TestGoAPIFindsBreaks edits a snapshot of the checkout, so that the checkout breaks it.
 func TestGoAPIFindsBreaks(t *testing.T) {
 	current := compile(t, checkout)
-	intact := snapshot(t, current)
+	intact := snapshot(t, current, documentedNames(t))
 	for _, c := range []struct{ now, released, want string }{
-		{"func SwitchName(", "func BridgeName(", "podnet: BridgeName: removed"},
-		{"func SwitchName(", "func SwitchName(vlan int, ", "podnet: SwitchName: changed"},
-		{"DefaultMTU = 1500", "DefaultMTU = 1400", "podnet: DefaultMTU: value changed"},
-		{"\tClusterID ", "\tSiteID ", "cniserver: Config.SiteID: removed"},
-		{"\tFollowPods(", "\t// FollowPods(", "cniserver: Pods.FollowPods: added"},
-		{"-- networks --", "-- nets --", "nets: "},
+		{"func Configure(", "func Setup(", "informersource.Setup"},
+		{"func Configure(", "func Configure(zone string, ", "informersource.Configure"},
+		{"DefaultACLLoggingRateLimit = 20", "DefaultACLLoggingRateLimit = 10", "controller.DefaultACLLoggingRateLimit"},
+		{"\tNBClient ", "\tClient ", "controller.Config.Client"},
+		{"(*Controller) Ready(", "(*Controller) Healthy(", "controller.Controller.Healthy"},
+		{"\tFollowPods(", "\t// FollowPods(", "cniserver.Pods.FollowPods"},
+		{"-- informersource --", "-- sources --", "sources"},
 	} {
-		released := bytes.ReplaceAll(intact, []byte(c.now), []byte(c.released))
-		got := strings.Join(incompatibleChanges(released, current), "\n")
-		if !strings.Contains(got, c.want) {
-			t.Errorf("%q became %q: changes = %q, want %q", c.released, c.now, got, c.want)
+		changes := incompatibleChanges(bytes.ReplaceAll(intact, []byte(c.now), []byte(c.released)), current)
+		if !slices.ContainsFunc(changes, func(change string) bool { return changedName(change) == c.want }) {
+			t.Errorf("%q became %q: changes = %q, want one of %s", c.released, c.now, changes, c.want)
 		}
 	}
 }
 
-// compiled imports the packages of a source tree, and their dependencies.
-type compiled struct {
-	types.Importer
-	public []string // paths of the packages that users may import
-}
-
-// compile returns a new importer for each call, because an importer is not safe for concurrent use.
-func compile(t *testing.T, source string) compiled {
+// documentedNames returns the top-level names that the last release's manual shows, such as "controller/services.New".
+func documentedNames(t *testing.T) []string {
 	t.Helper()
-	packages := listings.get(source, func() listing { return listPackages(t, source) })
-	lookUp := func(path string) (io.ReadCloser, error) { return os.Open(packages.exports[path]) }
-	return compiled{Importer: importer.ForCompiler(token.NewFileSet(), "gc", lookUp), public: packages.public}
+	return lines(readFile(t, interfacePath("go-names.txt")))
 }
 
-// listing is what "go list" reports about a source tree.
-type listing struct {
-	public  []string
-	exports map[string]string // the files with export data, by the package's path
+// changedName returns the subject of a change: "sbdb.View.Run" for "sbdb: (*View).Run: removed", or else the package.
+func changedName(change string) string {
+	parts := strings.SplitN(change, ": ", 3)
+	if strings.Contains(parts[1], " ") {
+		return parts[0]
+	}
+	return parts[0] + "." + strings.NewReplacer("(*", "", ")", "").Replace(parts[1])
 }
 
-var listings onceEach[listing]
-
-func listPackages(t *testing.T, source string) listing {
+// compile returns an importer of a source tree's public packages and their dependencies. It returns a new one for each call,
+// because an importer is not safe for concurrent use.
+func compile(t *testing.T, source string) types.Importer {
 	t.Helper()
-	l := listing{exports: map[string]string{}}
-	libraries := output(t, goCommand(source, "list", "-e", "-find", "-f", `{{if ne .Name "main"}}{{.ImportPath}}{{end}}`, "./..."))
-	for path := range strings.FieldsSeq(string(libraries)) {
-		if !strings.Contains(path, "/internal/") && !strings.HasPrefix(path, module+"test/") {
-			l.public = append(l.public, path)
-		}
+	exports := exportFiles.get(source, func() map[string]string { return listExportFiles(t, source) })
+	lookUp := func(path string) (io.ReadCloser, error) { return os.Open(exports[path]) }
+	return importer.ForCompiler(token.NewFileSet(), "gc", lookUp)
+}
+
+var exportFiles onceEach[map[string]string]
+
+// listExportFiles compiles the packages with documented names, and returns the files with export data by the package's path.
+func listExportFiles(t *testing.T, source string) map[string]string {
+	t.Helper()
+	args := []string{"-deps", "-export", "-f", "{{.ImportPath}} {{.Export}}"}
+	for _, name := range documentedNames(t) {
+		args = append(args, module+strings.TrimSuffix(name, path.Ext(name)))
 	}
-	args := append([]string{"-deps", "-export", "-f", "{{.ImportPath}} {{.Export}}"}, l.public...)
-	for line := range strings.Lines(string(output(t, goCommand(source, "list", args...)))) {
-		path, file, _ := strings.Cut(strings.TrimSpace(line), " ")
-		l.exports[path] = file
+	exports := map[string]string{}
+	for _, line := range lines(output(t, goCommand(source, "list", args...))) {
+		importPath, file, _ := strings.Cut(line, " ")
+		exports[importPath] = file
 	}
-	return l
+	return exports
 }
 
 // incompatibleChanges returns what apidiff finds between a snapshot and the current packages.

@@ -1,24 +1,23 @@
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package compat checks that the interfaces and the stored data of released versions keep working.
-// README.md says how to record a release.
+// Package compat checks that what the last release's manual shows keeps working, and that the stored data of every
+// format opens. README.md says how to record a release.
 //
-// The snapshot of a release's API consists of Go declarations without bodies, so it is independent of the compiler's
-// export format. Its stored data is in these recordings:
+// The folder testdata/interfaces describes the last release. Each format has a folder with these recordings:
 //
 //   - stored.txtar has the kinds of workload, policy and QoS on localnet that workloads_lab_test.go lists.
-//   - stored-layer2.txtar has a layer2 network on OVN 25.03, since v0.3.0.
-//   - stored-layer3.txtar has a layer3 network across two zones, since v0.10.0.
-//   - stored-dhcp.txtar has the state directory of the dhcp command, since v0.3.0.
-//   - stored-conditions.txtar has the Leases and conditions of two zones, since v0.4.0.
-//   - stored-zones.txtar has two zones with NetworkGrants, published leases, nodes' addresses and migrations, since v0.5.0.
-//     Since v0.7.0, its Nodes have network resources. Since v0.8.0, each has a Lease with its tests of these networks.
-//   - stored-layer2-zones.txtar has a layer2 network across two zones, since v0.6.0.
-//   - stored-guests.txtar has running guests with audit mode, a trunk and a lease that the node renews, since v0.6.0.
-//     Since v0.7.0, the audit has findings.
-//   - stored-overdue.txtar has guests whose leases have ended while the DHCP server is down, since v0.7.0.
-//   - stored-refused.txtar has a guest that still uses an address which the DHCP server has refused, since v0.8.0.
+//   - stored-layer2.txtar has a layer2 network on OVN 25.03, since format 3.
+//   - stored-layer3.txtar has a layer3 network across two zones, since format 10.
+//   - stored-dhcp.txtar has the state directory of the dhcp command, since format 3.
+//   - stored-conditions.txtar has the Leases and conditions of two zones, since format 4.
+//   - stored-zones.txtar has two zones with NetworkGrants, published leases, nodes' addresses and migrations, since format 5.
+//     Since format 7, its Nodes have network resources. Since format 8, each has a Lease with its tests of these networks.
+//   - stored-layer2-zones.txtar has a layer2 network across two zones, since format 6.
+//   - stored-guests.txtar has running guests with audit mode, a trunk and a lease that the node renews, since format 6.
+//     Since format 7, the audit has findings.
+//   - stored-overdue.txtar has guests whose leases have ended while the DHCP server is down, since format 7.
+//   - stored-refused.txtar has a guest that still uses an address which the DHCP server has refused, since format 8.
 package compat
 
 import (
@@ -38,28 +37,24 @@ const (
 	checkout = "../.."
 )
 
-var release = flag.String("record", "", "`directory` with the source of a release to record; its base name becomes the folder in testdata")
+// formats lists the commits whose stored data is recorded, each in the folder of its name. The first has format 1.
+var formats = []string{"0bccf8b", "b0298c7", "82dac3d", "85ba8c5a", "1ce64497", "025d0162", "14b56ea7", "5d86734f", "7ca1608a", "a27d11b5"}
 
-// forEachRelease runs check on each release's file of this name. With -record, it first writes what
-// record returns for that release's source.
-func forEachRelease(t *testing.T, file string, record func(t *testing.T, source string) []byte, check func(t *testing.T, name string, released []byte)) {
+var release = flag.String("record", "", "`directory` with the source of testenv.LastRelease, to record it")
+
+// A recorder returns the contents of a file in testdata for the source of a release.
+type recorder func(t *testing.T, source string) []byte
+
+// lastInterface returns a file of testdata/interfaces. With -record, it first writes that file.
+func lastInterface(t *testing.T, file string, record recorder) []byte {
 	t.Helper()
 	if *release != "" {
-		writeFile(t, filepath.Join("testdata", filepath.Base(*release), file), record(t, *release))
+		writeFile(t, interfacePath(file), record(t, *release))
 	}
-	paths, err := filepath.Glob(filepath.Join("testdata", "*", file))
-	must(t, err)
-	if len(paths) == 0 {
-		t.Fatalf("no release in testdata has %s", file)
-	}
-	for _, path := range paths {
-		name := filepath.Base(filepath.Dir(path))
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			check(t, name, readFile(t, path))
-		})
-	}
+	return readFile(t, interfacePath(file))
 }
+
+func interfacePath(file string) string { return filepath.Join("testdata", "interfaces", file) }
 
 // onceEach computes one value for each key, and keeps it until the test binary ends.
 type onceEach[V any] struct {

@@ -35,9 +35,9 @@ const policyKind, qosKind = "MultiNetworkPolicy", "NetworkQoS"
 // TestStoredConditions upgrades the zone that collects the conditions of two zones. Of the other zone there is only the
 // Lease that the release has written.
 func TestStoredConditions(t *testing.T) {
-	testenv.Declare(t, testenv.System)
+	testenv.Declare(t, testenv.System, testenv.MoreCases)
 	t.Parallel()
-	forEachRelease(t, "stored-conditions.txtar", recordConditions, func(t *testing.T, _ string, archive []byte) {
+	forEachFormat(t, "stored-conditions.txtar", recordConditions, func(t *testing.T, _ string, archive []byte) {
 		files := parseRecording(archive)
 		c := newZonedCluster(t)
 		policy := decodeAll[*unstructured.Unstructured](t, files[policyKind])[0]

@@ -33,9 +33,9 @@ import (
 
 // TestStoredDataOfDHCPCommand starts the current build's dhcp command on the state directory of each release.
 func TestStoredDataOfDHCPCommand(t *testing.T) {
-	testenv.Declare(t, testenv.System)
+	testenv.Declare(t, testenv.System, testenv.MoreCases)
 	t.Parallel()
-	forEachRelease(t, "stored-dhcp.txtar", recordDHCPCommand, func(t *testing.T, name string, archive []byte) {
+	forEachFormat(t, "stored-dhcp.txtar", recordDHCPCommand, func(t *testing.T, name string, archive []byte) {
 		h := newDHCPHost(t, checkout)
 		files := h.relocate(parseRecording(archive), h.addInterface)
 		files.extract(t, "state", h.stateDir)

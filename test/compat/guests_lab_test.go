@@ -53,9 +53,9 @@ spec:
 // TestStoredDataOfGuests upgrades a node with running guests: one whose lease the node renews, one in audit mode, and one
 // with a trunk.
 func TestStoredDataOfGuests(t *testing.T) {
-	testenv.Declare(t, testenv.System)
+	testenv.Declare(t, testenv.System, testenv.MoreCases)
 	t.Parallel()
-	forEachRelease(t, "stored-guests.txtar", recordGuests, func(t *testing.T, name string, archive []byte) {
+	forEachFormat(t, "stored-guests.txtar", recordGuests, func(t *testing.T, name string, archive []byte) {
 		s, sandboxes := replay(t, archive)
 		guests := map[string]*lab.Guest{}
 		for _, box := range sandboxes {

@@ -66,7 +66,7 @@ func TestCommandFlags(t *testing.T) {
 // of the file has values for --set, and one or more texts that the manifest must contain.
 func TestChartValues(t *testing.T) {
 	t.Setenv("PATH", kube.ToolPath(t, "helm"))
-	for _, line := range lines(readFile(t, "testdata/chart-values.txt")) {
+	for _, line := range lines(readFile(t, interfacePath("chart-values.txt"))) {
 		values, wanted, _ := strings.Cut(line, " => ")
 		manifest := output(t, exec.Command("helm", "template", "ovn-dhcp-ipam", checkout+"/deploy/chart", "--namespace", "ovn-dhcp-ipam", "--set", values,
 			"--api-versions", "admissionregistration.k8s.io/v1/MutatingAdmissionPolicy"))
@@ -104,7 +104,7 @@ func TestRoutes(t *testing.T) {
 			return conn, err
 		},
 	}
-	for _, line := range lines(readFile(t, "testdata/routes.txt")) {
+	for _, line := range lines(readFile(t, interfacePath("routes.txt"))) {
 		fields := strings.Fields(line) // listener, method, path, body
 		poll.Eventually(t, func() error {
 			if err := request(dialers[fields[0]], fields[1], fields[2], strings.Join(fields[3:], " ")); err != nil {

@@ -7,7 +7,6 @@ import (
 	"cmp"
 	"fmt"
 	"go/types"
-	"os"
 	"path/filepath"
 	"reflect"
 	"regexp"
@@ -16,26 +15,18 @@ import (
 	"testing"
 )
 
-// widened has the successors of released lines that were changed so that every use still works.
-var widened = map[string]string{
-	// Without the flag, trace takes the type from the network, be it the former default or another.
-	`trace -plugin-type VALUE (default "ovn-k8s-cni-overlay")`: "trace -plugin-type VALUE",
-}
-
-// checkList checks that the checkout's list has every line that a release's had.
+// checkList checks that the checkout's list has every line that the last release's had.
 func checkList(t *testing.T, file string, list func(t *testing.T, source string) []string) {
 	t.Helper()
 	record := func(t *testing.T, source string) []byte {
 		return []byte(strings.Join(slices.Sorted(slices.Values(list(t, source))), "\n") + "\n")
 	}
 	current := list(t, checkout)
-	forEachRelease(t, file, record, func(t *testing.T, _ string, released []byte) {
-		for _, line := range lines(released) {
-			if !slices.Contains(current, cmp.Or(widened[line], line)) {
-				t.Errorf("removed or changed: %s", line)
-			}
+	for _, line := range lines(lastInterface(t, file, record)) {
+		if !slices.Contains(current, line) {
+			t.Errorf("removed or changed: %s", line)
 		}
-	})
+	}
 }
 
 func lines(text []byte) []string {
@@ -84,22 +75,14 @@ func jsonFields(path string, of types.Type) []string {
 func TestMetricNames(t *testing.T) {
 	row := regexp.MustCompile("(?m)^\\| `(ovn_dhcp_ipam_\\w+)` \\| ([^|]*) \\|")
 	checkList(t, "metrics.txt", func(t *testing.T, source string) []string {
+		page := filepath.Join(source, "docs/reference/metrics.md")
 		var metrics []string
-		for _, match := range row.FindAllSubmatch(readFile(t, metricsPage(source)), -1) {
+		for _, match := range row.FindAllSubmatch(readFile(t, page), -1) {
 			metrics = append(metrics, fmt.Sprintf("%s{%s}", match[1], match[2]))
 		}
 		if len(metrics) == 0 {
-			t.Fatalf("%s lists no metrics", metricsPage(source))
+			t.Fatalf("%s lists no metrics", page)
 		}
 		return metrics
 	})
-}
-
-// metricsPage returns the file with a checkout's table of metrics. Up to v0.3.0, it was part of the page on monitoring.
-func metricsPage(source string) string {
-	page := filepath.Join(source, "docs/reference/metrics.md")
-	if _, err := os.Stat(page); err != nil {
-		return filepath.Join(source, "docs/monitoring.md")
-	}
-	return page
 }

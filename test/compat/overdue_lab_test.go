@@ -29,9 +29,9 @@ const overdueReason = "DHCPLeaseOverdue"
 // TestStoredOverdueLeases upgrades a node while its DHCP server is down, and after its guests' leases have ended. The guests
 // run no DHCP client. They must keep their addresses, and have leases for them when the server is back.
 func TestStoredOverdueLeases(t *testing.T) {
-	testenv.Declare(t, testenv.System, testenv.StartsFirst)
+	testenv.Declare(t, testenv.System, testenv.MoreCases, testenv.StartsFirst)
 	t.Parallel()
-	forEachRelease(t, "stored-overdue.txtar", recordOverdueLeases, func(t *testing.T, name string, archive []byte) {
+	forEachFormat(t, "stored-overdue.txtar", recordOverdueLeases, func(t *testing.T, name string, archive []byte) {
 		s, sandboxes := replay(t, archive)
 		must(t, s.Lab.DHCP.Stop())
 		for _, box := range sandboxes {

@@ -34,9 +34,9 @@ const (
 // TestStoredRefusedLease upgrades a node whose guest has missed the NAK to its renewal, after a new reservation. The guest must
 // keep its address until the lease that it was given runs out, and no longer.
 func TestStoredRefusedLease(t *testing.T) {
-	testenv.Declare(t, testenv.System)
+	testenv.Declare(t, testenv.System, testenv.MoreCases)
 	t.Parallel()
-	forEachRelease(t, "stored-refused.txtar", recordRefusedLease, func(t *testing.T, name string, archive []byte) {
+	forEachFormat(t, "stored-refused.txtar", recordRefusedLease, func(t *testing.T, name string, archive []byte) {
 		s, sandboxes := replay(t, archive)
 		box := sandboxes[0]
 		kea, err := s.Lab.StartKea(t.Context(), refusedLeaseTime)

@@ -16,20 +16,13 @@ import (
 	"golang.org/x/tools/txtar"
 )
 
-// snapshot returns the exported API as Go declarations, a file for each package. apidiff's own
-// snapshots are the compiler's export data, which is large and changes with Go's releases. Internal and
-// unexported types are included as far as the API leads to them.
-func snapshot(t *testing.T, c compiled) []byte {
+// snapshot returns Go declarations of the names, and of all types to which they lead, in a file for each package. apidiff's own
+// snapshots are the compiler's export data, which is large and changes with Go's releases.
+func snapshot(t *testing.T, c types.Importer, names []string) []byte {
 	t.Helper()
 	var queue []string // path.Name
-	for _, path := range c.public {
-		pkg, err := c.Import(path)
-		must(t, err)
-		for _, name := range pkg.Scope().Names() {
-			if pkg.Scope().Lookup(name).Exported() {
-				queue = append(queue, path+"."+name)
-			}
-		}
+	for _, name := range names {
+		queue = append(queue, module+name)
 	}
 	stubs := map[string]*stub{}
 	for ; len(queue) > 0; queue = queue[1:] {

@@ -88,42 +88,42 @@ var recordCopy = regexp.MustCompile(`^Interface \S+ external_ids: \[ovn-dhcp-ipa
 
 // TestStoredData upgrades a site with running pods on localnet networks from each release to the current build.
 func TestStoredData(t *testing.T) {
-	testenv.Declare(t, testenv.System)
+	testenv.Declare(t, testenv.System, testenv.MoreCases)
 	t.Parallel()
 	record := func(t *testing.T, source string) []byte {
 		return recordStoredData(t, source, localnetSetup, localnetWorkloads)
 	}
-	forEachRelease(t, "stored.txtar", record, checkUpgrade)
+	forEachFormat(t, "stored.txtar", record, checkUpgrade)
 }
 
 // TestStoredDataOnLayer2 is TestStoredData for a layer2 network.
 func TestStoredDataOnLayer2(t *testing.T) {
-	testenv.Declare(t, testenv.System)
+	testenv.Declare(t, testenv.System, testenv.MoreCases)
 	t.Parallel()
 	record := func(t *testing.T, source string) []byte {
 		return recordStoredData(t, source, layer2Setup, layer2Workloads)
 	}
-	forEachRelease(t, "stored-layer2.txtar", record, checkUpgrade)
+	forEachFormat(t, "stored-layer2.txtar", record, checkUpgrade)
 }
 
 // TestStoredDataOnLayer2InZones is TestStoredData for a layer2 network that a transit switch carries between two zones.
 func TestStoredDataOnLayer2InZones(t *testing.T) {
-	testenv.Declare(t, testenv.System)
+	testenv.Declare(t, testenv.System, testenv.MoreCases)
 	t.Parallel()
 	record := func(t *testing.T, source string) []byte {
 		return recordStoredData(t, source, layer2ZonesSetup, layer2ZonesWorkloads)
 	}
-	forEachRelease(t, "stored-layer2-zones.txtar", record, checkUpgrade)
+	forEachFormat(t, "stored-layer2-zones.txtar", record, checkUpgrade)
 }
 
 // TestStoredDataOnLayer3 is TestStoredData for a layer3 network, with a router in each of two zones.
 func TestStoredDataOnLayer3(t *testing.T) {
-	testenv.Declare(t, testenv.System)
+	testenv.Declare(t, testenv.System, testenv.MoreCases)
 	t.Parallel()
 	record := func(t *testing.T, source string) []byte {
 		return recordStoredData(t, source, layer3Setup, layer3Workloads)
 	}
-	forEachRelease(t, "stored-layer3.txtar", record, checkUpgrade)
+	forEachFormat(t, "stored-layer3.txtar", record, checkUpgrade)
 }
 
 func checkUpgrade(t *testing.T, name string, archive []byte) {
@@ -155,26 +155,24 @@ func checkUpgrade(t *testing.T, name string, archive []byte) {
 
 // TestStoredDataWithoutStateDirectory has the current build go by the records in Open vSwitch alone.
 func TestStoredDataWithoutStateDirectory(t *testing.T) {
-	testenv.Declare(t, testenv.System)
+	testenv.Declare(t, testenv.System, testenv.MoreCases)
 	t.Parallel()
-	for _, file := range []string{
-		"b0298c7/stored", "82dac3d/stored", "82dac3d/stored-layer2", "85ba8c5a/stored", "85ba8c5a/stored-layer2",
-		"1ce64497/stored", "1ce64497/stored-layer2", "025d0162/stored", "025d0162/stored-layer2", "14b56ea7/stored", "14b56ea7/stored-layer2",
-		"5d86734f/stored", "5d86734f/stored-layer2", "7ca1608a/stored", "7ca1608a/stored-layer2",
-		"a27d11b5/stored", "a27d11b5/stored-layer2",
-	} {
-		t.Run(file, func(t *testing.T) {
-			t.Parallel()
-			s, sandboxes := replay(t, readFile(t, "testdata/"+file+".txtar"))
-			must(t, os.RemoveAll(s.StateDir(0)))
-			// The daemon recognizes a virtual function in a pod by its PCI device, which the lab's veth pair lacks.
-			// So it undoes that attachment, and it must do so from the copy too.
-			kept := slices.DeleteFunc(slices.Clone(sandboxes), hasVirtualFunction)
-			s.upgrade(kept)
-			s.awaitVirtualFunctionReturned(sandboxes)
-			s.awaitRenewed(kept)
-			s.checkRelease(kept)
-		})
+	for _, file := range []string{"stored.txtar", "stored-layer2.txtar"} {
+		// Format 1 has no records in Open vSwitch.
+		for _, commit := range formatsToReplay(t, formats[1:], file) {
+			t.Run(commit+"/"+file, func(t *testing.T) {
+				t.Parallel()
+				s, sandboxes := replay(t, readFile(t, recordingPath(commit, file)))
+				must(t, os.RemoveAll(s.StateDir(0)))
+				// The daemon recognizes a virtual function in a pod by its PCI device, which the lab's veth pair lacks.
+				// So it undoes that attachment, and it must do so from the copy too.
+				kept := slices.DeleteFunc(slices.Clone(sandboxes), hasVirtualFunction)
+				s.upgrade(kept)
+				s.awaitVirtualFunctionReturned(sandboxes)
+				s.awaitRenewed(kept)
+				s.checkRelease(kept)
+			})
+		}
 	}
 }
 

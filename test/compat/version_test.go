@@ -12,41 +12,33 @@ import (
 	"testing"
 
 	"k8s.io/apimachinery/pkg/util/version"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
-var (
-	// releaseRow matches a version and its commit in the table "Find your version".
-	releaseRow = regexp.MustCompile(`(?m)^\| (v\d+\.\d+\.\d+) \| ([0-9a-f]{7,}) \|`)
-	// ownVersion matches the texts that deploy/set-version.sh changes.
-	ownVersion = regexp.MustCompile(`(?m)(?:ovn-dhcp-ipam:v|^appVersion: v|^  tag: v|# or v|sourceVersion = "v|^Versions: +v| pods\), v)(\d+\.\d+\.\d+(?:-[a-z0-9.]+)?)`)
-)
+// ownVersion matches the texts that deploy/set-version.sh changes.
+var ownVersion = regexp.MustCompile(`(?m)(?:ovn-dhcp-ipam:v|^appVersion: v|^  tag: v|# or v|sourceVersion = "v|^Versions: +v| pods\), v)(\d+\.\d+\.\d+(?:-[a-z0-9.]+)?)`)
 
-// TestVersionFollowsRecordings checks that users can look up each recorded release, and that the checkout calls itself by
-// one version, which is later than all of them.
+// TestVersionFollowsRecordings checks that each recording has a format, that the last release is recorded, and that the
+// checkout calls itself by one version, which is later than that release's.
 func TestVersionFollowsRecordings(t *testing.T) {
-	rows := releaseRow.FindAllStringSubmatch(string(readFile(t, checkout+"/deploy/older-versions.md")), -1)
 	var listed []string
-	for _, row := range rows {
-		listed = append(listed, filepath.Join("testdata", row[2], "stored.txtar"))
+	for _, commit := range formats {
+		listed = append(listed, filepath.Join("testdata", commit, "stored.txtar"))
 	}
 	recorded, err := filepath.Glob("testdata/*/stored.txtar")
 	must(t, err)
 	if slices.Sort(listed); !slices.Equal(listed, recorded) {
-		t.Fatalf("the versions in deploy/older-versions.md would have the recordings %v, but there are %v", listed, recorded)
+		t.Errorf("the formats would have the recordings %v, but there are %v", listed, recorded)
 	}
-	newest := slices.MaxFunc(rows, func(a, b []string) int {
-		order, err := version.MustParseSemantic(a[1]).Compare(b[1])
-		must(t, err)
-		return order
-	})
-	if got := findIn(t, "test/cluster/upgrade_test.go", `const lastRelease = "(.*)"`); got != newest[2] {
-		t.Errorf("lastRelease in test/cluster/upgrade_test.go = %s, want %s", got, newest[2])
+	if newest := formats[len(formats)-1]; newest != testenv.LastRelease {
+		t.Errorf("the newest format is that of %s, but the last release is %s", newest, testenv.LastRelease)
 	}
 
 	current := findIn(t, "deploy/chart/Chart.yaml", `(?m)^version: (.*)`)
 	// The suffix doesn't count, since v1.0.0-dev must not outlast v1.0.0 either.
-	if !version.MustParseGeneric(current).GreaterThan(version.MustParseGeneric(newest[1])) {
-		t.Errorf("the chart has the version %s, but %s is released: run deploy/set-version.sh", current, newest[1])
+	if !version.MustParseGeneric(current).GreaterThan(version.MustParseGeneric(testenv.LastReleaseVersion)) {
+		t.Errorf("the chart has the version %s, but %s is released: run deploy/set-version.sh", current, testenv.LastReleaseVersion)
 	}
 	for _, root := range []string{"Makefile", "README.md", "cmd", "deploy", "docs", "internal/diagnose/commands", "test/cluster", "test/e2e"} {
 		must(t, fs.WalkDir(os.DirFS(checkout), root, func(path string, entry fs.DirEntry, err error) error {

@@ -53,9 +53,9 @@ var transient = []*regexp.Regexp{
 
 // TestStoredDataInZones upgrades two nodes in the form interconnect, in the middle of two migrations.
 func TestStoredDataInZones(t *testing.T) {
-	testenv.Declare(t, testenv.System)
+	testenv.Declare(t, testenv.System, testenv.MoreCases)
 	t.Parallel()
-	forEachRelease(t, "stored-zones.txtar", recordZones, func(t *testing.T, name string, archive []byte) {
+	forEachFormat(t, "stored-zones.txtar", recordZones, func(t *testing.T, name string, archive []byte) {
 		s, sandboxes := replay(t, archive)
 		files := parseRecording(archive)
 		s.addNodeAddress()

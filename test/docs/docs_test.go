@@ -52,41 +52,22 @@ func TestIndex(t *testing.T) {
 func TestPagesAreInFolders(t *testing.T) {
 	for _, page := range glob(t, "docs/*.md") {
 		if page != "docs/README.md" {
-			t.Errorf("%s belongs in a folder, or in docs/.site/redirects.txt if it only forwards", page)
+			t.Errorf("%s belongs in a folder", page)
 		}
 	}
 }
 
-// TestReleasedLinks checks that the site redirects the paths in the alerts and messages of earlier versions to the manual.
-func TestReleasedLinks(t *testing.T) {
-	for _, link := range readList(t, "test/docs/testdata/released-links.txt") {
-		if err := check(checkout, followRedirect(t, link)); err != nil {
-			t.Errorf("the redirect of %s: %v", link, err)
-		}
-	}
-}
-
-// TestReleasedPages checks that the pages and headings that a release names stay or are redirected, even if today's code
-// no longer names them.
+// TestReleasedPages checks that the links in the last release's alerts still lead to their pages and headings, even if today's
+// code no longer names them.
 func TestReleasedPages(t *testing.T) {
 	for _, link := range readList(t, "test/docs/testdata/released-pages.txt") {
-		if err := check(checkout, followRedirect(t, link)); err != nil {
-			t.Errorf("a release names %s: %v", link, err)
+		if err := check(checkout, link); err != nil {
+			t.Errorf("the last release names %s: %v", link, err)
 		}
 	}
 }
 
-// TestRedirectsHideNoPage checks that no redirect has the path of a page, which it would overwrite in the site.
-func TestRedirectsHideNoPage(t *testing.T) {
-	for _, page := range glob(t, "docs/*.md", "docs/*/*.md") {
-		if target := followRedirect(t, page); target != page {
-			t.Errorf("%s exists, but the site redirects it to %s", page, target)
-		}
-	}
-}
-
-// TestNamedPages checks the pages that today's messages, comments, alerts and templates name. A redirect
-// doesn't count, since only the site has it.
+// TestNamedPages checks the pages that today's messages, comments, alerts and templates name.
 func TestNamedPages(t *testing.T) {
 	named := 0
 	for _, file := range sourceFiles(t) {
@@ -114,24 +95,6 @@ func TestBrokenLinksAreFound(t *testing.T) {
 			t.Errorf("%s: error %v, want the link to work: %v", link, err, works)
 		}
 	}
-}
-
-// followRedirect returns where a link ends on the site. A link's own anchor replaces that of the redirect.
-func followRedirect(t *testing.T, link string) string {
-	t.Helper()
-	page, anchor, hasAnchor := strings.Cut(link, "#")
-	for _, line := range readList(t, "docs/.site/redirects.txt") {
-		from, to, _ := strings.Cut(line, " ")
-		if "docs/"+from != page {
-			continue
-		}
-		if !hasAnchor {
-			return "docs/" + to
-		}
-		target, _, _ := strings.Cut(to, "#")
-		return "docs/" + target + "#" + anchor
-	}
-	return link
 }
 
 // linksOf returns a page's links into the checkout, as paths from its root.

@@ -23,17 +23,14 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
-// lastRelease is the commit of v0.10.0.
-const lastRelease = "a27d11b5"
-
 // releasedDeploy returns a copy of the last release's folder deploy.
 func releasedDeploy(t *testing.T) string {
 	t.Helper()
-	if exec.Command("git", "cat-file", "-e", lastRelease+"^{commit}").Run() != nil {
-		t.Skipf(`NOT TESTED: the repository lacks revision %s to upgrade from; "git fetch --unshallow" gets it`, lastRelease)
+	if exec.Command("git", "cat-file", "-e", testenv.LastRelease+"^{commit}").Run() != nil {
+		t.Skipf(`NOT TESTED: the repository lacks revision %s to upgrade from; "git fetch --unshallow" gets it`, testenv.LastRelease)
 	}
 	folder := t.TempDir()
-	out, err := exec.Command("bash", "-o", "pipefail", "-c", `git -C ../.. archive "$0" deploy | tar -x -C "$1"`, lastRelease, folder).CombinedOutput()
+	out, err := exec.Command("bash", "-o", "pipefail", "-c", `git -C ../.. archive "$0" deploy | tar -x -C "$1"`, testenv.LastRelease, folder).CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
