@@ -19,6 +19,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/policy"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/records/adopted"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -704,7 +705,7 @@ func TestRangeIsOpenedAndClosed(t *testing.T) {
 		b.stop()
 		b.start()
 		g.wantAdopted(10)
-		b.wantProblem("with a closed range", ReasonStaticRange)
+		b.wantProblem("with a closed range", podevent.StaticRangeMismatch)
 		g.stop()
 		g = b.startAdopter("ns", 1)
 		if adoption := g.entry().Adoption; adoption != nil {
@@ -731,7 +732,7 @@ func TestStoreOfAdoptionsFails(t *testing.T) {
 		b.wantNetworkAnd("while the store can't be read", port1, "ns.net_ns_p2", "ns.net_ns_p4", "ns.net_ns_p5")
 		running.wantAdopted(10)
 		for _, pod := range []string{"p2", "p3", "p5"} {
-			b.wantProblem("while the store can't be read", object.Pod("ns/"+pod).String()+": "+ReasonAdoptionNotRecorded)
+			b.wantProblem("while the store can't be read", object.Pod("ns/"+pod).String()+": "+podevent.AdoptionNotRecorded)
 		}
 
 		b.m.failWith(nil)

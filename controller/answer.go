@@ -136,10 +136,10 @@ func (l *loop) answer(db Database, q evidence.Question) evidence.Controller {
 	if !l.state.Serves(k.NAD()) || !l.state.Exists(rowgroup.Network(l.state.NetworkOf(k))) {
 		out.NADProblems = l.problems.Messages(object.NAD(k.NAD()))
 	}
-	delete(out.NADProblems, ReasonUnknownKey)        // it refuses nothing
-	delete(out.NADProblems, ReasonUnknownGateway)    // nor does this; Uplink shows it
-	delete(out.NADProblems, ReasonUnmappedGateway)   // nor does this; UnmappedGateways shows it
-	delete(out.NADProblems, ReasonWrongResourceName) // nor does this; the NAD shows it
+	delete(out.NADProblems, podevent.UnknownNetworkConfigKey) // it refuses nothing
+	delete(out.NADProblems, podevent.UnknownGatewayNode)      // nor does this; Uplink shows it
+	delete(out.NADProblems, podevent.UnmappedGatewayNode)     // nor does this; UnmappedGateways shows it
+	delete(out.NADProblems, podevent.WrongResourceName)       // nor does this; the NAD shows it
 	if q.Overlay != nil {
 		out.Zones, out.UnmappedGateways = l.state.DescribeGateways(q.Overlay.Network)
 	}
@@ -188,7 +188,7 @@ func (l *loop) objectProblems(k rowgroup.Key) []evidence.ObjectProblem {
 func (l *loop) policyProblems(k rowgroup.Key, podLabels map[string]string) (problems []problem.Problem) {
 	for o, namesNetwork := range l.state.PoliciesMeantFor(k, podLabels) {
 		for reason, message := range l.problems.Messages(o) {
-			isAboutOtherNetwork := namesNetwork && reason == ReasonNetworkUnusable
+			isAboutOtherNetwork := namesNetwork && reason == podevent.NetworkUnusable
 			if !isAboutOtherNetwork {
 				problems = append(problems, problem.New(o, reason, message))
 			}

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
 func (s recordedSite) awaitProblem(text string) {
@@ -26,7 +27,7 @@ func TestTheirNADDoesNotTakeOurNetwork(t *testing.T) {
 	s.nbctl("ls-add", "blue_ovn_layer2_switch", "--", "lsp-add", "blue_ovn_layer2_switch", "shop.x_shop_p",
 		"--", "set", "Logical_Switch_Port", "shop.x_shop_p", "external_ids:pod=true", "external_ids:k8s.ovn.org/network=blue")
 	s.set(t, shopNAD("x", "blue", DefaultPluginType, ""))
-	s.awaitProblem("NetworkAttachmentDefinition shop/x: " + ReasonNameCollision)
+	s.awaitProblem("NetworkAttachmentDefinition shop/x: " + podevent.NameCollision)
 	s.set(t, networkObjects("ovn-dhcp", "blue", "blue"))
 	s.await("the new policy's rows", func() bool { return len(s.rows("NetworkPolicy:ns:blue", "")) > 0 })
 }
@@ -61,7 +62,7 @@ func TestTheirOlderNADKeepsItsNetwork(t *testing.T) {
 	s.set(t, shopNAD("theirs", "fresh", DefaultPluginType, ""))
 	s.set(t, shopNAD("ours", "fresh", "ovn-dhcp", "dhcp"))
 	s.control("ovn-dhcp")
-	s.awaitProblem("NetworkAttachmentDefinition shop/ours: " + ReasonNameCollision)
+	s.awaitProblem("NetworkAttachmentDefinition shop/ours: " + podevent.NameCollision)
 }
 
 func TestRevertedTakeOverKeepsPortsIsolated(t *testing.T) {
@@ -70,5 +71,5 @@ func TestRevertedTakeOverKeepsPortsIsolated(t *testing.T) {
 	s.control(DefaultPluginType)
 	defer s.unchanged(`shop\.lan_|lan-network-controller:Net(workPolicy|polNamespace)`, "")()
 	s.set(t, shopNAD("lan", "lan", DefaultPluginType, ""))
-	s.awaitProblem("Pod shop/db: " + ReasonNetworkUnusable)
+	s.awaitProblem("Pod shop/db: " + podevent.NetworkUnusable)
 }

@@ -5,7 +5,6 @@ package controller
 
 import (
 	"fmt"
-	"net/netip"
 	"slices"
 	"strings"
 	"testing"
@@ -17,6 +16,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/policy"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -194,7 +194,7 @@ func TestSlots(t *testing.T) {
 func TestRefusedMACIsNotGuarded(t *testing.T) {
 	startBench(t, func(b *bench) {
 		b.change(fixture.VM("p2", mac1, "192.0.2.2/24", podnet.StateOpen))
-		b.wantProblem("two have the MAC address", ReasonMACInUse)
+		b.wantProblem("two have the MAC address", podevent.MACAddressInUse)
 		if b.guards(mac1) || len(b.slots()) > 0 {
 			t.Errorf("the pinned port is guarded: %v, slots: %v", b.guards(mac1), b.slots())
 		}
@@ -217,6 +217,34 @@ func TestFormerMACStaysGuarded(t *testing.T) {
 	}, fixture.NAD, fixture.VM("p1", mac1, "192.0.2.1/24", podnet.StateOpen))
 }
 
+// guardOfFormat2 returns the rows with which b0298c7 guards a network's open ports, and the ACL that lets one of them send from addr.
+func guardOfFormat2(switchName, port, addr string) (network nbdb.Rows, own []nbdb.ACL) {
+	const controller = "net-network-controller"
+	ids := func(name string) map[string]string {
+		return map[string]string{
+			"k8s.ovn.org/owner-controller": controller, "k8s.ovn.org/owner-type": "Cluster", "k8s.ovn.org/network": "net",
+			"k8s.ovn.org/name": name, nbdb.IDKey: controller + ":Cluster:" + name,
+		}
+	}
+	acl := func(on, name, kind string, priority int, match, action string) nbdb.ACL {
+		externalIDs := ids(name)
+		externalIDs["direction"] = "Egress"
+		externalIDs["type"] = kind
+		externalIDs[nbdb.IDKey] += ":Egress:" + kind
+		return nbdb.ACL{On: on, Direction: "from-lport", Priority: priority, Match: match, Action: action, ExternalIDs: externalIDs}
+	}
+	group := nbdb.PortGroup{Name: nbdb.HashedName(ids("openPorts")[nbdb.IDKey]), ExternalIDs: ids("openPorts")}
+	pinned := guard.PinnedAddresses()
+	of := "inport == @" + group.Name
+	network = nbdb.Rows{PortGroups: []nbdb.PortGroup{group}, AddressSets: []nbdb.AddressSet{pinned}, ACLs: []nbdb.ACL{
+		acl(group.Name, "openPorts", "openPortGuard", 2002, fmt.Sprintf("%s && (arp.spa == {$%s} || ip4.src == {$%[2]s} || ip6)", of, pinned.Name), "drop"),
+		acl(group.Name, "openPorts", "openPortAllow", 2001, of+" && (arp.spa == 0.0.0.0 || (udp.src==68 && udp.dst==67))", "allow"),
+		acl(group.Name, "openPorts", "openPortDeny", 2000, of, "drop"),
+	}}
+	match := fmt.Sprintf("inport == %q && (arp.spa == {%s} || ip4.src == {%[2]s})", port, addr)
+	return network, []nbdb.ACL{acl(switchName, port, "openPortAddresses", 2001, match, "allow")}
+}
+
 // TestGuardOfEarlierVersion checks that the port group of open ports and each one's ACL are replaced in one transaction.
 func TestGuardOfEarlierVersion(t *testing.T) {
 	startBench(t, func(b *bench) {
@@ -224,13 +252,10 @@ func TestGuardOfEarlierVersion(t *testing.T) {
 		b.stop()
 		network, port := rowgroup.Network("net").String(), rowgroup.Port("ns/net", "ns", "p1").String()
 		rows, on := b.derivedRows(), podnet.SwitchName("net")
-		//lint:ignore SA1019 these are the rows of b0298c7
-		earlier := guard.OpenPortGuard()
+		earlier, own := guardOfFormat2(on, port1, "192.0.2.1")
 		earlier.PortGroups[0].Ports = nbdb.NewMembers(port1)
 		earlier.ACLs = append(earlier.ACLs, guard.PodGuard(on, podnet.LocalnetPortName("net"), false)...)
 		earlier.Switches, earlier.Ports = rows[network].Switches, rows[network].Ports
-		//lint:ignore SA1019 these are the rows of b0298c7
-		own := guard.OpenPortAddresses(on, port1, []netip.Addr{netip.MustParseAddr("192.0.2.1")}, false)
 		for key, rows := range map[string]nbdb.Rows{network: earlier, port: {Ports: rows[port].Ports, ACLs: own}, rowgroup.Slots("net").String(): {}} {
 			change, err := nbdb.Diff(key, b.db.Rows(key, rows), rows)
 			if err == nil {
@@ -255,7 +280,7 @@ func TestDeniedAddressIsGuarded(t *testing.T) {
 	startBench(t, func(b *bench) {
 		guarded := func() bool { return b.guards(mac1) }
 		b.m.set(t, fixture.VM("p1", mac1, "192.0.2.2/24", podnet.StateBound))
-		b.wantProblem("two have the address", ReasonAddressInUse)
+		b.wantProblem("two have the address", podevent.AddressInUse)
 		if !guarded() {
 			t.Error("the port without an address is not guarded")
 		}

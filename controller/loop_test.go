@@ -17,6 +17,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 )
 
@@ -244,7 +245,7 @@ func TestNetworkGoesAfterItsPorts(t *testing.T) {
 		b.db.setUp(t, port1, true)
 		b.m.remove(object.KindNAD, "ns/net")
 		b.wantNetworkAnd("while a port is bound", port1)
-		b.wantProblem("without NAD", ReasonNetworkUnusable)
+		b.wantProblem("without NAD", podevent.NetworkUnusable)
 		b.db.setUp(t, port1, false)
 		b.wantNetworkAnd("while the pod is there", port1)
 		b.m.remove(object.KindPod, "ns/p1")
@@ -259,9 +260,9 @@ func TestNetworkGoesAfterItsPorts(t *testing.T) {
 func TestBrokenInputKeepsRows(t *testing.T) {
 	good := fixture.Pod("p1", mac1, "192.0.2.1/24")
 	for name, tt := range map[string]struct{ broken, reason string }{
-		"annotation":  {strings.Replace(good, `'{"ns`, `'{{"ns`, 1), ReasonInvalidAnnotation},
-		"MAC address": {strings.Replace(good, mac1, "x", 1), ReasonInvalidAnnotation},
-		"NAD":         {strings.Replace(fixture.NAD, `"ipam"`, `"vlanID":-1,"ipam"`, 1), ReasonInvalidConfig},
+		"annotation":  {strings.Replace(good, `'{"ns`, `'{{"ns`, 1), podevent.InvalidAnnotation},
+		"MAC address": {strings.Replace(good, mac1, "x", 1), podevent.InvalidAnnotation},
+		"NAD":         {strings.Replace(fixture.NAD, `"ipam"`, `"vlanID":-1,"ipam"`, 1), podevent.InvalidNetworkConfig},
 	} {
 		t.Run(name, func(t *testing.T) {
 			startBench(t, func(b *bench) {
@@ -289,11 +290,11 @@ func TestBrokenInputKeepsRows(t *testing.T) {
 func TestProblemOfAnEarlierRunIsCleared(t *testing.T) {
 	startBench(t, func(b *bench) {
 		b.stop()
-		b.m.problems[object.Pod("ns/p1")] = map[string]string{ReasonMACInUse: "once"}
+		b.m.problems[object.Pod("ns/p1")] = map[string]string{podevent.MACAddressInUse: "once"}
 		b.start()
 		b.wantProblem("after a restart", "")
 		b.m.set(t, strings.Replace(fixture.Pod("p1", mac1, ""), mac1, "x", 1))
-		b.wantProblem("of a pod", ReasonInvalidAnnotation)
+		b.wantProblem("of a pod", podevent.InvalidAnnotation)
 		b.m.remove(object.KindPod, "ns/p1")
 		b.wantProblem("of a pod that is gone", "")
 	}, fixture.NAD, fixture.Pod("p1", mac1, ""))
@@ -311,7 +312,7 @@ func TestMACPassesToNextPod(t *testing.T) {
 		b.wantNetworkAnd("when it is not", "ns.net_ns_a")
 		b.wantProblem("with one pod", "")
 		b.m.set(t, fixture.Pod("b", mac1, ""))
-		b.wantProblem("with two pods again", ReasonMACInUse)
+		b.wantProblem("with two pods again", podevent.MACAddressInUse)
 		b.m.set(t, fixture.Pod("a", "0a:00:00:00:00:0a", ""))
 		b.wantNetworkAnd("when the first changes its MAC", "ns.net_ns_a", "ns.net_ns_b")
 		b.wantProblem("when the first changes its MAC", "")
@@ -327,7 +328,7 @@ func TestCollidingNetworkWaits(t *testing.T) {
 	startBench(t, func(b *bench) {
 		rows := []string{"a.b_ovn_localnet_port", "a.b_ovn_localnet_switch", "ns.n1_ns_p1"}
 		b.wantRows("with two networks", rows...)
-		b.wantProblem("with two networks", ReasonNameCollision)
+		b.wantProblem("with two networks", podevent.NameCollision)
 		b.db.setUp(t, "ns.n1_ns_p1", true)
 		b.m.remove(object.KindNAD, "ns/n1")
 		b.wantRows("while the first one's port is bound", rows...)
@@ -363,7 +364,7 @@ func TestRefusedTransaction(t *testing.T) {
 		b.start()
 		defer func() { b.stop() }()
 		b.wantNetworkAnd("while one is refused", others...)
-		b.wantProblem("while one is refused", "Pod ns/p4: "+ReasonRefused)
+		b.wantProblem("while one is refused", "Pod ns/p4: "+podevent.NorthboundRefused)
 		var first, more int
 		b.db.do(func() { first = b.db.refused })
 		if first > 5 { // with 9, 5, 2 or 3, ..., 1 ports
@@ -421,7 +422,7 @@ spec: {podSelector: {}, policyTypes: [Ingress, Egress]}
 				defer func() { b.stop() }()
 				time.Sleep(2 * time.Minute)
 				b.wantNetworkAnd("while a group of rows is refused", through...)
-				b.wantProblem("while a group of rows is refused", ReasonRefused)
+				b.wantProblem("while a group of rows is refused", podevent.NorthboundRefused)
 				b.db.do(func() { b.db.refuse = nil })
 				time.Sleep(2 * maxRetry)
 				b.wantNetworkAnd("in the end", all...)
@@ -479,7 +480,7 @@ func TestNodeChangesZone(t *testing.T) {
 		b.wantProblem("in another zone", "")
 		b.m.set(t, node("z1"))
 		b.wantNetworkAnd("in our zone", port1)
-		b.wantProblem("in our zone", ReasonInvalidAnnotation)
+		b.wantProblem("in our zone", podevent.InvalidAnnotation)
 		b.m.remove(object.KindNode, "/n1")
 		b.wantNetworkAnd("when the node is gone", port1)
 		b.db.setUp(t, port1, true)
@@ -509,7 +510,7 @@ func TestMACOfAnotherZone(t *testing.T) {
 		// The other pod's port counted as bound only because the pod was in another zone.
 		b.m.set(t, strings.Replace(nodes, "z2", "z1", 1))
 		b.wantNetworkAnd("when both are here", "ns.net_ns_p2")
-		b.wantProblem("when both are here", "Pod ns/q: "+ReasonMACInUse)
+		b.wantProblem("when both are here", "Pod ns/q: "+podevent.MACAddressInUse)
 		b.m.remove(object.KindPod, "ns/p2")
 		b.wantNetworkAnd("in the end", "ns.net_ns_q")
 		b.wantProblem("in the end", "")
@@ -530,8 +531,8 @@ func TestReports(t *testing.T) {
 			defer b.m.mu.Unlock()
 			return b.m.reports
 		}
-		b.wantProblem("at first", "Pod ns/twin: "+ReasonMACInUse)
-		b.wantProblem("at first", "ns/other: "+ReasonInvalidConfig)
+		b.wantProblem("at first", "Pod ns/twin: "+podevent.MACAddressInUse)
+		b.wantProblem("at first", "ns/other: "+podevent.InvalidNetworkConfig)
 		before := reports()
 		if before != len(objects) {
 			t.Errorf("%d reports at first on %d objects", before, len(objects))
@@ -572,7 +573,7 @@ func TestNetworkKeepsItsNAD(t *testing.T) {
 	startBench(t, func(b *bench) {
 		check := func(when string) {
 			t.Helper()
-			b.wantProblem(when, "NetworkAttachmentDefinition ns/aaa: "+ReasonConflictingConfig)
+			b.wantProblem(when, "NetworkAttachmentDefinition ns/aaa: "+podevent.ConflictingNetworkConfig)
 			if got := b.db.String(); strings.Contains(got, "tag_request") || !strings.Contains(got, "ovn-dhcp-ipam/settings") {
 				t.Errorf("%s:\n%s", when, got)
 			}
@@ -596,7 +597,7 @@ func TestDeletedNADCutsNobodyOff(t *testing.T) {
 		if diff := cmp.Diff(before, b.db.String()); diff != "" {
 			t.Errorf("rows (-before +after):\n%s", diff)
 		}
-		b.wantProblem("without the NAD", "Pod ns/p1: "+ReasonNetworkUnusable)
+		b.wantProblem("without the NAD", "Pod ns/p1: "+podevent.NetworkUnusable)
 	}, fixture.NAD, fixture.Pod("p1", mac1, "10.0.0.1/24"))
 }
 
@@ -613,7 +614,7 @@ func TestOtherNADCannotChangeNetworkInUse(t *testing.T) {
 			if diff := cmp.Diff(before, b.db.String()); diff != "" {
 				t.Errorf("rows %s (-before +after):\n%s", when, diff)
 			}
-			b.wantProblem(when, "NetworkAttachmentDefinition ns/aaa: "+ReasonConflictingConfig)
+			b.wantProblem(when, "NetworkAttachmentDefinition ns/aaa: "+podevent.ConflictingNetworkConfig)
 		}
 		b.m.set(t, rival)
 		same("with a rival")

@@ -17,6 +17,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/seed"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
@@ -58,7 +59,7 @@ func TestSampleNADs(t *testing.T) {
 					b.wantTag("lan", 100)
 					return
 				}
-				b.wantProblem("on the NAD", "default/lan: "+ReasonInvalidConfig)
+				b.wantProblem("on the NAD", "default/lan: "+podevent.InvalidNetworkConfig)
 				if slices.Contains(b.names(), "default.lan_ns_p1") {
 					b.t.Error("the new pod has a port")
 				}
@@ -77,7 +78,7 @@ func TestMistakenKeyLeavesRunningPods(t *testing.T) {
 				b.change(fixture.Pod("p2", mac2, ""))
 				b.stop()
 				b.start()
-				b.wantProblem("with the typo", ReasonInvalidConfig)
+				b.wantProblem("with the typo", podevent.InvalidNetworkConfig)
 				if d := cmp.Diff(before, b.db.String()); d != "" {
 					b.t.Errorf("the typo has changed rows (-before +after):\n%s", d)
 				}
@@ -103,7 +104,7 @@ spec: {podSelector: {}}
 				b.change(strings.Replace(fixture.NAD, old, typo, 1))
 				b.stop()
 				b.start()
-				b.wantProblem("with the typo", ReasonNetworkUnusable)
+				b.wantProblem("with the typo", podevent.NetworkUnusable)
 				if d := cmp.Diff(before, b.db.String()); d != "" {
 					b.t.Errorf("the typo has changed rows (-before +after):\n%s", d)
 				}
@@ -138,7 +139,7 @@ func TestMistakenNADYieldsToCorrectOne(t *testing.T) {
 func TestUnknownKeyOnlyWarns(t *testing.T) {
 	startBench(t, func(b *bench) {
 		b.wantNetworkAnd("with unknown keys", port1)
-		b.wantProblem("with unknown keys", ReasonUnknownKey+`: network configuration: these keys have no effect: "bridge", "comment"`)
+		b.wantProblem("with unknown keys", podevent.UnknownNetworkConfigKey+`: network configuration: these keys have no effect: "bridge", "comment"`)
 	}, nadWith(`"bridge":"br0","comment":"c"`), fixture.Pod("p1", mac1, ""))
 }
 

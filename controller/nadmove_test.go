@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -28,7 +29,7 @@ func TestNADCarriesNoGrantToOtherNetwork(t *testing.T) {
 				if on := b.port("after the edit", port1).Switch; on != podnet.SwitchName("net") {
 					t.Errorf("the port is on %s", on)
 				}
-				b.wantProblem("after the edit", "ns/net: "+ReasonConflictingConfig)
+				b.wantProblem("after the edit", "ns/net: "+podevent.ConflictingNetworkConfig)
 				b.change("- Pod ns/p1")
 				b.wantProblem("without the pod", "")
 			}, fixture.NAD)
@@ -47,7 +48,7 @@ func TestMovingNADChangesNoNetwork(t *testing.T) {
 					b.change(change)
 				}
 				b.change(edited(nadOn("other", "net"), `"topology"`, `"vlanID":77,"topology"`))
-				b.wantProblem("after the edit", "NetworkAttachmentDefinition ns/other: "+ReasonConflictingConfig)
+				b.wantProblem("after the edit", "NetworkAttachmentDefinition ns/other: "+podevent.ConflictingNetworkConfig)
 			}, fixture.NAD, nadOn("other", "other"), edited(fixture.Pod("p2", mac2, ""), "ns/net", "ns/other"))
 		})
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 )
 
@@ -143,7 +144,7 @@ func TestPluginTypesWantOneNetwork(t *testing.T) {
 		m.remove(object.KindNAD, "ns/red") // its pod is still there
 		settle()
 		db.wantRows(t, "while the first has a pod", before)
-		for _, want := range []string{"NetworkAttachmentDefinition ns/blue: " + ReasonNameCollision, "MultiNetworkPolicy ns/blue: " + ReasonNetworkUnusable} {
+		for _, want := range []string{"NetworkAttachmentDefinition ns/blue: " + podevent.NameCollision, "MultiNetworkPolicy ns/blue: " + podevent.NetworkUnusable} {
 			if !strings.Contains(m.reported(), want) {
 				t.Errorf("problems lack %q:\n%s", want, m.reported())
 			}
@@ -164,7 +165,7 @@ func TestOlderDHCPNetworkOfOVNKubernetesKeepsItsName(t *testing.T) {
 		later := strings.Replace(networkObjects("ovn-dhcp", "ours", "lan"), "metadata: {", `metadata: {creationTimestamp: "2026-01-02T00:00:00Z", `, 1)
 		m, _ := db.control(t, "ovn-dhcp", networkObjects(DefaultPluginType, "theirs", "lan"), later)
 		db.wantRows(t, "with the name of an older network", (&sharedDatabase{}).String())
-		if want := "NetworkAttachmentDefinition ns/ours: " + ReasonNameCollision; !strings.Contains(m.reported(), want) {
+		if want := "NetworkAttachmentDefinition ns/ours: " + podevent.NameCollision; !strings.Contains(m.reported(), want) {
 			t.Errorf("problems lack %q:\n%s", want, m.reported())
 		}
 	})
@@ -178,7 +179,7 @@ func TestLaterDHCPNetworkOfOVNKubernetesIsReported(t *testing.T) {
 		m.set(t, networkObjects(DefaultPluginType, "theirs", "lan"))
 		settle()
 		db.wantRows(t, "when a later network has the same name", before)
-		if want := "NetworkAttachmentDefinition ns/theirs: " + ReasonNameCollision; !strings.Contains(m.reported(), want) {
+		if want := "NetworkAttachmentDefinition ns/theirs: " + podevent.NameCollision; !strings.Contains(m.reported(), want) {
 			t.Errorf("problems lack %q:\n%s", want, m.reported())
 		}
 	})
@@ -200,7 +201,7 @@ func TestPolicyReportsRefusedSharedRows(t *testing.T) {
 		startBench(t, func(b *bench) {
 			b.db.refuseGroup(group)
 			b.change(everybody)
-			b.wantProblem("while refused", "MultiNetworkPolicy ns/peers: "+ReasonRefused)
+			b.wantProblem("while refused", "MultiNetworkPolicy ns/peers: "+podevent.NorthboundRefused)
 			b.db.refuseNoGroup()
 			settle()
 			b.wantProblem("afterwards", "")

@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 )
 
@@ -92,7 +93,7 @@ func (b *panicBench) play(moment, reportOn, object, old, now string, check func(
 	b.moment.Store(moment)
 	b.m.set(b.t, edited(object, old, now))
 	for _, when := range []string{"after the panic", "after a restart"} {
-		b.wantProblem(when, reportOn+": "+ReasonInternalError)
+		b.wantProblem(when, reportOn+": "+podevent.InternalError)
 		b.wantOtherTenantServed(when)
 		check(when, before)
 		if problems := b.m.reported(); strings.Contains(problems, " other/") || strings.Contains(problems, "NetworkGrant g2") {
@@ -194,7 +195,7 @@ func TestPanicInAddressSetClosesItsPolicies(t *testing.T) {
 		if got := b.isolation(); got != "Ingress p1" {
 			t.Errorf("isolation: %s", got)
 		}
-		b.wantProblem("after the panic", "MultiNetworkPolicy ns/web: "+ReasonInternalError)
+		b.wantProblem("after the panic", "MultiNetworkPolicy ns/web: "+podevent.InternalError)
 	})
 }
 
@@ -205,7 +206,7 @@ func TestPortWaitsForDefaultDenyThatPanics(t *testing.T) {
 		if rows := b.rows(); strings.Contains(rows, "ns.net_ns_p3") {
 			t.Errorf("a port was created without its isolation:\n%s", rows)
 		}
-		b.wantProblem("after the panic", "Pod ns/p3: "+ReasonInternalError)
+		b.wantProblem("after the panic", "Pod ns/p3: "+podevent.InternalError)
 		b.wantOtherTenantServed("after the panic")
 		b.moment.Store("")
 		if got := b.isolation(); got != "Ingress p1, Ingress p3, web p1, web p3" {
@@ -220,7 +221,7 @@ func TestPortThatPanicsGoesWithItsPod(t *testing.T) {
 		withPanics(t, func(b *panicBench) {
 			b.moment.Store("before " + work)
 			b.m.set(t, edited(buggyPod, "app: web", "app: db"))
-			b.wantProblem("after the panic", ReasonInternalError)
+			b.wantProblem("after the panic", podevent.InternalError)
 			b.change("- Pod ns/p1")
 			if rows := b.rows(); strings.Contains(rows, port1) {
 				t.Errorf("%s: the port has outlived its pod:\n%s", work, rows)

@@ -48,7 +48,7 @@ func (l *loop) portProblems(k rowgroup.Key) []entryproblem.Problem {
 func (l *loop) problemsToRecord(k rowgroup.Key) []entryproblem.Problem {
 	problems := slices.DeleteFunc(l.portProblems(k), func(p entryproblem.Problem) bool { return !problem.IsRecorded(p.Reason) })
 	for i, p := range problems {
-		if p.Reason == ReasonRefused {
+		if p.Reason == podevent.NorthboundRefused {
 			// Each write makes the port due. So an error that differs at each attempt would defeat the backoff.
 			problems[i].Message = "the northbound database rejects the port's rows; the pod's Events and trace show the error"
 			problems[i].AtRisk = l.state.PortStillWorks(k)
@@ -124,10 +124,10 @@ func (l *loop) tunnelKeyProblems(now time.Time, k rowgroup.Key) []problem.Proble
 		return nil
 	}
 	if l.unboundFor(now, k) < bindWithin || !l.state.Exists(k) {
-		return l.recordedProblem(k, ReasonTunnelKeysExhausted)
+		return l.recordedProblem(k, podevent.TunnelKeysExhausted)
 	}
 	message := fmt.Sprintf("OVN has no tunnel key left for port %s of attachment %s: %s", k.PortName(), k.NADKey(), shortage)
-	return []problem.Problem{problem.New(object.Pod(k.PodName()), ReasonTunnelKeysExhausted, message)}
+	return []problem.Problem{problem.New(object.Pod(k.PodName()), podevent.TunnelKeysExhausted, message)}
 }
 
 // nextKeyCheck returns when the ports without a Port_Binding are checked again. They share that time. While ovn-northd

@@ -42,10 +42,10 @@ func TestRecordedProblemsOutlastRestarts(t *testing.T) {
 		s.do(func() { s.bindings[port1] = sbdb.Binding{} })
 		b.pending.addAll()
 		time.Sleep(2 * bindWithin)
-		b.wantRecorded("while unbound", "p1", ReasonNotBound)
+		b.wantRecorded("while unbound", "p1", podevent.PortNotBound)
 		b.stop()
 		b.start()
-		b.wantRecorded("right after a restart", "p1", ReasonNotBound)
+		b.wantRecorded("right after a restart", "p1", podevent.PortNotBound)
 		b.stop()
 		s.do(func() { s.bindings[port1] = sbdb.Binding{Chassis: "n1", Hostname: "n1"} })
 		b.start()
@@ -60,7 +60,7 @@ func TestAdviceEndsDuringRestart(t *testing.T) {
 		cfg.AnnotatePod = m.annotatePod
 	}}
 	b.run(t, func(b *bench) {
-		b.wantRecorded("with a lease in a static range", "p1", ReasonStaticRange)
+		b.wantRecorded("with a lease in a static range", "p1", podevent.StaticRangeMismatch)
 		b.stop()
 		ranges = ""
 		b.start()
@@ -101,7 +101,7 @@ func TestProblemsAreOfOneAttachment(t *testing.T) {
 	second := `{"ns/net/1":{"mac_address":"0a:00:00:00:00:03","ip_addresses":["192.0.2.3/24"],"ipam_mode":"dhcp"},"ns/net":`
 	startWithSouthbound(t, func(b *bench, _ *southboundFake) {
 		b.m.set(t, strings.Replace(fixture.Pod("p2", mac2, "192.0.2.1/24"), `{"ns/net":`, second, 1))
-		b.wantRecorded("with another pod's address", "p2", ReasonAddressInUse)
+		b.wantRecorded("with another pod's address", "p2", podevent.AddressInUse)
 		b.wantRecorded("while its address is contested", "p1", "")
 		b.stop()
 		for key, want := range map[string]int{"ns/net": 1, "ns/net/1": 0} {
@@ -119,7 +119,7 @@ func TestRejectedRowsAreRecorded(t *testing.T) {
 	startWithSouthbound(t, func(b *bench, _ *southboundFake) {
 		b.db.refuseGroup(rowgroup.KindPort)
 		b.m.set(t, fixture.Pod("p1", mac1, "192.0.2.1/24"))
-		b.wantRecorded("while rejected", "p1", ReasonRefused)
+		b.wantRecorded("while rejected", "p1", podevent.NorthboundRefused)
 		b.db.refuseNoGroup()
 		time.Sleep(maxRetry)
 		b.wantRecorded("after the retry", "p1", "")
@@ -135,7 +135,7 @@ func TestRejectedRowsAreOnlyARiskWhileThePortWorks(t *testing.T) {
 		for _, addr := range []string{"192.0.2.1/24", "192.0.2.2/24"} {
 			b.m.set(t, strings.Replace(fixture.Pod("p1", mac1, addr), `"ipam_mode"`, `"dhcp":{"client_id":"00aa"},"ipam_mode"`, 1))
 			time.Sleep(maxRetry)
-			b.wantRecorded("while rejected", "p1", ReasonRefused)
+			b.wantRecorded("while rejected", "p1", podevent.NorthboundRefused)
 			for _, p := range entryproblem.Controller.Read(b.m.Pod("ns", "p1").Annotations[podnet.Annotation])["ns/net"].Problems {
 				if hasSameAddress := addr == "192.0.2.1/24"; p.AtRisk != hasSameAddress {
 					t.Errorf("with %s the problem is %+v", addr, p)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -113,7 +114,7 @@ func TestRefusedAddressIsNoFormerAddress(t *testing.T) {
 	var written []string
 	teller(&written, func(*bench) error { return nil }).run(t, func(b *bench) {
 		b.m.set(t, fixture.Pod("p2", "0a:00:00:00:00:02", "10.1.0.5/24"))
-		b.wantProblem("two have the address", ReasonAddressInUse)
+		b.wantProblem("two have the address", podevent.AddressInUse)
 		b.m.annotate("ns", "p2", podnet.Annotation, "{}")
 		synctest.Wait()
 		b.m.remove(object.KindPod, "ns/p1")

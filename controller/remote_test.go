@@ -13,6 +13,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -115,9 +116,9 @@ spec: {podSelector: {matchExpressions: [{key: team, operator: DoesNotExist}]}, i
 func TestDuplicatesOfPortsThatAreNotDerived(t *testing.T) {
 	startBenchInZone(t, "z1", func(b *bench) {
 		b.change(fixture.Pod("local", "0a:00:00:00:01:01", ""))
-		b.wantProblem("with its MAC address", "Pod ns/local: "+ReasonMACInUse)
+		b.wantProblem("with its MAC address", "Pod ns/local: "+podevent.MACAddressInUse)
 		b.change(fixture.Pod("local", mac1, "192.0.2.1/24"))
-		b.wantProblem("with its IP address", "Pod ns/local: "+ReasonAddressInUse)
+		b.wantProblem("with its IP address", "Pod ns/local: "+podevent.AddressInUse)
 		b.wantDerivedPods("during the conflict", "local")
 		b.change(strings.Replace(remotePod(1, "s"), "Running", "Succeeded", 1))
 		b.wantProblem("after it has completed", "")

@@ -13,6 +13,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -37,7 +38,7 @@ func TestClientIdentifier(t *testing.T) {
 			startBench(t, func(b *bench) {
 				b.m.set(t, tt.second)
 				b.wantNetworkAnd("with two pods", port1)
-				b.wantProblem("with two pods", "Pod ns/a: "+ReasonClientIDInUse)
+				b.wantProblem("with two pods", "Pod ns/a: "+podevent.DHCPClientIDInUse)
 				b.wantProblem("with two pods", "by pod ns/p1")
 				b.stop()
 				b.start()
@@ -61,7 +62,7 @@ func TestGuestWithAnothersIdentifier(t *testing.T) {
 		check := func(when, victims string) {
 			t.Helper()
 			synctest.Wait()
-			b.wantProblem(when, "Pod ns/a: "+ReasonClientIDInUse)
+			b.wantProblem(when, "Pod ns/a: "+podevent.DHCPClientIDInUse)
 			if p := b.port(when, "ns.net_ns_a"); p.Addresses[0] != "0a:00:00:00:00:02" || p.PortSecurity[0] != "0a:00:00:00:00:02 0.0.0.0/0" {
 				t.Errorf("%s the guest has %q, %q", when, p.Addresses, p.PortSecurity)
 			}
@@ -217,7 +218,7 @@ func TestNetworkIsWhatItsPodsUse(t *testing.T) {
 		for _, change := range []string{vlan, servers} {
 			b.m.set(t, nad("other", change))
 			same("when another one is changed by " + change)
-			b.wantProblem("then", "NetworkAttachmentDefinition ns/other: "+ReasonConflictingConfig)
+			b.wantProblem("then", "NetworkAttachmentDefinition ns/other: "+podevent.ConflictingNetworkConfig)
 		}
 		b.m.set(t, fixture.NAD)
 		same("with the NAD again")
@@ -240,7 +241,7 @@ func TestNetworkIsWhatItsPodsUse(t *testing.T) {
 			t.Errorf("after the only pod was made again:\n%s", got)
 		}
 		b.m.set(t, nad("net", servers))
-		b.wantProblem("when the owner changes the network", "NetworkAttachmentDefinition ns/other: "+ReasonConflictingConfig)
+		b.wantProblem("when the owner changes the network", "NetworkAttachmentDefinition ns/other: "+podevent.ConflictingNetworkConfig)
 		b.wantNetworkAnd("when the owner changes the network", port1)
 		if got := b.db.String(); strings.Contains(got, "dhcpServerGuard") {
 			t.Errorf("the owner can't change the network:\n%s", got)
@@ -256,7 +257,7 @@ func TestNetworkIsWhatItsPodsUse(t *testing.T) {
 		if got := b.db.String(); strings.Contains(got, "tag_request") {
 			t.Errorf("one of two NADs has moved the pods of both:\n%s", got)
 		}
-		b.wantProblem("until they agree", "NetworkAttachmentDefinition ns/net: "+ReasonConflictingConfig)
+		b.wantProblem("until they agree", "NetworkAttachmentDefinition ns/net: "+podevent.ConflictingNetworkConfig)
 		b.m.set(t, nad("other", vlan))
 		b.wantProblem("when they agree", "")
 		if got := b.db.String(); !strings.Contains(got, "tag_request = 77") {
@@ -273,13 +274,13 @@ func TestSwitchIPv4Off(t *testing.T) {
 		b.db.setUp(t, port1, true)
 		before := b.db.String()
 		b.m.set(t, off)
-		b.wantProblem("until they agree", "NetworkAttachmentDefinition ns/net: "+ReasonConflictingConfig)
+		b.wantProblem("until they agree", "NetworkAttachmentDefinition ns/net: "+podevent.ConflictingNetworkConfig)
 		if got := b.db.String(); got != before || !strings.Contains(got, "192.0.2.2") {
 			t.Errorf("one of two NADs has changed the rows:\n%s", got)
 		}
 		b.m.set(t, inOther(off))
-		b.wantProblem("when they agree", "Pod ns/p1: "+ReasonFamilyTurnedOff)
-		b.wantProblem("when they agree", "Pod other/p2: "+ReasonFamilyTurnedOff)
+		b.wantProblem("when they agree", "Pod ns/p1: "+podevent.IPFamilyTurnedOff)
+		b.wantProblem("when they agree", "Pod other/p2: "+podevent.IPFamilyTurnedOff)
 		if got := b.m.reported(); strings.Count(got, "\n") != 2 {
 			t.Errorf("there are further problems when they agree:\n%s", got)
 		}

@@ -190,7 +190,7 @@ func (l *loop) act(now time.Time, h observedMAC, c learning.BindingDecision) {
 		l.learning.recalls[h] = recall{now.Add(recallAfter), c.Port}
 	}
 	if c.Rejected != "" {
-		refusal := problem.New(object.Pod(c.Port.PodName()), ReasonAddressRefused, fmt.Sprintf("attachment %s: %s", c.Port.NADKey(), c.Rejected))
+		refusal := problem.New(object.Pod(c.Port.PodName()), podevent.AddressRefused, fmt.Sprintf("attachment %s: %s", c.Port.NADKey(), c.Rejected))
 		l.setProblems(c.Port, from, []problem.Problem{refusal.With(c.Conflict)})
 		return
 	}
@@ -274,7 +274,7 @@ func (l *loop) bindingProblems(now time.Time, k rowgroup.Key, want nbdb.Rows) []
 	port := want.Ports[0]
 	chassis := port.Options["requested-chassis"]
 	b, known := l.learning.sb.Binding(port.Name)
-	recorded := l.recordedProblem(k, ReasonNotBound) // perhaps before a restart, which must not withdraw it
+	recorded := l.recordedProblem(k, podevent.PortNotBound) // perhaps before a restart, which must not withdraw it
 	if !known {
 		return append(recorded, l.tunnelKeyProblems(now, k)...)
 	}
@@ -284,7 +284,7 @@ func (l *loop) bindingProblems(now time.Time, k rowgroup.Key, want nbdb.Rows) []
 	}
 	trouble := func(format string, args ...any) []problem.Problem {
 		message := fmt.Sprintf("port %s of attachment %s should be bound on chassis %s, but ", port.Name, k.NADKey(), chassis) + fmt.Sprintf(format, args...)
-		return []problem.Problem{problem.New(object.Pod(k.PodName()), ReasonNotBound, message).With(podevent.Fact{Attachment: k.NADKey()})}
+		return []problem.Problem{problem.New(object.Pod(k.PodName()), podevent.PortNotBound, message).With(podevent.Fact{Attachment: k.NADKey()})}
 	}
 	if b.Bound() {
 		return trouble("is bound on chassis %s (%s)", b.Chassis, b.Hostname)

@@ -21,6 +21,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/sbdb"
@@ -152,7 +153,7 @@ func TestLearn(t *testing.T) {
 			t.Errorf("learners are %v", s.learners)
 		}
 		s.observe(b, fixture.MACBinding(1, "192.0.2.254"))
-		b.wantProblem("after a claim of the gateway's", ReasonAddressRefused)
+		b.wantProblem("after a claim of the gateway's", podevent.AddressRefused)
 		b.wantPort("after a claim of the gateway's", mac1+" 192.0.2.1", mac1+" 0.0.0.0/0")
 		for n, ip := range []string{"192.0.2.7", "192.0.2.8", "192.0.2.7"} {
 			s.observe(b, fixture.MACBinding(n+2, ip))
@@ -183,7 +184,7 @@ func TestLearnAgain(t *testing.T) {
 		}
 		b.m.set(t, fixture.VM("p1", mac1, "192.0.2.15/24", podnet.StateOpen))
 		s.observe(b, fixture.MACBinding(20, "192.0.2.16"))
-		b.wantProblem("the seventh change", ReasonAddressRefused)
+		b.wantProblem("the seventh change", podevent.AddressRefused)
 		time.Sleep(grants.ChangeWindow + recallAfter)
 		b.wantPort("a minute later", mac1+" 192.0.2.16", mac1+" 192.0.2.16")
 		b.wantProblem("a minute later", "")
@@ -197,7 +198,7 @@ func TestLearnAgain(t *testing.T) {
 func TestLearnedOfPodThatIsGone(t *testing.T) {
 	startWithSouthbound(t, func(b *bench, s *southboundFake) {
 		s.observe(b, fixture.MACBinding(1, "192.0.2.254"))
-		b.wantProblem("after a claim of the gateway's", ReasonAddressRefused)
+		b.wantProblem("after a claim of the gateway's", podevent.AddressRefused)
 		b.m.remove(object.KindPod, "ns/p1")
 		time.Sleep(recallAfter)
 		b.wantProblem("when it is gone", "")
@@ -260,7 +261,7 @@ func TestFlood(t *testing.T) {
 		for n := range learning.FloodLimit + 1 {
 			s.observe(b, fixture.MACBinding(n, fmt.Sprintf("198.51.100.%d", n)))
 		}
-		b.wantProblem("after a flood", ReasonFlood)
+		b.wantProblem("after a flood", podevent.TooManyAddresses)
 		if !ignored(b) || len(s.observed) != 0 {
 			t.Errorf("after a flood the learner knows %d addresses", len(s.observed))
 		}
@@ -284,7 +285,7 @@ func TestBinding(t *testing.T) {
 		time.Sleep(bindWithin - time.Second)
 		b.wantProblem("within time", "")
 		time.Sleep(time.Second)
-		b.wantProblem("after a while", ReasonNotBound)
+		b.wantProblem("after a while", podevent.PortNotBound)
 		bind(sbdb.Binding{Chassis: "c1", Hostname: "n1"})
 		b.wantProblem("when it is bound", "")
 		bind(sbdb.Binding{Chassis: "c2", Hostname: "n2"})

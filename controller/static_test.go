@@ -14,6 +14,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -228,7 +229,7 @@ func TestRangesOfClusterNetwork(t *testing.T) {
 func TestLeaseInStaticRangeStays(t *testing.T) {
 	withRanges(t, testRanges, func(b *bench) {
 		b.wantPort("at first", mac1+" 192.0.2.10", mac1+" 192.0.2.10")
-		b.wantProblem("at first", ReasonStaticRange)
+		b.wantProblem("at first", podevent.StaticRangeMismatch)
 	}, fixture.NAD, entryPod("ns", 1, hasLease))
 }
 
@@ -237,7 +238,7 @@ func TestGuestInStaticRange(t *testing.T) {
 	guest := asGuest(entryPod("ns", 1, `"dhcp":{"state":"bound","ipv6":true},"ip_addresses":["192.0.2.1/24","2001:db8::10/64"]`), "")
 	withRanges(t, testRanges, func(b *bench) {
 		b.wantPort("at first", mac1+" 192.0.2.1", mac1+" 192.0.2.1 fe80::800:ff:fe00:1")
-		b.wantProblem("at first", ReasonAddressRefused)
+		b.wantProblem("at first", podevent.AddressRefused)
 		b.m.set(t, entryPod("ns", 2, `"ip_addresses":[],"static":{"virtual_ips":["2001:db8::10"]}`))
 		b.wantAnswer("ns", "p2", "granted")
 	}, nad, guest)

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
 // nadOn returns a NAD of the namespace ns that defines a network.
@@ -22,7 +23,7 @@ func TestPortStaysOffSwitchOfOtherNetwork(t *testing.T) {
 		b.change(edited(fixture.Pod("p2", mac2, ""), "ns/net", "ns/other"))
 		b.change("- NetworkAttachmentDefinition ns/net")
 		b.wantRows("while the first network has a port", append(rows, port1)...)
-		b.wantProblem("while the first network has a port", "ns/other: "+ReasonNameCollision)
+		b.wantProblem("while the first network has a port", "ns/other: "+podevent.NameCollision)
 		b.change("- Pod ns/p1")
 		b.wantRows("after that", append(rows, "ns.other_ns_p2")...)
 		b.wantProblem("after that", "")
@@ -38,7 +39,7 @@ func TestPortStaysOffSwitchOfOtherInstallation(t *testing.T) {
 		b.change(nadOn("net", "a-b"))
 		b.change(fixture.Pod("p1", mac1, ""))
 		b.wantRows("beside their network", "a.b_ovn_localnet_port", "a.b_ovn_localnet_switch")
-		b.wantProblem("beside their network", "ns/net: "+ReasonNameCollision)
+		b.wantProblem("beside their network", "ns/net: "+podevent.NameCollision)
 	}, edited(nadOn("theirs", "a.b"), DefaultPluginType, "other"))
 }
 

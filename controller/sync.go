@@ -19,6 +19,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/panics"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 )
 
@@ -231,7 +232,7 @@ func isNewNetwork(db Database, k rowgroup.Key, want nbdb.Rows) bool {
 func (l *loop) suspended(k rowgroup.Key, why error) {
 	var problems []problem.Problem
 	if l.state.HasPolicy(k) {
-		problems = []problem.Problem{problem.New(k.PolicyObject(), ReasonNetworkUnusable, why.Error())}
+		problems = []problem.Problem{problem.New(k.PolicyObject(), podevent.NetworkUnusable, why.Error())}
 	}
 	l.setProblems(k, k.String(), problems)
 }
@@ -310,7 +311,7 @@ func (l *loop) refused(s step, err error) {
 	l.log.Warn("can't write to OVN's northbound database; trying again", "key", s.key.String(), "retry", wait, "err", err)
 	problems := slices.Clone(s.outcome.Problems)
 	for _, o := range l.state.AffectedObjects(s.key) {
-		problems = append(problems, problem.New(o, derivation.ReasonOf(err, ReasonRefused), err.Error()))
+		problems = append(problems, problem.New(o, derivation.ReasonOf(err, podevent.NorthboundRefused), err.Error()))
 	}
 	l.setProblems(s.key, s.key.String(), problems)
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/policy"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -70,7 +71,7 @@ func TestTakeOverWithoutIPAM(t *testing.T) {
 		stillBlocked()
 		s.wantPasses("db", web)
 		s.wantNoRows(ofLAN, nbdb.OwnerKey)
-		if got := s.reported(); strings.Contains(got, object.KindPolicy) || !strings.Contains(got, "Pod shop/db: "+ReasonInvalidAnnotation) {
+		if got := s.reported(); strings.Contains(got, object.KindPolicy) || !strings.Contains(got, "Pod shop/db: "+podevent.InvalidAnnotation) {
 			t.Errorf("problems:\n%s", got)
 		}
 
@@ -78,7 +79,7 @@ func TestTakeOverWithoutIPAM(t *testing.T) {
 		s.wantPasses("web", db)
 		s.set(t, dbPolicy(fromWeb))
 		s.await("the policy says that it misses a peer", func() bool {
-			return strings.Contains(s.reported(), object.KindPolicy+" shop/db: "+ReasonInvalidAnnotation)
+			return strings.Contains(s.reported(), object.KindPolicy+" shop/db: "+podevent.InvalidAnnotation)
 		})
 		s.wantBlocked("web", db)
 		s.remove(object.KindPod, "shop/web")
@@ -190,7 +191,7 @@ func TestNetworksOfOVNKubernetesAreRefused(t *testing.T) {
 			s.set(t, shopNAD("lan", test.network, test.plugin, "dhcp"))
 			s.set(t, test.other)
 			s.control(test.plugin)
-			for _, want := range []string{"belongs to OVN-Kubernetes", object.KindPolicy + " shop/db: " + ReasonNetworkUnusable} {
+			for _, want := range []string{"belongs to OVN-Kubernetes", object.KindPolicy + " shop/db: " + podevent.NetworkUnusable} {
 				if got := s.reported(); !strings.Contains(got, want) {
 					t.Errorf("problems lack %q:\n%s", want, got)
 				}

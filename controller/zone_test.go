@@ -16,6 +16,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
 // recording returns a file that was recorded from OVN-Kubernetes.
@@ -81,7 +82,7 @@ func TestZoneWithoutNode(t *testing.T) {
 		if got := c.ask(b.t.Context(), evidence.Question{Namespace: "ns", Pod: "p1", NADKey: "ns/net"}); !strings.Contains(got.ZoneError, reason) {
 			t.Errorf("answer to trace: %+v", got)
 		}
-		b.wantProblem("without a node", "MultiNetworkPolicy ns/peers: "+ReasonNetworkUnusable)
+		b.wantProblem("without a node", "MultiNetworkPolicy ns/peers: "+podevent.NetworkUnusable)
 
 		b.change(zonedNode("n1", "z1", "True"))
 		b.wantNetworkAnd("with a node", port1)

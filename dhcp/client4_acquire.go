@@ -59,10 +59,8 @@ func acquire4(ctx context.Context, c conn, cfg Config, opts keeperOptions) (Leas
 		}
 		rejected, isRejected := errors.AsType[*rejectionError](err)
 		taken, isTaken := errors.AsType[*conflictError](err)
-		if isRejected || isTaken {
-			if err := x.notifyAddressDenied(); err != nil {
-				return Lease{}, err
-			}
+		if (isRejected || isTaken) && x.keeper.onDenied != nil {
+			x.keeper.onDenied()
 		}
 		switch {
 		case err == nil:

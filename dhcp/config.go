@@ -71,12 +71,6 @@ type Config struct {
 	// Lenient makes the client accept what the CNI dhcp daemon accepts: any HostName of up to
 	// 255 bytes, and a lease without a lease time, which then lasts an hour.
 	Lenient bool
-
-	// Denied, if set, is called when the server has rejected the last request, or another host uses the address. An
-	// error ends the Acquire. A Keeper doesn't call it.
-	//
-	// Deprecated: Use a [Keeper], which records what it may have to release.
-	Denied func() error
 }
 
 // Check returns an error if c can't be sent or would break the protocol. Acquire calls it too.

@@ -4,7 +4,6 @@
 package dhcp
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -88,9 +87,6 @@ func newKeeper(cfg KeeperConfig, opener netnsOpener) (*Keeper, error) {
 	if cfg.Dir == "" || cfg.Log == nil {
 		return nil, errors.New("create keeper of DHCP leases: Dir and Log are required")
 	}
-	if err := cfg.applyDeprecatedFields(); err != nil {
-		return nil, fmt.Errorf("create keeper of DHCP leases: %w", err)
-	}
 	if _, err := InRoot(cfg.Root, "/proc"); err != nil {
 		return nil, fmt.Errorf("create keeper of DHCP leases: %w", err)
 	}
@@ -106,7 +102,7 @@ func newKeeper(cfg KeeperConfig, opener netnsOpener) (*Keeper, error) {
 		withGuestConn: cfg.withProxyConn,
 	}
 	for i := range k.queues {
-		k.queues[i].free = cmp.Or(cfg.Exchanges, jobsPerQueue)
+		k.queues[i].free = jobsPerQueue
 	}
 	err = k.loadRecords()
 	if err == nil {

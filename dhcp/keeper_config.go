@@ -58,14 +58,10 @@ type KeeperConfig struct {
 	// Speak calls do with a Link that reaches the DHCP servers of a VM's guest (Client.Guest). That Link is not the
 	// client's own interface. Required for such clients.
 	Speak func(ctx context.Context, key string, do func(*Link) error) error
-	// CheckOverdue, if set, lets a client with Guest set keep its address after the lease has expired. It is called at growing
-	// intervals until its call of renew succeeds, or it returns why the address is lost. The error of renew wraps ErrRefused if
-	// the server won't give the client that address. The Keeper then also asks again for the address after a NAK.
-	//
-	// Deprecated: Use CheckGuest.
-	CheckOverdue func(ctx context.Context, key string, lease Lease, renew func(context.Context) error) (lossCause string)
-	// CheckGuest, if set, takes the place of CheckOverdue, and is also called for each renewal before the expiry. Only its Verdict
-	// ends the lease, even after a refusal. If it doesn't call renew, Keeper.Renewals counts an unanswered attempt.
+	// CheckGuest, if set, lets a client with Guest set keep its address after a NAK or the lease's expiry. It is called for each
+	// renewal, and after the expiry at growing intervals until its call of renew succeeds. Only its Verdict ends the lease. The
+	// error of renew wraps ErrRefused if the server won't give the client that address, even when asked again after a NAK.
+	// If CheckGuest doesn't call renew, Keeper.Renewals counts an unanswered attempt.
 	CheckGuest func(ctx context.Context, key string, lease Lease, renew func(context.Context) error) Verdict
 	// LongestRenewalWait, if set, makes the Keeper repeat an unanswered renewal sooner than RFC 2131 recommends, which can be hours
 	// for a long lease. The waits then grow from a minute to about this limit. It is for callers that report Keeper.Renewals, since
@@ -80,16 +76,6 @@ type KeeperConfig struct {
 	// Metrics is where the Keeper's metrics are registered; nil for nowhere.
 	Metrics prometheus.Registerer
 	Log     *slog.Logger
-
-	// Releasable is called before a RELEASE, if Successors is nil. If it returns false, the lease is forgotten without
-	// a RELEASE.
-	//
-	// Deprecated: Use Successors.
-	Releasable func(ctx context.Context, key string, lease Lease) (bool, error)
-	// Exchanges is how many jobs of one kind, such as renewals or callbacks, Run does at a time; 16 if 0.
-	//
-	// Deprecated: Leave it 0. No kind of job waits for another.
-	Exchanges int
 }
 
 // Client describes the client that gets a lease, and its interface.

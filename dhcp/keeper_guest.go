@@ -227,14 +227,14 @@ func (k *Keeper) ReplaceRefused(ctx context.Context, key string) error {
 	return k.rediscover(lock, r)
 }
 
-// With KeeperConfig.CheckOverdue, neither one NAK nor the expiry takes the address from a client with Guest set.
+// With KeeperConfig.CheckGuest, neither one NAK nor the expiry takes the address from a client with Guest set.
 
 // longestOverdueRetry is the longest time between two checks of an expired lease.
 const longestOverdueRetry = time.Minute
 
-// outlastsExpiry reports whether a record's lease stays in use until KeeperConfig.CheckOverdue or CheckGuest ends it.
+// outlastsExpiry reports whether a record's lease stays in use until KeeperConfig.CheckGuest ends it.
 func (k *Keeper) outlastsExpiry(r leaseRecord) bool {
-	return (k.cfg.CheckOverdue != nil || k.cfg.CheckGuest != nil) && r.State == bound && r.Client.Guest
+	return k.cfg.CheckGuest != nil && r.State == bound && r.Client.Guest
 }
 
 // overdueCheckTime returns when to check an expired lease that outlasts its expiry.
@@ -261,33 +261,6 @@ func (k *Keeper) renewInUse(ctx context.Context, c conn, cfg Config, old Lease, 
 		return Lease{}, fmt.Errorf("%w: %w", ErrRefused, err)
 	}
 	return Lease{}, fmt.Errorf("%w from the lease's server %s (%v)", rawlink.ErrNoAnswer, old.Server, err)
-}
-
-// checkOverdue lets KeeperConfig.CheckOverdue decide about an expired lease, and records the result.
-func (k *Keeper) checkOverdue(lock *keyLock, r leaseRecord) {
-	if lock.entry.retry.lastExchange.Before(r.Lease.Expires) {
-		lock.entry.resetFailures()
-	}
-	ctx, cancel := context.WithTimeout(framebudget.Urgent(lock.exchangeContext()), callbackTimeout)
-	defer cancel()
-	var renewed Lease
-	cause := k.cfg.CheckOverdue(ctx, lock.key, *r.Lease, func(ctx context.Context) (err error) {
-		renewed, err = k.exchangeForGuest(lock, func(c conn) (Lease, error) { return k.renewInUse(ctx, c, r.Client.config(), *r.Lease, true) })
-		if ctx.Err() == nil {
-			k.metrics.countRenewal(resultOfRenewal(err))
-		}
-		return err
-	})
-	switch {
-	case renewed.Addr.IsValid():
-		k.markBound(lock, r, renewed)
-	case lock.ctx.Err() != nil:
-	case cause != "":
-		r.LossCause = cause
-		k.markExpired(lock, r)
-	default:
-		lock.entry.recordFailure(k.Now())
-	}
 }
 
 // LossCause tells people why a client with Guest set has lost its lease. It is "" if that is not known.

@@ -146,14 +146,14 @@ func TestGuestRetries(t *testing.T) {
 	}
 }
 
-// acquireOutlasting gets a guest's lease from a Keeper that ends an expired one only if the server refuses it.
+// acquireOutlasting gets a guest's lease from a Keeper that ends it only if the server refuses it.
 func (s *stage) acquireOutlasting() Lease {
 	s.settle()
-	s.k.cfg.CheckOverdue = func(ctx context.Context, _ string, _ Lease, renew func(context.Context) error) string {
+	s.k.cfg.CheckGuest = func(ctx context.Context, _ string, _ Lease, renew func(context.Context) error) Verdict {
 		if err := renew(ctx); errors.Is(err, ErrRefused) {
-			return err.Error()
+			return Verdict{LossCause: err.Error()}
 		}
-		return ""
+		return Verdict{}
 	}
 	s.serve(func(f sent) [][]byte { return honest(f, leaseTime(10*time.Minute)) })
 	lease := s.acquireAs(true)

@@ -51,7 +51,7 @@ func (k *Keeper) Resume(ctx context.Context, key string, c Client, lease Lease) 
 	expires := lease.Expires
 	lease = r.Client.resumedLease(lease, k.Now())
 	isEndKnown := expires.After(lease.Acquired) || lease.IsRefused() && !expires.IsZero()
-	if k.outlastsExpiry(r) && isEndKnown && (k.cfg.CheckGuest != nil || expires.Before(lease.Rebind)) {
+	if k.outlastsExpiry(r) && isEndKnown {
 		lease.Expires = expires // Such a lease needs no extension, which would hide its expiry.
 	}
 	r.Lease, r.Notified = &lease, &lease

@@ -161,7 +161,7 @@ func (k *Keeper) runNextJob(lock *keyLock) error {
 
 func (a jobKind) String() string {
 	return [...]string{
-		"idle", "renew", "rebind", "expire", "rediscover", "release", "drop", "report a change", "confirm", "check an expired lease", "renew for a guest",
+		"idle", "renew", "rebind", "expire", "rediscover", "release", "drop", "report a change", "confirm", "renew for a guest",
 		"check an expired record",
 	}[a]
 }
@@ -172,8 +172,6 @@ func (k *Keeper) runJob(lock *keyLock, what jobKind, r leaseRecord) error {
 		return k.renew(lock, r, what == rebind)
 	case confirm:
 		return k.confirmOnLink(lock, r)
-	case checkOverdue:
-		k.checkOverdue(lock, r)
 	case checkGuest:
 		return k.checkGuestLease(lock, r)
 	case checkOutdated:
@@ -289,9 +287,6 @@ func (k *Keeper) renew(lock *keyLock, r leaseRecord, rebinding bool) error {
 	lease, err := k.withConn(lock, r, r.Lease.Addr.Addr(), func(p conn) (Lease, error) {
 		if !r.Lease.Server.IsValid() {
 			p = &lateAnswerConn{conn: p, exchange: lock.ctx}
-		}
-		if k.outlastsExpiry(r) {
-			return k.renewInUse(ctx, p, r.Client.config(), *r.Lease, rebinding)
 		}
 		if r.Client.Guest {
 			return renewByBroadcast(ctx, p, r.Client.config(), k.exchangeOptions(), *r.Lease, rebinding)

@@ -24,8 +24,7 @@ const (
 	drop                         // forget a lease that has ended
 	notify                       // report a changed lease, or one that can't be written to disk
 	confirm                      // CONFIRM: ask whether the address is still valid on the link
-	checkOverdue                 // decide whether a guest keeps the address of an expired lease
-	checkGuest                   // call KeeperConfig.CheckGuest in place of renew, rebind and checkOverdue
+	checkGuest                   // call KeeperConfig.CheckGuest in place of renew, rebind and expire
 	checkOutdated                // ask all servers before a lease expires whose record may lack a renewal
 )
 
@@ -89,15 +88,14 @@ func (k *Keeper) nextJob(now time.Time, r leaseRecord, p retryState) (jobKind, t
 	if what == expire && k.mayBeOutdated(r) {
 		what = checkOutdated
 	}
-	if what == expire && k.outlastsExpiry(r) {
-		what = checkOverdue
-		at = r.Lease.overdueCheckTime(p)
-	}
-	if k.cfg.CheckGuest != nil && r.Client.Guest && slices.Contains([]jobKind{renew, rebind, checkOverdue}, what) {
+	if k.outlastsExpiry(r) && slices.Contains([]jobKind{renew, rebind, expire}, what) {
+		if what == expire {
+			at = r.Lease.overdueCheckTime(p)
+		}
 		what = checkGuest
 		at = r.Lease.guestCheckTime(p, at)
 	}
-	if p.skipsDelay && slices.Contains([]jobKind{renew, rebind, rediscover, checkOverdue, checkGuest}, what) {
+	if p.skipsDelay && slices.Contains([]jobKind{renew, rebind, rediscover, checkGuest}, what) {
 		at = duetime.Earliest(at, p.lastExchange.Add(firstDiscoverRetry))
 	}
 	return what, at

@@ -12,8 +12,8 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/neigh"
 )
 
-// The functions in this file are ARP and neighbor discovery, not DHCP. They are part of the released API, and forward to
-// package internal/net/neigh.
+// The functions in this file are ARP and neighbor discovery, not DHCP. They forward to package internal/net/neigh, which
+// programs outside this module can't import.
 
 // ErrSilent reports that a neighbor does not answer ARP, whatever the sender address of the request.
 var ErrSilent = neigh.ErrSilent

@@ -66,22 +66,22 @@ func (c Change) String() string {
 	return b.String()
 }
 
-// ConflictError says that an existing row has the name of a wanted one, but must not be changed: it
+// conflictError says that an existing row has the name of a wanted one, but must not be changed: it
 // belongs to another group, or to another network.
-type ConflictError struct {
+type conflictError struct {
 	Table, Name string
 	// Holder says whom the existing row belongs to.
 	Holder string
 }
 
-func (e *ConflictError) Error() string {
+func (e *conflictError) Error() string {
 	return fmt.Sprintf("%s %s exists in OVN's northbound database and belongs to %s", e.Table, e.Name, e.Holder)
 }
 
 // Diff compares the rows of one group with the wanted ones. have holds the group's rows, and any
 // row with the name of a wanted row or of its parent, as a port's switch. Diff adopts a row without
 // owner that has a wanted row's name. If the existing row belongs to another group, or to another
-// network by NetworkKey, the error is a *ConflictError.
+// network by NetworkKey, the error is a *conflictError.
 //
 // Diff changes nothing, except that Members note which of their elements still differ.
 func Diff(key string, have, want Rows) (Change, error) {
@@ -196,9 +196,9 @@ func counterpart(key string, have []record, want *record) (int, error) {
 		case owner == key:
 			return i, nil
 		case owner != "":
-			conflict = &ConflictError{want.table.name, want.name, OwnerKey + "=" + owner}
+			conflict = &conflictError{want.table.name, want.name, OwnerKey + "=" + owner}
 		case network != "" && network != (*want.ids)[NetworkKey]:
-			conflict = &ConflictError{want.table.name, want.name, fmt.Sprintf("network %q", network)}
+			conflict = &conflictError{want.table.name, want.name, fmt.Sprintf("network %q", network)}
 		case adoptable < 0:
 			adoptable = i
 		}

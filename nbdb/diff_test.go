@@ -157,7 +157,7 @@ func TestDiffRefuses(t *testing.T) {
 			if err == nil {
 				t.Fatalf("no error, change:\n%s", c)
 			}
-			var conflict *ConflictError
+			var conflict *conflictError
 			if errors.As(err, &conflict) != tt.conflict {
 				t.Errorf("error %v: conflict is %v, want %v", err, !tt.conflict, tt.conflict)
 			}

@@ -355,7 +355,7 @@ func testAdoptTables(t *testing.T, via connectionKind) {
 		t.Errorf("members of the set: %s, want %s", got, want)
 	}
 
-	var conflict *ConflictError
+	var conflict *conflictError
 	if _, err := apply(t, s, "policy/other", policyRows(NewMembers())); !errors.As(err, &conflict) {
 		t.Errorf("rows of another group: error %v, want a conflict", err)
 	}

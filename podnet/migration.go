@@ -101,11 +101,6 @@ func number(b bool) int {
 // Elsewhere finds the guest of pod's virtual machine among all pods. If the guest
 // doesn't run in pod, elsewhere is true, and source is the pod that it runs in. A nil
 // source says that it runs in none: it comes from another cluster.
-func Elsewhere(pod *corev1.Pod, all []*corev1.Pod) (source *corev1.Pod, elsewhere bool) {
-	return AnnotationKey(Annotation).Elsewhere(pod, all)
-}
-
-// Elsewhere is the function Elsewhere for pods whose entries are in the annotation k.
 func (k AnnotationKey) Elsewhere(pod *corev1.Pod, all []*corev1.Pod) (source *corev1.Pod, elsewhere bool) {
 	pods := []*corev1.Pod{pod}
 	for _, p := range all {

@@ -75,7 +75,7 @@ func TestElsewhere(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			got := "here"
-			if source, elsewhere := Elsewhere(test.pod, append(test.others, test.pod)); source != nil {
+			if source, elsewhere := AnnotationKey(Annotation).Elsewhere(test.pod, append(test.others, test.pod)); source != nil {
 				got = source.Name
 			} else if elsewhere {
 				got = "nowhere"

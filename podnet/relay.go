@@ -15,8 +15,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 )
 
-// DefaultOverlayMTU is the MTU of a layer2 or layer3 network whose configuration has none. It leaves room for the tunnel.
-const DefaultOverlayMTU = 1400
+// defaultOverlayMTU is the MTU of a layer2 or layer3 network whose configuration has none. It leaves room for the tunnel.
+const defaultOverlayMTU = 1400
 
 // maxGatewayNodes limits ipam.relay.nodes. Each gateway node probes all other nodes (BFD).
 const maxGatewayNodes = 8
@@ -62,7 +62,7 @@ func (s *RelayServer) UnmarshalJSON(text []byte) error {
 // defaultMTU returns the MTU of a topology's networks.
 func defaultMTU(topology string) int {
 	if topology == TopologyLayer2 || topology == TopologyLayer3 {
-		return DefaultOverlayMTU
+		return defaultOverlayMTU
 	}
 	return DefaultMTU
 }

@@ -50,11 +50,6 @@ type Config struct {
 	// Metrics is where metrics are registered; nil for nowhere.
 	Metrics prometheus.Registerer
 	Log     *slog.Logger
-
-	// UnbindTimeout replaces Timeout for releasing a device, and BindTimeout for all else, unless they are 0.
-	//
-	// Deprecated: Use Timeout.
-	UnbindTimeout, BindTimeout time.Duration
 }
 
 // Handoffs lends the devices of a node. It is safe for concurrent use.
@@ -74,9 +69,6 @@ func New(cfg Config) (*Handoffs, error) {
 	}
 	if cfg.Timeout < 0 {
 		return nil, fmt.Errorf("VFIO hand-off: Timeout %v can't be negative", cfg.Timeout)
-	}
-	if cfg.UnbindTimeout < 0 || cfg.BindTimeout < 0 {
-		return nil, fmt.Errorf("VFIO hand-off: UnbindTimeout %v and BindTimeout %v can't be negative", cfg.UnbindTimeout, cfg.BindTimeout)
 	}
 	if err := cfg.complete(); err != nil {
 		return nil, fmt.Errorf("VFIO hand-off: %w", err)

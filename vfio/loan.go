@@ -201,7 +201,7 @@ func (l *loan) run(r record, decide func(state) (step, error)) error {
 func (l *loan) look() (state, Device, error) {
 	var s state
 	var d Device
-	err := l.within(l.cfg.timeoutOf(stepBind), func() (err error) {
+	err := l.within(func() (err error) {
 		s, d, err = l.observe()
 		return err
 	})
@@ -233,7 +233,7 @@ func (l *loan) observe() (s state, d Device, err error) {
 
 func (l *loan) do(s step, d Device, r record) error {
 	err := l.step(s, func() error {
-		return l.within(l.cfg.timeoutOf(s), func() error { return l.change(s, d, r) })
+		return l.within(func() error { return l.change(s, d, r) })
 	})
 	if err != nil {
 		return fmt.Errorf("%s: %w", s, err)
@@ -274,8 +274,7 @@ func (l *loan) setMAC(d Device, mac string) error {
 // bringUp waits for the interface that the NIC driver makes, and sets it up. udev may
 // rename it at any time, so bringUp repeats that until the name stays the same.
 func (l *loan) bringUp(ctx context.Context, r record) (netdev string, err error) {
-	timeout := l.cfg.timeoutOf(stepNetdev)
-	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("not up within %v", timeout))
+	ctx, cancel := context.WithTimeoutCause(ctx, l.cfg.Timeout, fmt.Errorf("not up within %v", l.cfg.Timeout))
 	defer cancel()
 	for {
 		var d Device
@@ -313,7 +312,7 @@ func (l *loan) setUp(ctx context.Context, d Device, r record) error {
 
 // within makes a call that may block in the kernel. A call that exceeds its time goes
 // on as l.pending, and no other call is made before it ends.
-func (l *loan) within(timeout time.Duration, call func() error) error {
+func (l *loan) within(call func() error) error {
 	if l.pending != nil {
 		return errPending
 	}
@@ -322,8 +321,8 @@ func (l *loan) within(timeout time.Duration, call func() error) error {
 	select {
 	case err := <-ended:
 		return err
-	case <-time.After(timeout):
+	case <-time.After(l.cfg.Timeout):
 		l.pending = ended
-		return fmt.Errorf("timed out after %v: %w", timeout, errPending)
+		return fmt.Errorf("timed out after %v: %w", l.cfg.Timeout, errPending)
 	}
 }

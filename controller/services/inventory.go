@@ -157,7 +157,7 @@ func (inv *inventory) lookUp(name cache.ObjectName) (s *service, p problem, back
 	if s.err != nil {
 		p = problem{derivation.ReasonOf(s.err, podevent.InvalidService), s.err.Error()}
 	} else if why := inv.unusable[name]; why != "" {
-		p = problem{podevent.NetworkUnusable, fmt.Sprintf("annotation %s: NetworkAttachmentDefinition %s %s", NetworkAnnotation, s.nad, why)}
+		p = problem{podevent.NetworkUnusable, fmt.Sprintf("annotation %s: NetworkAttachmentDefinition %s %s", networkAnnotation, s.nad, why)}
 		s = &service{Service: s.Service, selector: s.selector} // the name may be mistyped
 	}
 	for _, pod := range slices.Sorted(maps.Keys(inv.selected[name])) {

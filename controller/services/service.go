@@ -16,10 +16,10 @@ import (
 
 // Annotations of a Service.
 const (
-	// NetworkAnnotation names a NetworkAttachmentDefinition: "namespace/name", or a name in the Service's namespace.
-	NetworkAnnotation = "ovn-dhcp-ipam/network"
-	// SelectorAnnotation selects pods of the Service's namespace, in the syntax of "kubectl get --selector".
-	SelectorAnnotation = "ovn-dhcp-ipam/selector"
+	// networkAnnotation names a NetworkAttachmentDefinition: "namespace/name", or a name in the Service's namespace.
+	networkAnnotation = "ovn-dhcp-ipam/network"
+	// selectorAnnotation selects pods of the Service's namespace, in the syntax of "kubectl get --selector".
+	selectorAnnotation = "ovn-dhcp-ipam/selector"
 )
 
 // service is a Service with at least one of the annotations. It is immutable.
@@ -44,7 +44,7 @@ func isAnnotated(s *corev1.Service) bool {
 
 // checkKeys returns an error if one of the annotations is missing.
 func checkKeys(annotations map[string]string) error {
-	for _, key := range []string{NetworkAnnotation, SelectorAnnotation} {
+	for _, key := range []string{networkAnnotation, selectorAnnotation} {
 		if _, ok := annotations[key]; !ok {
 			return fmt.Errorf("annotation %s is missing: check its spelling", key)
 		}
@@ -56,8 +56,8 @@ func parseService(s *corev1.Service) *service {
 	if err := checkSpec(s.Spec); err != nil {
 		return &service{Service: s, selector: labels.Nothing(), err: err}
 	}
-	nad, nadErr := parseNetwork(s.Annotations[NetworkAnnotation], s.Namespace)
-	selector, selectorErr := parseSelector(s.Annotations[SelectorAnnotation])
+	nad, nadErr := parseNetwork(s.Annotations[networkAnnotation], s.Namespace)
+	selector, selectorErr := parseSelector(s.Annotations[selectorAnnotation])
 	if err := cmp.Or(checkKeys(s.Annotations), nadErr, selectorErr); err != nil {
 		return &service{Service: s, selector: labels.Everything(), err: err}
 	}
@@ -81,7 +81,7 @@ func parseNetwork(value, ownNamespace string) (string, error) {
 		namespace, name = ownNamespace, value
 	}
 	if len(validation.IsDNS1123Label(namespace)) > 0 || len(validation.IsDNS1123Subdomain(name)) > 0 {
-		return "", fmt.Errorf("annotation %s: %.320q: must be the name or namespace/name of a NetworkAttachmentDefinition", NetworkAnnotation, value)
+		return "", fmt.Errorf("annotation %s: %.320q: must be the name or namespace/name of a NetworkAttachmentDefinition", networkAnnotation, value)
 	}
 	return namespace + "/" + name, nil
 }
@@ -91,14 +91,14 @@ const maxSelector = 4096
 
 func parseSelector(value string) (labels.Selector, error) {
 	if len(value) > maxSelector {
-		return nil, fmt.Errorf("annotation %s: %.320q: has %d bytes, but the limit is %d", SelectorAnnotation, value, len(value), maxSelector)
+		return nil, fmt.Errorf("annotation %s: %.320q: has %d bytes, but the limit is %d", selectorAnnotation, value, len(value), maxSelector)
 	}
 	selector, err := labels.Parse(value)
 	if err != nil {
-		return nil, fmt.Errorf("annotation %s: %.320q: must be a label selector, such as app=db: %w", SelectorAnnotation, value, err)
+		return nil, fmt.Errorf("annotation %s: %.320q: must be a label selector, such as app=db: %w", selectorAnnotation, value, err)
 	}
 	if selector.Empty() {
-		return nil, fmt.Errorf("annotation %s: %q: must be a label selector, such as app=db", SelectorAnnotation, value)
+		return nil, fmt.Errorf("annotation %s: %q: must be a label selector, such as app=db", selectorAnnotation, value)
 	}
 	return selector, nil
 }

@@ -53,7 +53,7 @@ func newBench(t *testing.T) *bench {
 	b.inventory = newInventory(derive.NewObserver(derive.Options{PluginType: derive.DefaultPluginType}), func(s cache.ObjectName) { b.due[s] = true })
 	b.putNAD()
 	b.service = &corev1.Service{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "db", Annotations: map[string]string{NetworkAnnotation: "net", SelectorAnnotation: "app=db"}},
+		ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "db", Annotations: map[string]string{networkAnnotation: "net", selectorAnnotation: "app=db"}},
 		Spec:       corev1.ServiceSpec{ClusterIP: corev1.ClusterIPNone, IPFamilies: []corev1.IPFamily{corev1.IPv4Protocol, corev1.IPv6Protocol}},
 	}
 	b.edit(func(*corev1.Service) {})
@@ -193,12 +193,12 @@ func TestSelection(t *testing.T) {
 	pod.Labels["app"] = "web"
 	b.put(pod)
 	b.want("another label")
-	b.edit(func(s *corev1.Service) { s.Annotations[SelectorAnnotation] = "app in (web,db)" })
+	b.edit(func(s *corev1.Service) { s.Annotations[selectorAnnotation] = "app in (web,db)" })
 	b.want("another selector", "2001:db8::1 p ready serving")
 	for _, nad := range fixture.Objects(b, strings.ReplaceAll(nadWithIPv6, "ns", "other")) {
 		b.setNAD(cache.NewObjectName("other", "net"), nad)
 	}
-	b.edit(func(s *corev1.Service) { s.Annotations[NetworkAnnotation] = "other/net" })
+	b.edit(func(s *corev1.Service) { s.Annotations[networkAnnotation] = "other/net" })
 	b.want("another network")
 }
 
@@ -417,14 +417,14 @@ func TestMistakes(t *testing.T) {
 		mistake      func(*bench)
 		reason, text string
 	}{
-		{annotate(SelectorAnnotation, "app in db"), podevent.InvalidService, `ovn-dhcp-ipam/selector: "app in db"`},
-		{annotate(SelectorAnnotation, " "), podevent.InvalidService, "must be a label selector"},
-		{annotate(SelectorAnnotation, strings.Repeat("a,", maxSelector)), podevent.InvalidService, "8192 bytes"},
-		{annotate(NetworkAnnotation, "ns/net/1"), podevent.InvalidService, `ovn-dhcp-ipam/network: "ns/net/1"`},
-		{annotate(NetworkAnnotation, ""), podevent.InvalidService, `ovn-dhcp-ipam/network: ""`},
-		{annotate(NetworkAnnotation, "nte"), podevent.NetworkUnusable, "ns/nte does not exist"},
+		{annotate(selectorAnnotation, "app in db"), podevent.InvalidService, `ovn-dhcp-ipam/selector: "app in db"`},
+		{annotate(selectorAnnotation, " "), podevent.InvalidService, "must be a label selector"},
+		{annotate(selectorAnnotation, strings.Repeat("a,", maxSelector)), podevent.InvalidService, "8192 bytes"},
+		{annotate(networkAnnotation, "ns/net/1"), podevent.InvalidService, `ovn-dhcp-ipam/network: "ns/net/1"`},
+		{annotate(networkAnnotation, ""), podevent.InvalidService, `ovn-dhcp-ipam/network: ""`},
+		{annotate(networkAnnotation, "nte"), podevent.NetworkUnusable, "ns/nte does not exist"},
 		{func(b *bench) {
-			b.edit(func(s *corev1.Service) { s.Annotations = map[string]string{NetworkAnnotation + "s": "net"} })
+			b.edit(func(s *corev1.Service) { s.Annotations = map[string]string{networkAnnotation + "s": "net"} })
 		}, podevent.InvalidService, "ovn-dhcp-ipam/network is missing"},
 		{func(b *bench) { b.setNAD(nadName, nil) }, podevent.NetworkUnusable, "ns/net does not exist"},
 	} {
@@ -439,7 +439,7 @@ func TestMistakes(t *testing.T) {
 		b.wantProblem(c.reason, c.text)
 		b.putNAD()
 		b.edit(func(s *corev1.Service) {
-			s.Annotations = map[string]string{NetworkAnnotation: "ns/net", SelectorAnnotation: "app"}
+			s.Annotations = map[string]string{networkAnnotation: "ns/net", selectorAnnotation: "app"}
 		})
 		b.want("corrected", "192.0.2.1 p ready serving", "192.0.2.2 r ready serving", "192.0.2.3 q ready serving")
 		b.wantProblem("", "")

@@ -6,7 +6,6 @@ package policy
 import (
 	"flag"
 	"fmt"
-	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
@@ -165,22 +164,18 @@ func networkRows() map[string]nbdb.Rows {
 		"dual-stack-default-deny-ingress": dualStack.DefaultDeny("ns6", Ingress),
 		"dual-stack-default-deny-egress":  dualStack.DefaultDeny("ns6", Egress),
 		"dual-stack-guard-pods":           {ACLs: dualStack.PodGuard(podnet.SwitchName(testNetwork.Name), "physical", false)},
-		"guard-open-port":                 testNetwork.OpenPortGuard(),
-		"dual-stack-guard-open-port":      {ACLs: dualStack.OpenPortGuard().ACLs}, // the other rows are the same as without IPv6
-		"guard-open-addresses":            {ACLs: testNetwork.OpenPortAddresses(podnet.SwitchName(testNetwork.Name), "pod1", []netip.Addr{netip.MustParseAddr("10.0.0.7"), netip.MustParseAddr("10.0.0.8")}, false)},
 		"guard-guests":                    testNetwork.GuestGuard(podnet.SwitchName(testNetwork.Name), "physical"),
 		"dual-stack-guard-guests":         {ACLs: dualStack.GuestGuard(podnet.SwitchName(testNetwork.Name), "physical").ACLs},
 		"guard-leasing-guests":            testNetwork.LeasingGuestGuard(podnet.SwitchName(testNetwork.Name), "physical"),
 		"guard-slots":                     testNetwork.GuestSlots(podnet.SwitchName(testNetwork.Name), []Slot{{"0a:00:00:00:00:01", []string{"10.0.0.7"}}, {}}),
 		"guard-asking-port":               {ACLs: testNetwork.AskingPort(podnet.SwitchName(testNetwork.Name), "pod1")},
-		"guard-open-chooses":              {ACLs: testNetwork.OpenPortAddresses(podnet.SwitchName(testNetwork.Name), "pod2", nil, true)},
 	}
 }
 
 // TestIDPrefix checks that with another prefix, no row has the key by which OVN-Kubernetes finds its own rows.
 func TestIDPrefix(t *testing.T) {
 	n := Network{Name: "net", IDPrefix: "ovn-dhcp-ipam/"}
-	for _, rows := range []nbdb.Rows{n.DefaultDeny("ns", Ingress), n.OpenPortGuard()} {
+	for _, rows := range []nbdb.Rows{n.DefaultDeny("ns", Ingress), n.MigratedDeny("ns", Egress, false)} {
 		ids := rows.PortGroups[0].ExternalIDs
 		if _, ok := ids[nbdb.NetworkKey]; ok || ids["ovn-dhcp-ipam/network"] != "net" {
 			t.Errorf("external_ids %v", ids)

@@ -161,7 +161,6 @@ var purposes = map[string]string{
 	"openPortGuardARP":      "open port: drop ARP from another's address",
 	"openPortAllow":         "open port: allow requests for an address",
 	"openPortAllowARP":      "open port: allow ARP probes",
-	"openPortAddresses":     "open port: allow its own addresses",
 	"openPortSlot":          "open port: allow its own addresses",
 	"openPortUntracked":     "open port: keep other addresses out of conntrack",
 	"openPortChooses":       "open port: allow any free address (learn: all)",

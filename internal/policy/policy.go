@@ -157,10 +157,6 @@ type Compiled struct {
 	// Sources are the sets of the addresses that the traffic of a QoS comes from.
 	// While all of them are empty, the rows match nothing.
 	Sources []Set
-	// Source is the name of the IPv4 set among Sources.
-	//
-	// Deprecated: Use Sources.
-	Source string
 	// NamedPorts are the ports that the ingress rules of a policy give by name. Those of its egress rules are in Sets.
 	NamedPorts []NamedPort
 

@@ -178,7 +178,7 @@ func (q *QoS) Compile(n Network) Compiled {
 		}
 		rows = append(rows, row)
 	}
-	return Compiled{Rows: nbdb.Rows{QoS: rows}, Sets: distinct(all), Sources: from, Source: from[0].Row.Name}
+	return Compiled{Rows: nbdb.Rows{QoS: rows}, Sets: distinct(all), Sources: from}
 }
 
 // destinations returns the address sets of a rule's peers. They are not shared with policies: at its

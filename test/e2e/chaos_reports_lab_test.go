@@ -15,9 +15,9 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/status"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/chaos"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
 )
 
 // This file compares what the commands status and trace report about each attachment with a real ping.
@@ -114,7 +114,7 @@ func (c *chaosRun) pingAndTrace(ctx context.Context, a pingSource) (chaos.Report
 	out, runErr := c.Lab.Nodes[a.node].Command(ctx, c.plainProduct(), args...).Output()
 	type tracedNetwork struct {
 		Network  string
-		Findings []trace.Finding
+		Findings []assess.Row
 	}
 	var traces []tracedNetwork
 	err := json.Unmarshal(out, &traces)
@@ -122,7 +122,7 @@ func (c *chaosRun) pingAndTrace(ctx context.Context, a pingSource) (chaos.Report
 	if i < 0 {
 		return report, fmt.Errorf("trace has nothing on %v: %w: %s", a, errors.Join(runErr, err), out)
 	}
-	stop := trace.Stop(traces[i].Findings)
+	stop := assess.Stop(traces[i].Findings)
 	if stop != nil {
 		report.TraceStop = fmt.Sprintf("%s %s: %s", stop.Verdict, stop.Place, stop.Evidence)
 	}

@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/tracerow"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/oracle"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
@@ -97,14 +97,14 @@ func (b *labBed) traceAll() oracle.Reports {
 		args := b.traceArgsOn(w.Node, key.pod, 0, b.nodeSockets(w.Node), "--network", key.network, "-o", "json")
 		out, exit := b.Lab.Nodes[w.Node].Command(b.t.Context(), b.plainProduct(), args...).Output()
 		var traces []struct {
-			Findings   []tracerow.Row
+			Findings   []assess.Row
 			Assessment []finding.Finding
 		}
 		if err := json.Unmarshal(out, &traces); err != nil || len(traces) != 1 {
 			b.t.Fatalf("%v has ended with %v, and printed: %s", args, exit, out)
 		}
 		report := oracle.Report{Findings: traces[0].Assessment, HasAskedDaemons: true}
-		if summary := strings.TrimSpace(tracerow.Summary(traces[0].Findings)); summary == "all in order" {
+		if summary := strings.TrimSpace(assess.Summary(traces[0].Findings)); summary == "all in order" {
 			report.AllClear = summary
 		}
 		found[w.Name] = report

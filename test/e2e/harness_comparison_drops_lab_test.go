@@ -19,9 +19,9 @@ import (
 
 	"github.com/insomniacslk/dhcp/dhcpv4"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/behavior"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
 )
 
 const (
@@ -101,12 +101,17 @@ func (l *playedWorkload) trace() (lines string) {
 	args := l.traceArgs(pod, 0)
 	args[slices.Index(args, "default/"+pod.Name)] = pod.Namespace + "/" + pod.Name
 	out, runErr := l.Lab.Nodes[l.nodeOf(pod)].Command(l.t.Context(), l.plainProduct(), append(args, "-o", "json")...).Output()
-	var traces []struct{ Findings []trace.Finding }
+	var traces []struct{ Findings []assess.Row }
 	if err := json.Unmarshal(out, &traces); err != nil {
 		return fmt.Sprintf("trace has ended with %v, and printed: %s", runErr, out)
 	}
 	for _, t := range traces {
-		lines += trace.Text(t.Findings)
+		for _, r := range assess.Relevant(t.Findings) {
+			lines += assess.Columns(r) + r.Evidence + "\n"
+			if r.Remedy != "" {
+				lines += assess.Columns(assess.Row{Place: "what to do:"}) + r.Remedy + "\n"
+			}
+		}
 	}
 	return lines
 }

@@ -11,7 +11,7 @@ import (
 	"os/exec"
 	"strings"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
 )
 
 // testTraceNetworkWithoutPods checks a layer2 network that has had no pod yet, so that no node can ask the DHCP server.
@@ -56,7 +56,7 @@ func (w *world) waitForNetworkVerdicts(name, verdicts string, more ...string) {
 	w.eventually(func() string {
 		out, failure := w.traceNetworkCommand(name, append(more, "-o", "json")...).Output()
 		var report struct {
-			Nodes []struct{ Verdict trace.Verdict }
+			Nodes []struct{ Verdict assess.Verdict }
 		}
 		err := json.Unmarshal(out, &report)
 		var got []string

@@ -15,11 +15,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
 )
 
 // noGateway is the node of TestSiteOverlayTrace that has the pods. The two before it are gateway nodes.
@@ -80,17 +80,17 @@ func (w *world) waitForHealthyOverlayTrace() {
 }
 
 // waitForFinding waits until "trace" has a finding whose evidence contains want's, with no failure before it.
-func (w *world) waitForFinding(pod string, want trace.Finding, args ...string) {
+func (w *world) waitForFinding(pod string, want assess.Row, args ...string) {
 	w.t.Helper()
 	w.eventually(func() string {
 		data, _ := w.overlayTraceCommand(pod, append(args, "-o", "json")...).Output() // it fails if something is wrong
-		var all []struct{ Findings, Packets []trace.Finding }
+		var all []struct{ Findings, Packets []assess.Row }
 		if err := json.Unmarshal(data, &all); err != nil || len(all) != 1 {
 			return fmt.Sprintf("%v:\n%s", err, data)
 		}
-		for _, list := range [][]trace.Finding{all[0].Findings, all[0].Packets} {
-			i := slices.IndexFunc(list, func(f trace.Finding) bool { return f.Place == want.Place })
-			if i >= 0 && trace.Stop(list[:i]) == nil && list[i].Verdict == want.Verdict && strings.Contains(list[i].Evidence, want.Evidence) {
+		for _, list := range [][]assess.Row{all[0].Findings, all[0].Packets} {
+			i := slices.IndexFunc(list, func(f assess.Row) bool { return f.Place == want.Place })
+			if i >= 0 && assess.Stop(list[:i]) == nil && list[i].Verdict == want.Verdict && strings.Contains(list[i].Evidence, want.Evidence) {
 				return ""
 			}
 		}
@@ -98,13 +98,13 @@ func (w *world) waitForFinding(pod string, want trace.Finding, args ...string) {
 	})
 }
 
-func traceRow(verdict trace.Verdict, place, evidence string) trace.Finding {
-	return trace.Finding{Verdict: verdict, Place: place, Evidence: evidence}
+func traceRow(verdict assess.Verdict, place, evidence string) assess.Row {
+	return assess.Row{Verdict: verdict, Place: place, Evidence: evidence}
 }
 
 func (w *world) waitForNoOfferFinding() {
 	w.t.Helper()
-	w.waitForFinding("web", traceRow(trace.Warning, "DHCP server", "no offer comes from 10.2.0.2 through the relay"))
+	w.waitForFinding("web", traceRow(assess.Warning, "DHCP server", "no offer comes from 10.2.0.2 through the relay"))
 }
 
 // testOverlayPackets has ovn-trace follow packets. A policy that denies everything must stop only the echo request.
@@ -113,16 +113,16 @@ func (w *world) testOverlayPackets() {
 	if w.hasZonePerNode() {
 		leaves, arp, echo = "would leave the zone", "leaves the zone", "leaves the zone"
 	} else {
-		w.waitForFinding("web", traceRow(trace.OK, "DHCPOFFER", "would reach the pod"), "--packet")
+		w.waitForFinding("web", traceRow(assess.OK, "DHCPOFFER", "would reach the pod"), "--packet")
 	}
-	w.waitForFinding("web", traceRow(trace.OK, "ARP request", "answered by 10.50.0.1 at 0a:58:0a:32:00:01; it "+arp), "--packet")
-	w.waitForFinding("web", traceRow(trace.OK, "ICMP echo request", "answered by 10.50.0.1; it "+echo), "--packet")
-	w.waitForFinding("web", traceRow(trace.OK, "DHCPDISCOVER", leaves), "--packet")
-	w.waitForFinding("web", traceRow(trace.OK, "renewal", leaves), "--packet")
+	w.waitForFinding("web", traceRow(assess.OK, "ARP request", "answered by 10.50.0.1 at 0a:58:0a:32:00:01; it "+arp), "--packet")
+	w.waitForFinding("web", traceRow(assess.OK, "ICMP echo request", "answered by 10.50.0.1; it "+echo), "--packet")
+	w.waitForFinding("web", traceRow(assess.OK, "DHCPDISCOVER", leaves), "--packet")
+	w.waitForFinding("web", traceRow(assess.OK, "renewal", leaves), "--packet")
 
 	w.apply(policyYAML("nothing", "{podSelector: {}, policyTypes: [Ingress, Egress]}"))
 	defer w.deleteObject("MultiNetworkPolicy", "default", "nothing")
-	w.waitForFinding("web", traceRow(trace.Failed, "ICMP echo request", "OVN drops it, in table ls_in_acl"), "--packet")
+	w.waitForFinding("web", traceRow(assess.Failed, "ICMP echo request", "OVN drops it, in table ls_in_acl"), "--packet")
 	out, _ := w.overlayTraceCommand("web", "--packet").Output() // it fails
 	report := unwrapped(string(out))
 	if strings.Count(report, leaves) != 2 || !w.hasZonePerNode() && !strings.Contains(report, "would reach the pod") {
@@ -139,7 +139,7 @@ func (w *world) testWithoutServer() {
 		_, err := w.CNI(w.t.Context(), noGateway, call)
 		added <- err
 	}()
-	w.waitForFinding("waiting", traceRow(trace.Failed, "DHCP server", "no offer comes from 10.2.0.2 through the relay"))
+	w.waitForFinding("waiting", traceRow(assess.Failed, "DHCP server", "no offer comes from 10.2.0.2 through the relay"))
 	w.must(w.Lab.DHCP.Start(w.t.Context()))
 	w.must(<-added)
 }
@@ -156,12 +156,12 @@ func (w *world) testWithoutRoute() {
 	}
 	route("del")
 	defer route("add")
-	w.waitForFinding("web", traceRow(trace.Failed, "gateway", "the physical network has no route back"))
+	w.waitForFinding("web", traceRow(assess.Failed, "gateway", "the physical network has no route back"))
 }
 
 func (w *world) testOtherServerID() {
 	w.startPageServer(lab.ServerKea, `{"name": "routers"`, `{"name": "dhcp-server-identifier", "data": "10.2.0.3"}, {"name": "routers"`)
-	w.waitForFinding("web", traceRow(trace.Warning, "DHCP server", "no offer arrives")) // Kea's NAK is of no scope, and has the right one
+	w.waitForFinding("web", traceRow(assess.Warning, "DHCP server", "no offer arrives")) // Kea's NAK is of no scope, and has the right one
 	log, err := os.ReadFile(filepath.Join(w.Lab.Nodes[0].Dir, "ovn-controller.log"))
 	w.must(err)
 	if !strings.Contains(string(log), "DHCP_RELAY_RESP: server identifier mismatch") {
@@ -172,10 +172,10 @@ func (w *world) testOtherServerID() {
 // testWrongMask has a pod lease from a scope that is too large.
 func (w *world) testWrongMask() {
 	w.startPageServer(lab.ServerDnsmasq, "255.255.255.0", "255.255.0.0")
-	w.waitForFinding("web", traceRow(trace.Warning, "scope", "new client has the wrong subnet mask"))
+	w.waitForFinding("web", traceRow(assess.Warning, "scope", "new client has the wrong subnet mask"))
 	call := w.prepareAdd(w.podWithStaticAddresses("default", "wide", noGateway, "", ""), w.lan)
 	w.callCNI(noGateway, call)
-	w.waitForFinding("wide", traceRow(trace.Failed, "scope", "lease has the wrong subnet mask"))
+	w.waitForFinding("wide", traceRow(assess.Failed, "scope", "lease has the wrong subnet mask"))
 	call.Command = "DEL"
 	w.callCNI(noGateway, call)
 }
@@ -185,16 +185,16 @@ func (w *world) testWrongRouter() {
 	w.startPageServer(lab.ServerDnsmasq, ",10.50.0.1\n", ",10.50.0.254\n", "/0,10.50.0.1,", "/0,10.50.0.254,")
 	call := w.prepareAdd(w.podWithStaticAddresses("default", "misled", noGateway, "", ""), w.lan)
 	w.callCNI(noGateway, call)
-	w.waitForFinding("misled", traceRow(trace.Failed, "scope", "wrong router option: 10.50.0.254 instead of 10.50.0.1"))
+	w.waitForFinding("misled", traceRow(assess.Failed, "scope", "wrong router option: 10.50.0.254 instead of 10.50.0.1"))
 	call.Command = "DEL"
 	w.callCNI(noGateway, call)
 }
 
 func (w *world) testSilentNextHop() {
 	w.must(w.PutNetwork(w.relayWith("nextHop", "10.1.192.9")))
-	w.waitForFinding("web", traceRow(trace.Failed, "next hop", "no answer to ARP from 10.1.192.9"))
+	w.waitForFinding("web", traceRow(assess.Failed, "next hop", "no answer to ARP from 10.1.192.9"))
 	if !w.hasZonePerNode() { // otherwise ovn-trace doesn't get to the router
-		w.waitForFinding("web", traceRow(trace.Warning, "DHCPDISCOVER", "no MAC address for its next hop"), "--packet")
+		w.waitForFinding("web", traceRow(assess.Warning, "DHCPDISCOVER", "no MAC address for its next hop"), "--packet")
 	}
 }
 
@@ -204,20 +204,20 @@ func (w *world) testWithoutMapping() {
 	const key = "external_ids:ovn-bridge-mappings"
 	mappings := w.vsctl(0, "get", "Open_vSwitch", ".", key)
 	w.vsctl(0, "set", "Open_vSwitch", ".", key+"=other:br-ex")
-	w.waitForFinding("web", traceRow(trace.Warning, "bridge mapping", "the controller passes over node1"))
-	w.waitForFinding("web", traceRow(trace.OK, "gateway node", "node2 is active"))
+	w.waitForFinding("web", traceRow(assess.Warning, "bridge mapping", "the controller passes over node1"))
+	w.waitForFinding("web", traceRow(assess.OK, "gateway node", "node2 is active"))
 	w.vsctl(1, "set", "Open_vSwitch", ".", key+"=other:br-ex")
-	w.waitForFinding("web", traceRow(trace.Failed, "bridge mapping", "the active gateway node, node1, has no bridge mapping"))
+	w.waitForFinding("web", traceRow(assess.Failed, "bridge mapping", "the active gateway node, node1, has no bridge mapping"))
 	w.vsctl(0, "set", "Open_vSwitch", ".", key+"="+mappings)
-	w.waitForFinding("web", traceRow(trace.Warning, "bridge mapping", "the controller passes over node2"))
+	w.waitForFinding("web", traceRow(assess.Warning, "bridge mapping", "the controller passes over node2"))
 	w.vsctl(1, "set", "Open_vSwitch", ".", key+"="+mappings)
 }
 
 func (w *world) testOtherGateways() {
 	w.must(w.PutNetwork(w.relayWith("nodes", []string{"node9", "node2"})))
-	w.waitForFinding("web", traceRow(trace.Warning, "gateway node", "node2 is active; OVN has a chassis for only 1 of the 2"))
+	w.waitForFinding("web", traceRow(assess.Warning, "gateway node", "node2 is active; OVN has a chassis for only 1 of the 2"))
 	w.must(w.PutNetwork(w.relayWith("nodes", []string{"node9"})))
-	w.waitForFinding("web", traceRow(trace.Failed, "gateway node", "no gateway node has the uplink's port"))
+	w.waitForFinding("web", traceRow(assess.Failed, "gateway node", "no gateway node has the uplink's port"))
 }
 
 // testRejectedNetwork has a second NAD that gives the network another server.
@@ -228,5 +228,5 @@ func (w *world) testRejectedNetwork() {
 	pod := w.podWithStaticAddresses("default", "refused", noGateway, "", "")
 	pod.Annotations[podnet.SelectionAnnotation] = other.Name
 	w.must(w.PutPod(pod))
-	w.waitForFinding("refused", traceRow(trace.Failed, "network", "ipam.relay.server"))
+	w.waitForFinding("refused", traceRow(assess.Failed, "network", "ipam.relay.server"))
 }

@@ -22,11 +22,11 @@ import (
 
 	"github.com/insomniacslk/dhcp/dhcpv4"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
 )
 
 // traceWorld is a world in which the test causes one fault after the other.
@@ -113,7 +113,7 @@ func TestTrace(t *testing.T) {
 			}()
 			w.eventually(func() string {
 				findings, out, _ := w.trace(pod)
-				stop := trace.Stop(findings)
+				stop := assess.Stop(findings)
 				if stop == nil || stop.Place != fault.place || !strings.Contains(stop.Evidence, fault.text) {
 					return fmt.Sprintf("want it to stop at %q with %q:\n%s", fault.place, fault.text, out)
 				}
@@ -181,7 +181,7 @@ func (w *traceWorld) testPackets(mac string) {
 			command := w.command("healthy", "--packet", "-o", "json")
 			command.Env = append(command.Environ(), w.Lab.Env()...)
 			data, _ := command.Output() // it fails if something is wrong
-			var all []struct{ Packets []trace.Finding }
+			var all []struct{ Packets []assess.Row }
 			if err := json.Unmarshal(data, &all); err != nil || len(all) != 1 {
 				return fmt.Sprintf("%s: %v:\n%s", test.name, err, data)
 			}
@@ -261,9 +261,9 @@ func (w *traceWorld) command(pod string, args ...string) *exec.Cmd {
 }
 
 // trace runs the command for a pod, and returns what it finds.
-func (w *traceWorld) trace(pod string) (findings []trace.Finding, out string, err error) {
+func (w *traceWorld) trace(pod string) (findings []assess.Row, out string, err error) {
 	data, err := w.command(pod, "-o", "json").CombinedOutput()
-	var all []struct{ Findings []trace.Finding }
+	var all []struct{ Findings []assess.Row }
 	if json.NewDecoder(bytes.NewReader(data)).Decode(&all) != nil || len(all) != 1 {
 		return nil, string(data), err
 	}

@@ -30,12 +30,11 @@ var layers = []layer{
 	{"internal/config", "internal/annotation", "internal/grants", "internal/installation", "internal/base/metrics/bynetwork", "internal/records"},
 	{"internal/daemonapi"},
 	{"internal/finding/objectrules"},
-	{"internal/diagnose/tracerow"},
 	{assess + "propose"},
 	{assess + "siterules", assess + "startrules", assess + "droprules", assess + "kuberules"},
 	{"internal/diagnose/assess"},
 	{assess + "auditrules", assess + "healthrules", assess + "connrules"},
-	{"dhcp", "vfio", "nbdb", "sbdb", "trace", "internal/diagnose/status", "internal/networks", "cniserver/watcher", "internal/policy"},
+	{"dhcp", "vfio", "nbdb", "sbdb", "internal/diagnose/status", "internal/networks", "cniserver/watcher", "internal/policy"},
 
 	// The node daemon's core, and its work for guests.
 	{core + "cnierr", core + "fault", core + "netdev", core + "addqueue", guests + "takeover", guests + "adoption", "cniserver/internal/offering"},

@@ -58,7 +58,7 @@ var prohibitions = []prohibition{
 		reason:         "the controller reaches OVN only through nbdb and sbdb, which tests replace by fakes",
 	},
 	{
-		except: []string{"cmd", "trace", "cniserver", "internal/diagnose"},
+		except: []string{"cmd", "cniserver", "internal/diagnose"},
 		banned: []string{module + "internal/diagnose"},
 		reason: "the diagnosis only explains, so the controller and the libraries can be read and used without it",
 	},
@@ -68,7 +68,7 @@ var prohibitions = []prohibition{
 		reason:  "the node's core reaches its observers only through package hooks, so that it can be read and run without them",
 	},
 	{
-		folders: []string{"internal/diagnose/assess", "trace", "internal/diagnose/status"},
+		folders: []string{"internal/diagnose/assess", "internal/diagnose/status"},
 		banned:  []string{module + "dhcp", module + "vfio", libovsdb},
 		reason:  "a diagnosis judges only what the daemons and the API report, so that it can run anywhere",
 	},

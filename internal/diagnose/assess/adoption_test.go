@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/tracerow"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -73,12 +72,12 @@ func TestAdoption(t *testing.T) {
 		if test.change != nil {
 			test.change(e)
 		}
-		findings := Diagnose(now, *e)
+		findings := diagnose(now, *e)
 		var place string
-		if stop := tracerow.Stop(findings); stop != nil {
+		if stop := Stop(findings); stop != nil {
 			place = stop.Place
 		}
-		if text := tracerow.Text(findings); place != test.place || !strings.Contains(text, test.text) {
+		if text := textOf(findings); place != test.place || !strings.Contains(text, test.text) {
 			t.Errorf("%s: it stops at %q, want %q and the text %q:\n%s", name, place, test.place, test.text, text)
 		}
 	}

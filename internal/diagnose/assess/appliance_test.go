@@ -10,7 +10,6 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/tracerow"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -71,14 +70,14 @@ func TestDiagnoseAppliance(t *testing.T) {
 			for _, change := range test.changes {
 				change(e)
 			}
-			findings := Diagnose(now, *e)
-			i := slices.IndexFunc(findings, func(f tracerow.Row) bool { return f.Place == test.place })
+			findings := diagnose(now, *e)
+			i := slices.IndexFunc(findings, func(f Row) bool { return f.Place == test.place })
 			if i < 0 {
-				t.Fatalf("there is no finding at %s:\n%s", test.place, tracerow.Text(findings))
+				t.Fatalf("there is no finding at %s:\n%s", test.place, textOf(findings))
 			}
 			f := findings[i]
 			if (f.Remedy == "") != (test.want == "") || !strings.Contains(f.Evidence+f.Remedy, test.want) {
-				t.Errorf("want %q at %s:\n%s", test.want, test.place, tracerow.Text(findings))
+				t.Errorf("want %q at %s:\n%s", test.want, test.place, textOf(findings))
 			}
 		})
 	}

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/tracerow"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -20,7 +19,7 @@ func TestInOrderOnlyIfCheckPasses(t *testing.T) {
 	} {
 		e := healthy()
 		e.Node.Check = &evidence.Check{Part: part, Error: "differs"}
-		if stop := tracerow.Stop(Diagnose(now, *e)); stop == nil || stop.Place != place || !strings.Contains(stop.Evidence, "differs") {
+		if stop := Stop(diagnose(now, *e)); stop == nil || stop.Place != place || !strings.Contains(stop.Evidence, "differs") {
 			t.Errorf("part %q: stops at %+v, want %s", part, stop, place)
 		}
 	}
@@ -34,7 +33,7 @@ func TestInOrderOnlyIfCheckPasses(t *testing.T) {
 	} {
 		e := healthy()
 		change(e.Node)
-		if text := tracerow.Text(Diagnose(now, *e)); !strings.HasSuffix(text, "nothing has failed\n") {
+		if text := textOf(diagnose(now, *e)); !strings.HasSuffix(text, "nothing has failed\n") {
 			t.Errorf("%s:\n%s", name, text)
 		}
 	}
@@ -46,7 +45,7 @@ func TestLeaseEnd(t *testing.T) {
 		e := healthy()
 		e.Subject.Annotations[podnet.Annotation] = strings.Replace(bound, `"state"`, `"expires":"2026-01-01T00:00:00Z","state"`, 1)
 		e.Node.Lease = lease
-		if text := tracerow.Text(Diagnose(now, *e)); !strings.Contains(text, want) {
+		if text := textOf(diagnose(now, *e)); !strings.Contains(text, want) {
 			t.Errorf("want %q:\n%s", want, text)
 		}
 	}
@@ -75,7 +74,7 @@ func TestSaysHowVFIsUsed(t *testing.T) {
 	failed.Node.Add.VF = exchange
 	failed.Node.Servers.Servers = nil
 	for _, e := range []*evidence.Evidence{attached, failed} {
-		if text := tracerow.Text(Diagnose(now, *e)); !strings.Contains(text, exchange) {
+		if text := textOf(diagnose(now, *e)); !strings.Contains(text, exchange) {
 			t.Errorf("want %q:\n%s", exchange, text)
 		}
 	}

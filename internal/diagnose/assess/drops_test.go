@@ -15,7 +15,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/dropreason"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/droprules"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/tracerow"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
@@ -37,7 +36,7 @@ func TestDroppedFrames(t *testing.T) {
 		e.Events = []string{"ForeignMACDropped: network lan: grant stations"}
 		e.Node.Drops = test.drops
 		e.Node.VSwitchError = test.vswitchError
-		if text := tracerow.Text(Diagnose(now, *e)); !strings.Contains(text, test.want) {
+		if text := textOf(diagnose(now, *e)); !strings.Contains(text, test.want) {
 			t.Errorf("%s: want %q:\n%s", name, test.want, text)
 		}
 	}
@@ -64,7 +63,7 @@ func TestDropsAreUnknownWithoutSampler(t *testing.T) {
 	e := healthy()
 	e.Node.Drops = []evidence.Drop{}
 	e.Node.SamplingError = "too many open files"
-	if text := tracerow.Text(Diagnose(now, *e)); !strings.Contains(text, "unknown: too many open files") || strings.Contains(text, "none by port security") {
+	if text := textOf(diagnose(now, *e)); !strings.Contains(text, "unknown: too many open files") || strings.Contains(text, "none by port security") {
 		t.Errorf("want the drops to be unknown:\n%s", text)
 	}
 }

@@ -14,7 +14,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/tracerow"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -84,16 +83,16 @@ func TestFailsExactlyIfBroken(t *testing.T) {
 			for _, change := range test.changes {
 				change(e)
 			}
-			findings := Diagnose(now, *e)
+			findings := diagnose(now, *e)
 			var place string
-			if stop := tracerow.Stop(findings); stop != nil {
+			if stop := Stop(findings); stop != nil {
 				place = stop.Place
 			}
 			if place != test.place {
-				t.Errorf("it stops at %q, want %q:\n%s", place, test.place, tracerow.Text(findings))
+				t.Errorf("it stops at %q, want %q:\n%s", place, test.place, textOf(findings))
 			}
-			if test.place == "" && slices.ContainsFunc(findings, func(f tracerow.Row) bool { return f.Verdict == Pending }) {
-				t.Errorf("a check of a working attachment is pending:\n%s", tracerow.Text(findings))
+			if test.place == "" && slices.ContainsFunc(findings, func(f Row) bool { return f.Verdict == Pending }) {
+				t.Errorf("a check of a working attachment is pending:\n%s", textOf(findings))
 			}
 		})
 	}
@@ -105,11 +104,11 @@ func TestUnfinishedTestOfTheSiteIsReported(t *testing.T) {
 	e.Node.Gateway = nil
 	e.Node.Servers.Servers = nil
 	e.Node.SiteUntested = "context deadline exceeded"
-	findings := Diagnose(now, *e)
-	reported := slices.ContainsFunc(findings, func(f tracerow.Row) bool {
+	findings := diagnose(now, *e)
+	reported := slices.ContainsFunc(findings, func(f Row) bool {
 		return f.Place == finding.PlaceGateway && f.Verdict == Unknown && strings.Contains(f.Evidence, e.Node.SiteUntested)
 	})
 	if !reported {
-		t.Errorf("the gateway is not unknown:\n%s", tracerow.Text(findings))
+		t.Errorf("the gateway is not unknown:\n%s", textOf(findings))
 	}
 }

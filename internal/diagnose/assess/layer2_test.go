@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/tracerow"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -97,9 +96,9 @@ func TestDiagnoseLayer2(t *testing.T) {
 			for _, change := range test.changes {
 				change(e)
 			}
-			findings := Diagnose(now, *e)
-			text := tracerow.Text(findings)
-			if stop := tracerow.Stop(findings); (stop != nil) != (test.verdict == Failed) || stop != nil && stop.Place != test.place {
+			findings := diagnose(now, *e)
+			text := textOf(findings)
+			if stop := Stop(findings); (stop != nil) != (test.verdict == Failed) || stop != nil && stop.Place != test.place {
 				t.Fatalf("it stops at %+v:\n%s", stop, text)
 			}
 			for _, f := range findings {
@@ -113,13 +112,13 @@ func TestDiagnoseLayer2(t *testing.T) {
 }
 
 func TestNeeds(t *testing.T) {
-	text := tracerow.NeedsText(Needs(*healthyOverlay()))
+	text := strings.Join(Needs(*healthyOverlay()), "\n")
 	for _, want := range []string{"scope for 10.50.0.0/24 on DHCP server 10.2.0.2", "router option 10.50.0.1", "route to 10.50.0.0/24 through 10.1.192.50,", "10.2.0.2 as source address", "on gw1, gw2"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("want %q:\n%s", want, text)
 		}
 	}
-	if text := tracerow.NeedsText(Needs(*healthy())); text != "" {
-		t.Errorf("on localnet: %s", text)
+	if needs := Needs(*healthy()); len(needs) > 0 {
+		t.Errorf("on localnet: %q", needs)
 	}
 }

@@ -10,7 +10,6 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/tracerow"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -48,7 +47,7 @@ func TestRefusedAddressOfAnotherScope(t *testing.T) {
 		e := healthyOverlay()
 		e.Subject.Annotations[podnet.Annotation] = strings.Replace(overlayEntry, "10.50.0.142", address, 1)
 		e.Controller.Problems = map[string]string{podevent.AddressRefused: "OVN doesn't let this pod use the address"}
-		text := tracerow.Text(Diagnose(now, *e))
+		text := textOf(diagnose(now, *e))
 		if strings.Contains(text, "check for lost leases") == blamesScope {
 			t.Errorf("%s: want the remedy to blame the scope: %t\n%s", address, blamesScope, text)
 		}
@@ -59,7 +58,7 @@ func TestTraceWarnsOfMissingSiteRoute(t *testing.T) {
 	for _, lacks := range []bool{false, true} {
 		e := healthyOverlay()
 		e.Node.LacksSiteRoute = lacks
-		text := tracerow.Text(Diagnose(now, *e))
+		text := textOf(diagnose(now, *e))
 		if strings.Contains(text, "no route to the physical network") != lacks || strings.Contains(text, "all in order") == lacks {
 			t.Errorf("want a warning: %t\n%s", lacks, text)
 		}

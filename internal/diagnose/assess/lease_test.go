@@ -12,7 +12,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/tracerow"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -57,7 +56,7 @@ func TestGuestWithoutLeaseInForce(t *testing.T) {
 		if test.entry == overdue {
 			e.Node.Servers.Servers = nil
 		}
-		if got := fmt.Sprint(Diagnose(now, *e)); !strings.Contains(got, test.want) || strings.Contains(got, test.untrue) {
+		if got := fmt.Sprint(diagnose(now, *e)); !strings.Contains(got, test.want) || strings.Contains(got, test.untrue) {
 			t.Errorf("%s: want %q without %q in %s", name, test.want, test.untrue, got)
 		}
 	}
@@ -99,7 +98,7 @@ func TestStaticOnly(t *testing.T) {
 		e.NADConfig = strings.Replace(lan, `"type":"dhcp"`, `"type":"dhcp","ipv4":"static"`, 1)
 		e.Node.Address, e.Node.Servers = netip.Prefix{}, evidence.Servers{}
 		test.change(e)
-		for _, f := range Diagnose(now, *e) {
+		for _, f := range diagnose(now, *e) {
 			if f.Place == "lease" && (f.Verdict != test.verdict || !strings.Contains(f.Evidence, test.text)) {
 				t.Errorf("%s: got %+v, want %s and %q", name, f, test.verdict, test.text)
 			}
@@ -136,8 +135,8 @@ func TestDiagnoseIPv6Only(t *testing.T) {
 		e.Node.Address, e.Node.Servers = netip.Prefix{}, evidence.Servers{}
 		e.Controller.Port.Addresses = []string{"7e:c9:bb:84:00:55 2001:db8::5"}
 		test.change(e)
-		var stop tracerow.Row
-		if f := tracerow.Stop(Diagnose(now, *e)); f != nil {
+		var stop Row
+		if f := Stop(diagnose(now, *e)); f != nil {
 			stop = *f
 		}
 		if stop.Place != test.place || !strings.Contains(stop.Evidence, test.text) {
@@ -156,12 +155,12 @@ func TestIPv4TurnedOffUnderStaticPod(t *testing.T) {
 		e.Node.Address = netip.MustParsePrefix("10.1.192.20/24")
 		e.Node.Gateway.Error = "no reply"
 		e.Controller.Port.Addresses = []string{"7e:c9:bb:84:00:55 2001:db8::5"}
-		findings := Diagnose(now, *e)
-		var stop tracerow.Row
-		if f := tracerow.Stop(findings); f != nil {
+		findings := diagnose(now, *e)
+		var stop Row
+		if f := Stop(findings); f != nil {
 			stop = *f
 		}
-		if text := tracerow.Text(findings); stop.Place != want || !strings.Contains(text, "while the network had IPv4") {
+		if text := textOf(findings); stop.Place != want || !strings.Contains(text, "while the network had IPv4") {
 			t.Errorf("with %s: want the cause, and a stop at %q, got:\n%s", addrs, want, text)
 		}
 	}

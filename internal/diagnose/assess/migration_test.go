@@ -10,7 +10,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/tracerow"
 )
 
 // TestWaitingForMigrationIsNoFailure diagnoses the attachments of a virtual machine that only a migration completes.
@@ -47,8 +46,8 @@ func TestWaitingForMigrationIsNoFailure(t *testing.T) {
 			e.Subject.Labels = map[string]string{"kubevirt.io": "virt-launcher"}
 			e.Subject.Status.Phase = corev1.PodRunning
 			test.change(e)
-			findings := Diagnose(now, *e)
-			if text := tracerow.Text(findings); (tracerow.Stop(findings) != nil) != test.fails || !strings.Contains(text, test.want) {
+			findings := diagnose(now, *e)
+			if text := textOf(findings); (Stop(findings) != nil) != test.fails || !strings.Contains(text, test.want) {
 				t.Errorf("want %q and a failure: %v, got:\n%s", test.want, test.fails, text)
 			}
 		})

@@ -8,7 +8,6 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/tracerow"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -19,11 +18,7 @@ func ChangeNetwork(e evidence.Evidence, setting string) string {
 	return (&attachment{Evidence: &e}).changeNetwork(setting)
 }
 
-// CheckAt runs one row of Diagnose's table, if that needs no pod. node is the name that the daemon should have.
-func CheckAt(e evidence.Evidence, placeName, node string) tracerow.Row {
-	return checkAt(e, placeName, node).Row()
-}
-
+// checkAt runs one row of Trace's table, if that needs no pod. node is the name that the daemon should have.
 func checkAt(e evidence.Evidence, placeName, node string) Result {
 	a := &attachment{Evidence: &e, layout: localnet{}, node: node}
 	a.setAsideEmptyAnswer()
@@ -38,27 +33,11 @@ func checkAt(e evidence.Evidence, placeName, node string) Result {
 	return unknown("not checked: %q is no check of a whole network", placeName)
 }
 
-// CheckGatewayNodes checks that a gateway node has the uplink of a layer2 network. Other networks pass.
-func CheckGatewayNodes(e evidence.Evidence) tracerow.Row { return checkGatewayNodes(e).Row() }
-
+// checkGatewayNodes checks that a gateway node has the uplink of a layer2 network. Other networks pass.
 func checkGatewayNodes(e evidence.Evidence) Result {
 	l, isOverlay := layoutOf(&e).(overlay)
 	if !isOverlay {
 		return ok("the network needs none")
 	}
 	return l.checkGatewayNode(&attachment{Evidence: &e})
-}
-
-// OfferMismatch says how a server's offer contradicts the subnet or router of a layer2 network; "" if it doesn't.
-func OfferMismatch(e evidence.Evidence, s evidence.Server) string {
-	l, isOverlay := layoutOf(&e).(overlay)
-	if !isOverlay {
-		return ""
-	}
-	return l.mismatch(s.Offer, s.Gateway)
-}
-
-// CheckPortUsage compares the number of ports with the limit.
-func CheckPortUsage(u evidence.PortUsage) tracerow.Row {
-	return checkPortLimit(&attachment{Evidence: &evidence.Evidence{Node: &evidence.Node{Ports: &u}}}).Row()
 }

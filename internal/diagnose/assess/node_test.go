@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/tracerow"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -24,11 +23,11 @@ func TestUnenforcedEgressLimit(t *testing.T) {
 		e := healthy()
 		e.Subject.Annotations[test.annotation] = "1M"
 		e.Node.Unpoliced = test.unpoliced
-		findings := Diagnose(now, *e)
-		warns := slices.ContainsFunc(findings, func(f tracerow.Row) bool {
+		findings := diagnose(now, *e)
+		warns := slices.ContainsFunc(findings, func(f Row) bool {
 			return f.Place == "bandwidth" && f.Verdict == Warning && strings.Contains(f.Remedy, "act_police")
 		})
-		if warns != test.warns || tracerow.Stop(findings) != nil {
+		if warns != test.warns || Stop(findings) != nil {
 			t.Errorf("%s: warns is %v, want %v and no failure: %+v", name, warns, test.warns, findings)
 		}
 	}

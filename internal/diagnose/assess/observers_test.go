@@ -16,7 +16,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/observer"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/dependency"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/tracerow"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -82,7 +81,7 @@ func TestTraceWithDisabledObservers(t *testing.T) {
 				change(e)
 			}
 			results := Trace(now, *e)
-			text := tracerow.Text(results.Rows())
+			text := textOf(results.Rows())
 			got := map[string]string{}
 			stop := ""
 			for _, r := range results {
@@ -178,7 +177,7 @@ func TestStartingPodWithoutTrace(t *testing.T) {
 		call := results[slices.IndexFunc(results, func(r Result) bool { return r.Place == finding.PlaceCall })]
 		isOff := test.verdict == Unknown
 		if call.Verdict != test.verdict || (call.TurnedOff != "") != isOff || hasReason(results.Findings(), podevent.PodStarting) != isOff {
-			t.Errorf("%s:\n%s", name, tracerow.Text(results.Rows()))
+			t.Errorf("%s:\n%s", name, textOf(results.Rows()))
 		}
 	}
 }

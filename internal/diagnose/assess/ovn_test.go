@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/tracerow"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -25,8 +24,8 @@ func TestPortLacksAnAddressOfAnySource(t *testing.T) {
 		e := healthy()
 		e.Subject.Annotations[podnet.Annotation] = entry
 		e.Controller.Port.PortSecurity = strings.Split(strings.Replace(security, missing, "", 1), ",")
-		findings := Diagnose(now, *e)
-		f := findings[slices.IndexFunc(findings, func(f tracerow.Row) bool { return f.Place == "port security" })]
+		findings := diagnose(now, *e)
+		f := findings[slices.IndexFunc(findings, func(f Row) bool { return f.Place == "port security" })]
 		if f.Verdict != want || !strings.Contains(f.Evidence, missing) {
 			t.Errorf("without %q: got %s (%s), want %s", missing, f.Verdict, f.Evidence, want)
 		}
@@ -46,7 +45,7 @@ func TestOVNFaults(t *testing.T) {
 		e.Node.OVNVersion = version
 		e.Controller.Policies = []evidence.Policy{{Name: "default/p"}}
 		var places []string
-		for _, f := range Diagnose(now, *e) {
+		for _, f := range diagnose(now, *e) {
 			if strings.Contains(f.Evidence, ", OVN "+version) && f.Verdict == OK {
 				places = append(places, f.Place)
 			}
@@ -62,7 +61,7 @@ func TestFaultOfUserspaceDatapath(t *testing.T) {
 		e := healthy()
 		e.Node.UserspaceOVSVersion = version
 		e.Controller.Policies = []evidence.Policy{{Name: "default/p"}}
-		got := slices.ContainsFunc(Diagnose(now, *e), func(f tracerow.Row) bool { return strings.Contains(f.Evidence, version+" can abort") })
+		got := slices.ContainsFunc(diagnose(now, *e), func(f Row) bool { return strings.Contains(f.Evidence, version+" can abort") })
 		if got != want {
 			t.Errorf("whether version %q is named is %v, want %v", version, got, want)
 		}

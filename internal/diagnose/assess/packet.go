@@ -16,7 +16,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/observer"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/tracerow"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -187,7 +186,7 @@ func (a *attachment) nextHop() netip.Addr {
 }
 
 // Finding returns what has become of the packet.
-func (p Packet) Finding() tracerow.Row { return CheckPacket(p).Row() }
+func (p Packet) Finding() Row { return CheckPacket(p).Row() }
 
 // CheckPacket says what has become of a packet.
 func CheckPacket(p Packet) Result {

@@ -11,7 +11,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/tracerow"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
@@ -21,7 +20,7 @@ func TestUndeclaredPortIsNamed(t *testing.T) {
 	ingress := []string{"Ingress"}
 	e.Controller.Policies = []evidence.Policy{{Name: "default/web", Isolates: ingress, Allows: ingress}}
 	e.Controller.UndeclaredPorts = map[string][]string{"default/web": {"Ingress tcp/htpp"}}
-	if text := tracerow.Text(Diagnose(now, *e)); !strings.Contains(text, "tcp/htpp") || strings.Contains(text, "all in order") {
+	if text := textOf(diagnose(now, *e)); !strings.Contains(text, "tcp/htpp") || strings.Contains(text, "all in order") {
 		t.Errorf("want a warning about the port, got:\n%s", text)
 	}
 }
@@ -34,7 +33,7 @@ func TestIncompleteQuarantineIsShown(t *testing.T) {
 		{Name: "default/quarantine", Isolates: []string{"Egress", "Ingress"}},
 	}
 	const want = "by MultiNetworkPolicy default/quarantine; Ingress: what MultiNetworkPolicy default/web allows"
-	text := strings.Join(strings.Fields(tracerow.Text(Diagnose(now, *e))), " ")
+	text := strings.Join(strings.Fields(textOf(diagnose(now, *e))), " ")
 	if !strings.Contains(text, want) || strings.Contains(text, "FAILED") {
 		t.Errorf("want a warning with %q, got:\n%s", want, text)
 	}
@@ -44,7 +43,7 @@ func TestUndeclaredPortHidesNoClosedDirection(t *testing.T) {
 	e := healthy()
 	e.Controller.Policies = []evidence.Policy{{Name: "default/web", Isolates: []string{"Ingress", "Egress"}, Allows: []string{"Egress"}}}
 	e.Controller.UndeclaredPorts = map[string][]string{"default/web": {"Egress tcp/htpp"}}
-	if text := tracerow.Text(Diagnose(now, *e)); !strings.Contains(text, "tcp/htpp") || !strings.Contains(text, "Ingress: only DHCP") {
+	if text := textOf(diagnose(now, *e)); !strings.Contains(text, "tcp/htpp") || !strings.Contains(text, "Ingress: only DHCP") {
 		t.Errorf("want the port and the closed ingress, got:\n%s", text)
 	}
 }

@@ -23,7 +23,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/droprules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/propose"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/tracerow"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/grants/granttext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -48,7 +47,7 @@ func TestRemediesForTypos(t *testing.T) {
 	} {
 		e := healthy()
 		change(e)
-		if stop := tracerow.Stop(Diagnose(now, *e)); stop == nil || !strings.HasPrefix(stop.Remedy, want) {
+		if stop := Stop(diagnose(now, *e)); stop == nil || !strings.HasPrefix(stop.Remedy, want) {
 			t.Errorf("stopped at %+v, want the remedy %q", stop, want)
 		}
 	}
@@ -60,7 +59,7 @@ func TestOtherStandardTypeIsSuspected(t *testing.T) {
 	e.NADConfig = strings.Replace(lan, e.PluginType, "ovn-dhcp", 1)
 	e.PluginType = "ovn-dhcp"
 	e.Node = nil
-	if stop := tracerow.Stop(Diagnose(now, *e)); stop == nil || !strings.Contains(stop.Remedy, `--plugin-type with the network's type, "ovn-dhcp"`) {
+	if stop := Stop(diagnose(now, *e)); stop == nil || !strings.Contains(stop.Remedy, `--plugin-type with the network's type, "ovn-dhcp"`) {
 		t.Errorf("stopped at %+v", stop)
 	}
 }
@@ -71,7 +70,7 @@ func TestSelectionIsBlamedByData(t *testing.T) {
 		e := healthy()
 		failing(e, "", message)
 		e.Node.Add.InvalidSelection = &invalid
-		if stop := tracerow.Stop(Diagnose(now, *e)); stop == nil || strings.HasPrefix(stop.Remedy, "correct the network selection") != invalid {
+		if stop := Stop(diagnose(now, *e)); stop == nil || strings.HasPrefix(stop.Remedy, "correct the network selection") != invalid {
 			t.Errorf("error %q: stopped at %+v", message, stop)
 		}
 	}

@@ -8,21 +8,7 @@ import (
 	"slices"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/observer"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/tracerow"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
-)
-
-// Verdict is the state of an attachment at one place.
-type Verdict = tracerow.Verdict
-
-// These are the verdicts.
-const (
-	OK      = tracerow.OK
-	Failed  = tracerow.Failed
-	Warning = tracerow.Warning
-	Unknown = tracerow.Unknown
-	Pending = tracerow.Pending
-	Skipped = tracerow.Skipped
 )
 
 // Result is the result of one check of a trace. It always has an observation, but is a complete finding only if its verdict
@@ -39,13 +25,13 @@ type Result struct {
 // Results are the checks of a trace, in order.
 type Results []Result
 
-// Row returns the result in its released form.
-func (r Result) Row() tracerow.Row {
-	return tracerow.Row{Place: r.Place, Verdict: r.Verdict, Evidence: r.Message(), Remedy: r.Advice(), TurnedOff: r.TurnedOff}
+// Row returns the result without its finding's subject, impact and causes.
+func (r Result) Row() Row {
+	return Row{Place: r.Place, Verdict: r.Verdict, Evidence: r.Message(), Remedy: r.Advice(), TurnedOff: r.TurnedOff}
 }
 
-// Rows returns the results in their released form.
-func (all Results) Rows() (rows []tracerow.Row) {
+// Rows returns the Row of each result.
+func (all Results) Rows() (rows []Row) {
 	for _, r := range all {
 		rows = append(rows, r.Row())
 	}

@@ -14,7 +14,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/observer"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/tracerow"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -41,9 +40,6 @@ func TraceWithPods(now time.Time, e evidence.Evidence, daemons *Daemons) Results
 	results = a.withCancelRemedy(results)
 	return a.withUnchecked(a.uncheckedWhileStarting(results))
 }
-
-// Diagnose returns a Trace in its released form.
-func Diagnose(now time.Time, e evidence.Evidence) []tracerow.Row { return Trace(now, e).Rows() }
 
 // Complete makes findings of the results of further checks of an attachment, such as those of its packets.
 func Complete(now time.Time, e evidence.Evidence, results Results) Results {

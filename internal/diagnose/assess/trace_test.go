@@ -21,7 +21,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/siterules"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/tracerow"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -191,15 +190,15 @@ func TestDiagnose(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			e := healthy()
 			test.change(e)
-			findings := Diagnose(now, *e)
-			stop := tracerow.Stop(findings)
+			findings := diagnose(now, *e)
+			stop := Stop(findings)
 			if stop == nil {
-				stop = &tracerow.Row{}
+				stop = &Row{}
 			} else if stop.Remedy == "" {
 				t.Error("nothing is said about what to do")
 			}
 			if stop.Place != test.place || !strings.Contains(stop.Evidence, test.text) {
-				t.Errorf("it stops at %q: %q, want %q: %q\n%s", stop.Place, stop.Evidence, test.place, test.text, tracerow.Text(findings))
+				t.Errorf("it stops at %q: %q, want %q: %q\n%s", stop.Place, stop.Evidence, test.place, test.text, textOf(findings))
 			}
 		})
 	}
@@ -219,7 +218,7 @@ func TestRunningADDIsStuckOnlyAfterDelay(t *testing.T) {
 	} {
 		e.Node.Add = &evidence.Add{Began: now.Add(-test.since), Step: test.step}
 		place := ""
-		if stop := tracerow.Stop(Diagnose(now, *e)); stop != nil {
+		if stop := Stop(diagnose(now, *e)); stop != nil {
 			place = stop.Place
 		}
 		if place != test.place {
@@ -240,7 +239,7 @@ func TestSiteIsNotInOrderUnlessChecked(t *testing.T) {
 		if r.LosesPings {
 			e.Node.Servers.Servers = nil
 		}
-		if text := tracerow.Text(Diagnose(now, *e)); !strings.Contains(text, want) || strings.Contains(text, "all in order") {
+		if text := textOf(diagnose(now, *e)); !strings.Contains(text, want) || strings.Contains(text, "all in order") {
 			t.Errorf("want %q:\n%s", want, text)
 		}
 	}
@@ -261,7 +260,7 @@ func TestUnmeasuredWayIsNotInOrder(t *testing.T) {
 		e := healthy()
 		change(e.Node)
 		results := Trace(now, *e)
-		text := tracerow.Text(results.Rows())
+		text := textOf(results.Rows())
 		if !strings.HasSuffix(text, "could not confirm that the workload reaches the physical network\n") || !strings.Contains(text, "trace network default/lan --gateway") {
 			t.Errorf("%s: got:\n%s", name, text)
 		}
@@ -275,7 +274,7 @@ func TestUnmeasuredWayIsNotInOrder(t *testing.T) {
 func TestMTUWithoutGateway(t *testing.T) {
 	e := healthy()
 	e.Node.Reachability = &evidence.Reachability{Verdict: "reachable", Evidence: "neighbor 192.0.2.7 answers"}
-	if text := tracerow.Text(Diagnose(now, *e)); !strings.Contains(text, "no gateway to send a large probe to") || !strings.Contains(text, "all in order") {
+	if text := textOf(diagnose(now, *e)); !strings.Contains(text, "no gateway to send a large probe to") || !strings.Contains(text, "all in order") {
 		t.Errorf("got:\n%s", text)
 	}
 }
@@ -286,7 +285,7 @@ func TestARPAloneIsNotAllInOrder(t *testing.T) {
 		e := healthy()
 		e.Node.Reachability = &evidence.Reachability{Verdict: "reachable", Peer: netip.MustParseAddr("192.0.2.1"), Passes: 1500, LosesPings: true, IsOwn: isOwn}
 		results := Trace(now, *e)
-		if text := tracerow.Text(results.Rows()); !strings.Contains(text, "not its pings") || !strings.HasSuffix(text, "\nnothing has failed\n") {
+		if text := textOf(results.Rows()); !strings.Contains(text, "not its pings") || !strings.HasSuffix(text, "\nnothing has failed\n") {
 			t.Errorf("got:\n%s", text)
 		}
 		if findings := results.Findings(); len(findings) > 0 {
@@ -297,22 +296,22 @@ func TestARPAloneIsNotAllInOrder(t *testing.T) {
 
 func TestText(t *testing.T) {
 	e := healthy()
-	if text := tracerow.Text(Diagnose(now, *e)); !strings.HasSuffix(text, "\nall in order\n") {
+	if text := textOf(diagnose(now, *e)); !strings.HasSuffix(text, "\nall in order\n") {
 		t.Errorf("got:\n%s", text)
 	}
 	e.Node.Add.Leased = 30 * time.Second
-	if text := tracerow.Text(Diagnose(now, *e)); !strings.Contains(text, "portfast") || !strings.HasSuffix(text, "\nnothing has failed\n") {
+	if text := textOf(diagnose(now, *e)); !strings.Contains(text, "portfast") || !strings.HasSuffix(text, "\nnothing has failed\n") {
 		t.Errorf("after a long forwarding delay:\n%s", text)
 	}
 	e = healthy()
 	e.Subject.Annotations[podnet.Annotation] = answered
 	for at, want := range map[time.Time]string{now: "was not renewed in time", now.Add(time.Hour): "keeps the address meanwhile", now.Add(-time.Hour): "; OVN answers the guest"} {
-		if text := tracerow.Text(Diagnose(at, *e)); !strings.Contains(text, want) {
+		if text := textOf(diagnose(at, *e)); !strings.Contains(text, want) {
 			t.Errorf("of a guest that OVN answers, at %v:\n%s", at, text)
 		}
 	}
 	e.Node.MappingError = "no\x1bbridge"
-	text := tracerow.Text(Diagnose(now, *e))
+	text := textOf(diagnose(now, *e))
 	if want := "  FAILED   bridge mapping       no bridge\n"; !strings.Contains(text, want) || strings.Contains(text, "controller") {
 		t.Errorf("it goes on after %q:\n%s", want, text)
 	}
@@ -342,8 +341,8 @@ func TestIPv6(t *testing.T) {
 	} {
 		e := healthy()
 		e.Subject.Annotations[podnet.Annotation] = `{"default/lan":{"ip_addresses":[` + addrs + `],"mac_address":"7e:c9:bb:84:00:55","ipam_mode":"dhcp","dhcp":{"state":"bound","server":"10.1.192.1","ipv6":true}}}`
-		findings := Diagnose(now, *e)
-		if text := tracerow.Text(findings); tracerow.Stop(findings) != nil || !strings.Contains(text, want) {
+		findings := diagnose(now, *e)
+		if text := textOf(findings); Stop(findings) != nil || !strings.Contains(text, want) {
 			t.Errorf("got\n%swant %q", text, want)
 		}
 	}
@@ -356,7 +355,7 @@ func TestEvidenceDoesNotMislead(t *testing.T) {
 	e.Subject.Labels = map[string]string{"vm.kubevirt.io/name": "db"}
 	e.Subject.Annotations[podnet.Annotation] = open
 	e.Controller.Port.PortSecurity = []string{"7e:c9:bb:84:00:55 0.0.0.0/0"}
-	text := tracerow.Text(Diagnose(now, *e))
+	text := textOf(diagnose(now, *e))
 	for _, want := range []string{"10.1.192.1 offers an address in 10.1.192.0/24", "ACLs restrict the guest"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("%q is missing:\n%s", want, text)
@@ -545,9 +544,22 @@ func TestStartingPodIsNoOutage(t *testing.T) {
 			}
 			test.change(e)
 			got := Trace(now, *e)
-			if tracerow.Stop(got.Rows()) == nil || got.Findings()[0].Impact != test.want {
+			if Stop(got.Rows()) == nil || got.Findings()[0].Impact != test.want {
 				t.Errorf("%s, tenant %t: got %+v, want a failed check and %s", name, isTenant, got.Findings(), test.want)
 			}
 		}
 	}
+}
+
+func diagnose(now time.Time, e evidence.Evidence) []Row { return Trace(now, e).Rows() }
+
+// textOf returns the Relevant rows with their remedies, and the Summary. Unlike the command, it wraps no line.
+func textOf(rows []Row) (text string) {
+	for _, r := range Relevant(rows) {
+		text += Columns(r) + podnet.Printable(r.Evidence) + "\n"
+		if r.Remedy != "" {
+			text += Columns(Row{Place: "what to do:"}) + podnet.Printable(r.Remedy) + "\n"
+		}
+	}
+	return text + Summary(rows)
 }

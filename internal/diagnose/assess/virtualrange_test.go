@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/tracerow"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -17,7 +16,7 @@ func TestRangeOfVirtualIPs(t *testing.T) {
 		e := healthy()
 		e.Subject.Annotations[podnet.Annotation] = strings.Replace(bound, `"mac_address"`, withRange, 1)
 		e.Controller.Port.PortSecurity = []string{e.Controller.Port.Addresses[0] + " " + prefix}
-		if text := tracerow.Text(Diagnose(now, *e)); strings.Contains(text, "FAILED") != wantFailure {
+		if text := textOf(diagnose(now, *e)); strings.Contains(text, "FAILED") != wantFailure {
 			t.Errorf("port security with %s: want a failure: %t, got:\n%s", prefix, wantFailure, text)
 		}
 	}
@@ -29,7 +28,7 @@ func TestSharedRangeIsListedOnce(t *testing.T) {
 	sibling := `{"` + e.NADKey + `/1":{"mac_address":"0a:00:00:00:00:77","ipam_mode":"dhcp","dhcp":{},"static":{"grant":{},"virtual_ranges":["` + pool + `"]}},`
 	e.Subject.Annotations[podnet.Annotation] = strings.Replace(bound, "{", sibling, 1)
 	e.Controller.Port.PortSecurity = []string{e.Controller.Port.Addresses[0] + " " + pool}
-	if text := tracerow.Text(Diagnose(now, *e)); !strings.Contains(text, "["+pool+"]") {
+	if text := textOf(diagnose(now, *e)); !strings.Contains(text, "["+pool+"]") {
 		t.Errorf("the range is not among the shared addresses:\n%s", text)
 	}
 }

@@ -16,9 +16,9 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plaintext"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/commands/netcheck"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/commands/traceview"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/tracerow"
 )
 
 // outputFormat is the value of -o for a command that prints either text or one document. The zero value stands for text.
@@ -92,13 +92,13 @@ func gapsIn(result any) (gaps []string) {
 	return gaps
 }
 
-func withGap(gaps []string, subject string, rows []tracerow.Row) []string {
+func withGap(gaps []string, subject string, rows []assess.Row) []string {
 	var unknown, off []string
 	for _, row := range rows {
 		switch {
 		case row.TurnedOff != "":
 			off = append(off, row.Place)
-		case row.Verdict == tracerow.Unknown:
+		case row.Verdict == assess.Unknown:
 			unknown = append(unknown, row.Place)
 		}
 	}
@@ -111,7 +111,7 @@ func withGap(gaps []string, subject string, rows []tracerow.Row) []string {
 	return gaps
 }
 
-func rowsOf(checks []netcheck.Check) (rows []tracerow.Row) {
+func rowsOf(checks []netcheck.Check) (rows []assess.Row) {
 	for _, c := range checks {
 		rows = append(rows, c.Row)
 	}

@@ -10,7 +10,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/observer"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/tracerow"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 )
 
@@ -46,7 +45,7 @@ type NodeReport struct {
 
 // Check is the result of one check.
 type Check struct {
-	tracerow.Row
+	assess.Row
 	// Value is what the table shows, such as the bridge or the MTU.
 	Value string `json:"value,omitempty"`
 }

@@ -15,17 +15,16 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/status"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/tracerow"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
 // Attachment is what is printed for one attachment.
 type Attachment struct {
-	Pod      string         `json:"pod"`
-	Network  string         `json:"network"`
-	Findings []tracerow.Row `json:"findings"`
-	Packets  []tracerow.Row `json:"packets,omitempty"`
+	Pod      string       `json:"pod"`
+	Network  string       `json:"network"`
+	Findings []assess.Row `json:"findings"`
+	Packets  []assess.Row `json:"packets,omitempty"`
 	// Needs is what the site must provide.
 	Needs []string `json:"needs,omitempty"`
 	// Notes says what a reader of the policies would not expect.
@@ -44,7 +43,7 @@ type Attachment struct {
 
 // Failure returns an error if a check has failed, if some of the attachment's traffic is lost, or if a starting pod has no address.
 func (t Attachment) Failure() error {
-	if stop := cmp.Or(tracerow.Stop(t.Findings), tracerow.Stop(t.Packets)); stop != nil {
+	if stop := cmp.Or(assess.Stop(t.Findings), assess.Stop(t.Packets)); stop != nil {
 		return fmt.Errorf("pod %s, network %s: failed at: %s", t.Pod, t.Network, stop.Place)
 	}
 	for _, f := range t.Assessment {
@@ -60,7 +59,7 @@ func (t Attachment) Failure() error {
 
 // isStartingUnchecked reports whether the pod waits for a CNI call whose check is turned off. Scripts must not take that for success.
 func (t Attachment) isStartingUnchecked() bool {
-	isCallOff := func(row tracerow.Row) bool { return row.Place == finding.PlaceCall && row.TurnedOff != "" }
+	isCallOff := func(row assess.Row) bool { return row.Place == finding.PlaceCall && row.TurnedOff != "" }
 	isStarting := func(f finding.Finding) bool { return f.Reason == podevent.PodStarting }
 	return slices.ContainsFunc(t.Findings, isCallOff) && slices.ContainsFunc(t.Assessment, isStarting)
 }
@@ -73,7 +72,7 @@ func (t Attachment) TextAfter(earlier []Attachment, now time.Time, width int) st
 	news := slices.DeleteFunc(slices.Clone(t.Assessment), func(f finding.Finding) bool {
 		return slices.ContainsFunc(earlier, func(other Attachment) bool { return other.has(f) })
 	})
-	text := findingsText(news, now, width) + checkLines(t.folded(t.shown(tracerow.Relevant(t.Findings))), t.Assessment, width)
+	text := findingsText(news, now, width) + checkLines(t.folded(t.shown(assess.Relevant(t.Findings))), t.Assessment, width)
 	if packets := t.shown(t.Packets); len(packets) > 0 {
 		text += "packets from the pod's interface\n" + checkLines(packets, t.Assessment, width)
 	}
@@ -107,11 +106,11 @@ func findingsText(findings []finding.Finding, now time.Time, width int) string {
 
 // folded returns the checks of a trace. If it fails, one row counts those that have passed, and the skipped ones are left out.
 // The pod and the network keep their rows, which name the node and the VLAN.
-func (t Attachment) folded(rows []tracerow.Row) []tracerow.Row {
+func (t Attachment) folded(rows []assess.Row) []assess.Row {
 	if t.Failure() == nil {
 		return rows
 	}
-	var kept, passed []tracerow.Row
+	var kept, passed []assess.Row
 	for _, row := range rows {
 		switch {
 		case row.Verdict == assess.OK && row.Place != finding.PlacePod && row.Place != finding.PlaceNetwork:
@@ -130,7 +129,7 @@ func (t Attachment) folded(rows []tracerow.Row) []tracerow.Row {
 }
 
 // checkLines returns the results of checks. One that a finding above it has told only names that finding.
-func checkLines(rows []tracerow.Row, above []finding.Finding, width int) (text string) {
+func checkLines(rows []assess.Row, above []finding.Finding, width int) (text string) {
 	for _, row := range rows {
 		if i := slices.IndexFunc(above, func(f finding.Finding) bool { return f.Message() == row.Evidence }); i >= 0 {
 			row.Evidence = "see " + above[i].Reason + " above"
@@ -139,7 +138,7 @@ func checkLines(rows []tracerow.Row, above []finding.Finding, width int) (text s
 				row.Remedy = ""
 			}
 		}
-		text += plaintext.Wrap(tracerow.Columns(row), row.Evidence, width)
+		text += plaintext.Wrap(assess.Columns(row), row.Evidence, width)
 		if row.Verdict == assess.Unknown && row.Remedy != "" {
 			text += fmt.Sprintln("    what to do:", plaintext.Line(row.Remedy)) // It may end in a command, which must stay on one line.
 		}
@@ -149,7 +148,7 @@ func checkLines(rows []tracerow.Row, above []finding.Finding, width int) (text s
 
 // summary returns the line that ends the checks, unless something has failed.
 func (t Attachment) summary() string {
-	isNotAsked := func(row tracerow.Row) bool {
+	isNotAsked := func(row assess.Row) bool {
 		return row.Place == finding.PlaceDaemon && row.Verdict == assess.Unknown
 	}
 	switch {
@@ -158,13 +157,13 @@ func (t Attachment) summary() string {
 	case slices.ContainsFunc(t.Findings, isNotAsked):
 		return "nothing has failed, but most checks need the daemons, which were not asked\n"
 	}
-	return tracerow.Summary(slices.Concat(t.Findings, t.Packets))
+	return assess.Summary(slices.Concat(t.Findings, t.Packets))
 }
 
 // shown returns the checks that get a line. Without the daemons, one line stands for all that have no result,
 // except for that of the NAD, which needs another right.
-func (t Attachment) shown(rows []tracerow.Row) []tracerow.Row {
-	return slices.DeleteFunc(slices.Clone(rows), func(row tracerow.Row) bool {
+func (t Attachment) shown(rows []assess.Row) []assess.Row {
+	return slices.DeleteFunc(slices.Clone(rows), func(row assess.Row) bool {
 		return t.NotAsked && row.Verdict == assess.Unknown && row.TurnedOff == "" && row.Place != finding.PlaceNetwork
 	})
 }
@@ -227,13 +226,13 @@ func (t Attachment) Changes(before []Attachment, now time.Time, width int) strin
 
 // changedFindings returns an attachment's findings that have a new verdict or remedy, or count further dropped frames.
 // The evidence of other findings has times that change with each check.
-func changedFindings(before []Attachment, now Attachment) []tracerow.Row {
-	shown := func(t Attachment) []tracerow.Row {
-		return append(tracerow.Relevant(t.Findings), t.Packets...)
+func changedFindings(before []Attachment, now Attachment) []assess.Row {
+	shown := func(t Attachment) []assess.Row {
+		return append(assess.Relevant(t.Findings), t.Packets...)
 	}
 	known := shown(earlierTrace(before, now))
-	return slices.DeleteFunc(shown(now), func(f tracerow.Row) bool {
-		return slices.ContainsFunc(known, func(old tracerow.Row) bool {
+	return slices.DeleteFunc(shown(now), func(f assess.Row) bool {
+		return slices.ContainsFunc(known, func(old assess.Row) bool {
 			if f.Place != finding.PlaceDrops && f.Place != finding.PlaceAudit {
 				old.Evidence = f.Evidence
 			}

@@ -11,7 +11,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/observer"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/status"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/tracerow"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
@@ -21,7 +20,7 @@ func TestTraceBeginsWithItsConclusion(t *testing.T) {
 	long := strings.Repeat("a frame is dropped, ", 40)
 	for impact, fails := range map[finding.Impact]bool{finding.Outage: true, finding.Advice: false} {
 		traced := Attachment{
-			Findings: []tracerow.Row{
+			Findings: []assess.Row{
 				{Place: finding.PlaceMapping, Verdict: assess.OK, Evidence: "br-ex"},
 				{Place: finding.PlaceNetwork, Verdict: assess.OK, Evidence: "VLAN 10"},
 				{Place: finding.PlaceMTU, Verdict: assess.Warning, Evidence: "no finding says this"},
@@ -54,7 +53,7 @@ func TestTraceBeginsWithItsConclusion(t *testing.T) {
 
 func TestTraceWithDisabledObservers(t *testing.T) {
 	recorded := &status.Attachment{MAC: "02:00:00:00:00:01", Reachability: status.ReachabilityUnknown, DisabledObservers: []string{"problems"}}
-	call := []tracerow.Row{{Place: finding.PlaceCall, Verdict: assess.Unknown, Evidence: "no address", TurnedOff: observer.Trace}}
+	call := []assess.Row{{Place: finding.PlaceCall, Verdict: assess.Unknown, Evidence: "no address", TurnedOff: observer.Trace}}
 	starting := []finding.Finding{{Reason: podevent.PodStarting, Impact: finding.Advice, Observations: []finding.Observation{{Text: "no address"}}}}
 	for want, test := range map[string]struct {
 		traced Attachment

@@ -1,7 +1,7 @@
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package trace
+package tracesocket
 
 import (
 	"bytes"
@@ -10,6 +10,8 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 )
 
 // FuzzHandler checks that a question is answered only if it names a pod and a network.
@@ -18,11 +20,11 @@ func FuzzHandler(f *testing.F) {
 	f.Add([]byte(valid))
 	f.Add([]byte(`{"namespace":"..","pod":"a/b","nadKey":"x"}`))
 	f.Fuzz(func(t *testing.T, body []byte) {
-		answer := Handler(func(_ context.Context, q Question) Node {
+		answer := Handler(func(_ context.Context, q evidence.Question) evidence.Node {
 			if q.NADKey == "" || strings.Trim(q.Namespace, ".") == "" || strings.Trim(q.Pod, ".") == "" || strings.ContainsAny(q.Namespace+q.Pod, "/%") {
 				t.Errorf("%s is answered as %+v", body, q)
 			}
-			return Node{}
+			return evidence.Node{}
 		})
 		w := httptest.NewRecorder()
 		answer.ServeHTTP(w, httptest.NewRequest(http.MethodPost, Path, bytes.NewReader(body)))

@@ -1,8 +1,7 @@
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package tracerow has one line of a trace in the form that its JSON and package trace have, and prints it.
-package tracerow
+package assess
 
 import (
 	"fmt"
@@ -11,7 +10,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/observer"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // Verdict is the state of an attachment at one place.
@@ -30,7 +28,7 @@ const (
 	Skipped Verdict = "skipped"
 )
 
-// Row is what was found out at one place.
+// Row is a Result as the command trace prints it, also in its JSON.
 type Row struct {
 	Place    string  `json:"place"`
 	Verdict  Verdict `json:"verdict"`
@@ -50,9 +48,6 @@ func Stop(rows []Row) *Row {
 	}
 	return nil
 }
-
-// Text returns a diagnosis for people, with a line for each of its Relevant rows.
-func Text(rows []Row) string { return Lines(Relevant(rows)) + Summary(rows) }
 
 // Summary returns the line that ends a diagnosis, or "" if it stops somewhere.
 func Summary(rows []Row) string {
@@ -82,14 +77,6 @@ func Relevant(rows []Row) (relevant []Row) {
 	return relevant
 }
 
-// Lines returns rows for people.
-func Lines(rows []Row) (text string) {
-	for _, r := range rows {
-		text += line(r)
-	}
-	return text
-}
-
 // Columns returns the verdict and the place, which begin the line of a finding.
 func Columns(r Row) string {
 	mark := string(r.Verdict)
@@ -100,24 +87,4 @@ func Columns(r Row) string {
 		mark = "off"
 	}
 	return fmt.Sprintf("  %-8s %-20s ", mark, r.Place)
-}
-
-func line(r Row) string {
-	text := Columns(r) + podnet.Printable(r.Evidence) + "\n"
-	if r.Remedy != "" {
-		text += fmt.Sprintf("  %-8s %-20s %s\n", "", "what to do:", podnet.Printable(r.Remedy))
-	}
-	return text
-}
-
-// NeedsText returns what the site must provide, for people; "" if there is nothing.
-func NeedsText(needs []string) string {
-	if len(needs) == 0 {
-		return ""
-	}
-	text := "the physical network must provide\n"
-	for _, need := range needs {
-		text += "  * " + podnet.Printable(need) + "\n"
-	}
-	return text
 }
