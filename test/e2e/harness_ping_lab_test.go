@@ -6,6 +6,7 @@
 package e2e
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -139,6 +140,25 @@ func (w *world) startSmallPings(netns string, to netip.Addr) *lab.Pings {
 	p, err := w.Lab.StartSmallPings(w.t.Context(), netns, to)
 	w.must(err)
 	return p
+}
+
+// startLosslessPings pings a target until stop is called. stop checks that no answer was lost, except while the machine
+// or a switch stalled.
+func (w *world) startLosslessPings(netns string, target netip.Addr) (stop func()) {
+	w.t.Helper()
+	p, err := w.Lab.StartSlowPings(w.t.Context(), netns, target)
+	w.must(err)
+	name := fmt.Sprintf("from %s to %s", cmp.Or(netns, "the physical network"), target)
+	lost := w.waitForPingReplies(name, p, 1)
+	return func() {
+		w.t.Helper()
+		w.assertPing(netns, target.String())
+		lost += w.waitForPingReplies(name, p, 1)
+		w.must(p.Stop())
+		if lost > 0 {
+			w.t.Errorf("%d pings %s were lost", lost, name)
+		}
+	}
 }
 
 // waitForPingReplies waits for a number of further answers to pings, and returns how many were lost since the last

@@ -12,9 +12,6 @@ import (
 	"fmt"
 	"hash/crc32"
 	"maps"
-	"net/netip"
-	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -26,7 +23,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/disguise"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 )
 
@@ -77,42 +73,6 @@ func (w *world) sendAndCollect(from *station, frames map[string][]byte, marker [
 		slices.Sort(got[name])
 	}
 	return got
-}
-
-// startLosslessPings pings a target until stop is called. stop checks that no answer was lost.
-func (w *world) startLosslessPings(netns string, target netip.Addr) (stop func()) {
-	w.t.Helper()
-	w.must(w.Lab.EnlargeSwitchBuffers())
-	cmd := w.Lab.InPhys(w.t.Context(), "ping", "-i0.1", target.String())
-	if netns != physicalNetwork {
-		cmd = w.Lab.InNetns(w.t.Context(), netns, "ping", "-i0.1", target.String())
-	}
-	ping, err := lab.StartProcess(cmd, filepath.Join(w.t.TempDir(), "ping"))
-	w.must(err)
-	output := func() string {
-		out, err := os.ReadFile(ping.Log)
-		w.must(err)
-		return string(out)
-	}
-	poll.Eventually(w.t, poll.True("the first answer to a ping", func() bool { return strings.Contains(output(), "bytes from") }))
-	return func() {
-		w.t.Helper()
-		w.assertPing(netns, target.String())
-		w.must(ping.Cmd.Process.Signal(syscall.SIGINT))
-		<-ping.Ended
-		var sent, received, last int
-		text := output()
-		if _, summary, ok := strings.Cut(text, "ping statistics ---\n"); ok {
-			fmt.Sscanf(summary, "%d packets transmitted, %d received", &sent, &received)
-		}
-		if i := strings.LastIndex(text, "icmp_seq="); i >= 0 {
-			fmt.Sscanf(text[i:], "icmp_seq=%d", &last)
-		}
-		// Answers to the last requests may still be on their way. An answer is lost if a later one has come.
-		if !ping.Cmd.ProcessState.Success() || received == 0 || received < last {
-			w.t.Errorf("ping of %s in %s: %v\n%s", target, netns, ping.Cmd.ProcessState, text)
-		}
-	}
 }
 
 // startFlood sends up to 4000 frames a second until stop is called, and at least as many frames as least says.

@@ -21,21 +21,26 @@ const largeBuffer = 4 << 20
 // EnlargeSwitchBuffers enlarges the buffers of the ports that the lab's switches have now. The userspace datapath reads
 // each port through a socket, and has no setting for that socket's buffer.
 func (l *Lab) EnlargeSwitchBuffers() error {
-	l.mu.Lock()
-	daemons := slices.Clone(l.daemons)
-	l.mu.Unlock()
-	for _, d := range daemons {
+	for _, d := range l.switches() {
 		d.mu.Lock()
-		pid, stopping := d.process.Pid, d.stopping.Load()
+		pid := d.process.Pid
 		d.mu.Unlock()
-		if stopping || filepath.Base(d.name) != "ovs-vswitchd" {
-			continue
-		}
 		if err := enlargeBuffers(pid); err != nil {
 			return fmt.Errorf("enlarge the receive buffers of %s: %w", d.name, err)
 		}
 	}
 	return nil
+}
+
+// switches returns the lab's running instances of ovs-vswitchd.
+func (l *Lab) switches() []*daemon {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.DeleteFunc(slices.Clone(l.daemons), func(d *daemon) bool {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		return d.stopping.Load() || filepath.Base(d.name) != "ovs-vswitchd"
+	})
 }
 
 // enlargeBuffers enlarges the receive buffers of all sockets of a process.

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"net/netip"
 	"os/exec"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -19,10 +20,12 @@ import (
 // echoHeaders is the length of the IPv4 and ICMP headers of a ping.
 const echoHeaders = 28
 
-// Pings is a ping(8) that runs until Stop. It sends 100 packets a second, which must not be fragmented.
+// Pings is a ping(8) that runs until Stop. Its packets must not be fragmented.
 type Pings struct {
 	cmd   *exec.Cmd
 	ended chan struct{}
+	// control is nil unless the pings are small.
+	control *ControlStream
 
 	mu sync.Mutex
 	// answers are those since the last Result, after the last one before it.
@@ -40,31 +43,61 @@ type answer struct {
 // PingResult describes the pings of some time.
 type PingResult struct {
 	Sent, Lost int
+	// LostInStalls counts the small pings that were lost while the machine or a switch stalled. Lost leaves them out.
+	LostInStalls int
 	// Gap is the longest time without an answer.
 	Gap time.Duration
 }
 
 func (r PingResult) String() string {
-	return fmt.Sprintf("%d of %d lost, longest gap %v", r.Lost, r.Sent, r.Gap.Round(time.Millisecond))
+	text := fmt.Sprintf("%d of %d lost, longest gap %v", r.Lost, r.Sent, r.Gap.Round(time.Millisecond))
+	if r.LostInStalls > 0 {
+		text += fmt.Sprintf(", and %d more lost while the machine or a switch stalled", r.LostInStalls)
+	}
+	return text
 }
 
-// StartPings pings an address with packets of full size, from a network namespace of AddNetns, or from the physical
-// network if netns is empty.
+// StartPings pings an address 100 times a second with packets of full size, from a network namespace of AddNetns, or
+// from the physical network if netns is empty.
 func (l *Lab) StartPings(ctx context.Context, netns string, to netip.Addr) (*Pings, error) {
-	return l.startPings(ctx, netns, to, l.mtu()-echoHeaders)
+	return l.startPings(ctx, netns, to, "-i0.01", fmt.Sprint("-s", l.mtu()-echoHeaders))
 }
 
 // StartSmallPings is StartPings for a test that tolerates no loss. While ovs-vswitchd or ping stalls on a busy machine,
-// the packets wait in the buffer of a socket. So the packets are small, and the buffers are enlarged.
+// the packets wait in the buffer of a socket. So the packets are small, and the buffers are enlarged. A stall can still
+// cost packets, for example when ARP goes unanswered, so each loss is compared with a ControlStream.
 func (l *Lab) StartSmallPings(ctx context.Context, netns string, to netip.Addr) (*Pings, error) {
+	return l.startSmallPings(ctx, netns, to, "-i0.01")
+}
+
+// StartSlowPings is StartSmallPings with ten packets a second, for pings that last long. The first Result also counts
+// the losses before the first answer.
+func (l *Lab) StartSlowPings(ctx context.Context, netns string, to netip.Addr) (*Pings, error) {
+	beforeFirst := answer{number: 0, at: time.Now()}
+	p, err := l.startSmallPings(ctx, netns, to, "-i0.1")
+	if err != nil {
+		return nil, err
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.answers = slices.Insert(p.answers, 0, beforeFirst)
+	return p, nil
+}
+
+func (l *Lab) startSmallPings(ctx context.Context, netns string, to netip.Addr, interval string) (*Pings, error) {
 	if err := l.EnlargeSwitchBuffers(); err != nil {
 		return nil, err
 	}
-	return l.startPings(ctx, netns, to, 56)
+	p, err := l.startPings(ctx, netns, to, interval)
+	if err != nil {
+		return nil, err
+	}
+	p.control = l.StartControlStream(ctx)
+	return p, nil
 }
 
-func (l *Lab) startPings(ctx context.Context, netns string, to netip.Addr, payload int) (*Pings, error) {
-	args := []string{"-i0.01", fmt.Sprint("-s", payload), "-Mdo", to.String()}
+func (l *Lab) startPings(ctx context.Context, netns string, to netip.Addr, options ...string) (*Pings, error) {
+	args := append(options, "-Mdo", to.String())
 	p := &Pings{cmd: l.InPhys(ctx, "ping", args...), ended: make(chan struct{})}
 	if netns != "" {
 		p.cmd = l.InNetns(ctx, netns, "ping", args...)
@@ -141,7 +174,10 @@ func (p *Pings) result() (r PingResult, err error) {
 	}
 	last := len(p.answers) - 1
 	r.Sent = int(p.answers[last].number - p.answers[0].number)
-	r.Lost = r.Sent - last
+	if p.control != nil {
+		r.LostInStalls = countLostInStalls(p.answers, p.control.Stalled)
+	}
+	r.Lost = r.Sent - last - r.LostInStalls
 	for i, a := range p.answers[1:] {
 		r.Gap = max(r.Gap, a.at.Sub(p.answers[i].at))
 	}
@@ -149,8 +185,26 @@ func (p *Pings) result() (r PingResult, err error) {
 	return r, nil
 }
 
+// countLostInStalls counts the pings without an answer for which stalls fill the time between the answers around them.
+func countLostInStalls(answers []answer, stalled func(from, to time.Time) bool) int {
+	first := answers[0].number
+	// A switch may reorder packets, and the numbers start again at 0.
+	byNumber := slices.SortedFunc(slices.Values(answers), func(a, b answer) int { return cmp.Compare(a.number-first, b.number-first) })
+	sent, lost := answers[len(answers)-1].number-first, 0
+	for i, next := range byNumber[1:] {
+		previous := byNumber[i]
+		if missing := int(next.number-previous.number) - 1; missing > 0 && next.number-first <= sent && stalled(previous.at, next.at) {
+			lost += missing
+		}
+	}
+	return lost
+}
+
 // Stop ends the pings.
 func (p *Pings) Stop() error {
+	if p.control != nil {
+		p.control.Stop()
+	}
 	if err := p.cmd.Process.Signal(syscall.SIGINT); err != nil {
 		return err
 	}

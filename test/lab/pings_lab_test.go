@@ -57,7 +57,7 @@ func TestSmallPingsOutlastStall(t *testing.T) {
 
 	// More replies than the stall has held up make sure that a gap in their numbers shows.
 	result, err := pings.Result(ctx, 1000)
-	if err != nil || result.Lost != 0 {
+	if err != nil || result.Lost+result.LostInStalls != 0 {
 		t.Errorf("%v, error %v", result, err)
 	}
 }

@@ -31,3 +31,27 @@ func TestPingResult(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyStallsExcuseLostPings(t *testing.T) {
+	began := time.Now()
+	at := func(second int) time.Time { return began.Add(time.Duration(second) * time.Second) }
+	for name, c := range map[string]struct {
+		stalls             []period
+		lost, lostInStalls int
+	}{
+		"no stall":                      {lost: 5},
+		"a stall at another time":       {stalls: []period{{at(30), at(40)}}, lost: 5},
+		"a stall in the first gap":      {stalls: []period{{at(1), at(19)}}, lost: 1, lostInStalls: 4},
+		"a gap that outlasts its stall": {stalls: []period{{at(1), at(10)}}, lost: 5},
+		"a gap that precedes its stall": {stalls: []period{{at(10), at(19)}}, lost: 5},
+		"two stalls that fill the gap":  {stalls: []period{{at(11), at(19)}, {at(1), at(9)}}, lost: 1, lostInStalls: 4},
+		"two stalls with time between":  {stalls: []period{{at(1), at(5)}, {at(15), at(19)}}, lost: 5},
+	} {
+		p := &Pings{control: &ControlStream{stalls: c.stalls}}
+		// The answer to 4 overtakes that to 3.
+		p.answers = []answer{{65534, at(0)}, {4, at(20)}, {3, at(20)}, {5, at(60)}, {7, at(61)}}
+		if r, err := p.result(); err != nil || r.Lost != c.lost || r.LostInStalls != c.lostInStalls {
+			t.Errorf("%s: %v, error %v; want %d lost, and %d in stalls", name, r, err, c.lost, c.lostInStalls)
+		}
+	}
+}
