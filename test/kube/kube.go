@@ -103,9 +103,15 @@ func New(t testing.TB, o Options) *ControlPlane {
 // stopAfter stops the control plane of a test that has ended. If the test has failed, it keeps the logs.
 func (c *ControlPlane) stopAfter(t testing.TB) {
 	testenv.KeepLogs(t, c.Dir)
+	c.reportProcessorTime(t)
 	if err := c.Stop(); err != nil {
 		t.Errorf("stop control plane: %v", err)
 	}
+}
+
+func (c *ControlPlane) reportProcessorTime(t testing.TB) {
+	c.etcd.reportProcessorTime(t)
+	c.apiserver.reportProcessorTime(t)
 }
 
 // begin starts a control plane. The caller must stop a control plane that it returns, even if

@@ -79,6 +79,7 @@ func (p *Pool) giveBack(t testing.TB, c *pooled) {
 		c.stopAfter(t)
 		return
 	}
+	c.reportProcessorTime(t)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.idle = append(p.idle, c)

@@ -11,17 +11,24 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
+	"testing"
 	"time"
+
+	"github.com/prometheus/procfs"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // endTimeout is how long a process may take to end after its signal.
 const endTimeout = 30 * time.Second
 
 // process is a server of the control plane.
-type process struct{ *lab.Process }
+type process struct {
+	*lab.Process
+	reported time.Duration // the processor time that earlier tests have used
+}
 
 // start starts a server and appends its output to a log file.
 func start(log, path string, args ...string) (*process, error) {
@@ -29,7 +36,7 @@ func start(log, path string, args ...string) (*process, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &process{p}, nil
+	return &process{Process: p}, nil
 }
 
 // await polls ready until it returns nil. It gives up when ctx is done or the process has ended.
@@ -63,6 +70,24 @@ func (p *process) stop(s syscall.Signal) error {
 	case <-time.After(endTimeout):
 		return fmt.Errorf("%s (pid %d) did not end within %v of %v", p.name(), p.Cmd.Process.Pid, endTimeout, s)
 	}
+}
+
+// reportProcessorTime reports what the server has used since the last report. It does nothing if the server has ended.
+func (p *process) reportProcessorTime(t testing.TB) {
+	if p == nil {
+		return
+	}
+	running, err := procfs.NewProc(p.Cmd.Process.Pid)
+	if err != nil {
+		return
+	}
+	stat, err := running.Stat()
+	if err != nil {
+		return
+	}
+	total := time.Duration(stat.CPUTime() * float64(time.Second))
+	testenv.ReportProcessorTime(t, total-p.reported)
+	p.reported = total
 }
 
 func (p *process) name() string { return filepath.Base(p.Cmd.Path) }

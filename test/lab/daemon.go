@@ -72,6 +72,7 @@ func (d *daemon) run(cmd *exec.Cmd) error {
 	stopping, ended := new(atomic.Bool), make(chan struct{})
 	go func() {
 		cmd.Wait() // how it ended is in ProcessState
+		d.lab.addProcessorTime(cmd.ProcessState)
 		if !stopping.Load() {
 			d.lab.fail(fmt.Errorf("%s ended by itself (%v); its log ends:\n%s", d.name, cmd.ProcessState, tail(d.log, 5)))
 		}

@@ -151,6 +151,8 @@ type Lab struct {
 	lock       *os.File     // while it is open, no other lab can use Dir
 	stop       func() error
 
+	processorTime atomic.Int64 // in nanoseconds
+
 	// alive is cancelled when a daemon ends by itself. Its cause says which one.
 	alive context.Context
 	fail  context.CancelCauseFunc
@@ -182,6 +184,7 @@ func New(t testing.TB, o Options) *Lab {
 			if err := l.Stop(); err != nil {
 				t.Errorf("stop lab: %v", err)
 			}
+			testenv.ReportProcessorTime(t, l.ProcessorTime())
 		})
 	}
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"time"
 )
 
 // A Process is a program that runs beside the lab's own and logs to a file.
@@ -22,6 +23,22 @@ type Process struct {
 
 // StartProcess starts a command and appends its output to a file.
 func StartProcess(cmd *exec.Cmd, log string) (*Process, error) {
+	return startProcess(cmd, log, func(*os.ProcessState) {})
+}
+
+// StartProcess is like the function of that name, and counts the process towards the lab's ProcessorTime.
+func (l *Lab) StartProcess(cmd *exec.Cmd, log string) (*Process, error) {
+	return startProcess(cmd, log, l.addProcessorTime)
+}
+
+// ProcessorTime returns the processor time of the lab's daemons that have ended. It leaves out short commands.
+func (l *Lab) ProcessorTime() time.Duration { return time.Duration(l.processorTime.Load()) }
+
+func (l *Lab) addProcessorTime(ended *os.ProcessState) {
+	l.processorTime.Add(int64(ended.UserTime() + ended.SystemTime()))
+}
+
+func startProcess(cmd *exec.Cmd, log string, onEnd func(*os.ProcessState)) (*Process, error) {
 	out, err := openLog(log)
 	if err != nil {
 		return nil, err
@@ -34,6 +51,7 @@ func StartProcess(cmd *exec.Cmd, log string) (*Process, error) {
 	ended := make(chan struct{})
 	go func() {
 		cmd.Wait() // how it ended is in ProcessState
+		onEnd(cmd.ProcessState)
 		close(ended)
 	}()
 	return &Process{Cmd: cmd, Log: log, Ended: ended}, nil

@@ -26,7 +26,7 @@ func (s *Site) StartController() error {
 		}
 		cmd := shipped.Command(context.Background(), s.binary("ovn-dhcp-ipam"), s.supported(args)...)
 		cmd.Env = append(cmd.Environ(), s.options.Env...)
-		d, err := start(cmd, s.controllerFile(i, zone, ".log"))
+		d, err := s.startDaemon(cmd, s.controllerFile(i, zone, ".log"))
 		if err != nil {
 			return err
 		}

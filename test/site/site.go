@@ -243,7 +243,7 @@ func (s *Site) StartNode(ctx context.Context, i int) (err error) {
 	cmd := n.Command(context.WithoutCancel(ctx), args[0], args[1:]...)
 	cmd.Env = append(append(cmd.Env, "OVN_DHCP_IPAM_WALL_CLOCK="+s.wallClock(i)), s.NodeEnv...)
 	cmd.Env = append(cmd.Env, s.options.Env...)
-	if s.nodes[i], err = start(cmd, filepath.Join(n.Dir, "node.log")); err != nil {
+	if s.nodes[i], err = s.startDaemon(cmd, filepath.Join(n.Dir, "node.log")); err != nil {
 		return err
 	}
 	// For people who want to enter the node.
@@ -356,8 +356,8 @@ func (s *Site) binary(name string) string { return filepath.Join(s.options.Bin, 
 // daemon is one process of the product.
 type daemon struct{ *lab.Process }
 
-func start(cmd *exec.Cmd, log string) (*daemon, error) {
-	p, err := lab.StartProcess(cmd, log)
+func (s *Site) startDaemon(cmd *exec.Cmd, log string) (*daemon, error) {
+	p, err := s.Lab.StartProcess(cmd, log)
 	if err != nil {
 		return nil, err
 	}

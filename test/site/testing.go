@@ -38,6 +38,7 @@ func New(t testing.TB, o Options) *Site {
 		if err := s.Lab.Stop(); err != nil {
 			t.Error(err)
 		}
+		testenv.ReportProcessorTime(t, s.Lab.ProcessorTime())
 	})
 	s.Lab.ReportStack(t, s.options.describeForm())
 	return s
