@@ -178,24 +178,27 @@ RUN_TESTS = $(STATIC) $(LESS_GC) go build -o $(BIN)/run-tests ./test/run && $(ST
 unexport RUN
 
 # test/run/suites.go says which tests each of these targets runs.
-.PHONY: test check test-scenarios test-system test-long needs-kube needs-system
+.PHONY: test check test-scenarios test-system test-ci test-long needs-kube needs-system
 needs-kube: root packages-lab ovn25 ovn26 kube-tools
 needs-system: needs-kube packages qemu tools
 test: root packages-test ## run all unit tests, and the main scenarios on real OVN and dnsmasq (PKG=./FOLDER, RUN=PATTERN)
-test-scenarios: needs-kube ## run CI's second stage: the tests with real parts on the current OVN that check leaves out (PKG, RUN)
-test-system: needs-system cosign $(if $(narrowed),,size) ## run CI's third stage: the race detector, older versions of OVN, upgrades, a cluster and emulators (PKG, RUN)
+test-scenarios: needs-kube ## run the tests with real parts on the current OVN that check leaves out (PKG, RUN)
+test-system: needs-system cosign $(if $(narrowed),,size) ## run the tests with the race detector, older versions of OVN, upgrades, a cluster and emulators (PKG, RUN)
 test test-scenarios test-system:
 	@$(RUN_TESTS) $@ $(call took,testing)
 
-check: needs-kube ## run CI's first stage, before you submit a change: lint, docs, unit tests, and the core scenarios (PKG and RUN also find the other scenarios)
+# The linters keep all processors busy, so they run before the scenarios, which they would starve.
+check: needs-kube ## run before you submit a change: lint, docs, unit tests, and the core scenarios (PKG and RUN also find the other scenarios)
+test-ci: needs-system cosign $(if $(narrowed),,size) ## run what CI runs after test: check, test-scenarios and test-system in one queue, without the unit tests (PKG, RUN)
+check test-ci:
 	@$(if $(narrowed),,$(MAKE) --no-print-directory lint docs $(call took,checking the code and the manual))
 	@$(RUN_TESTS) $@ $(call took,testing)
 
-test-long: needs-system oldest-kubernetes oldest-helm ## run all the scenarios and cases that CI leaves out, except those of test-kernel (PKG, RUN)
+test-long: needs-system oldest-kubernetes oldest-helm ## run all the scenarios, cases and seeds that CI leaves out, except those of test-kernel (PKG, RUN)
 	@$(RUN_TESTS) $@ $(call took,testing)
 
 .PHONY: test-summary
-test-summary: ## count the scenarios in the latest runs of test, check, test-scenarios and test-system, and name those that they leave out
+test-summary: ## count the scenarios in the latest runs of test and test-ci, or of the targets that it combines, and name those that they leave out
 	@$(RUN_TESTS) summary
 
 # The fuzz targets aren't compiled for coverage here, so that they share the compiled packages of test-system.
@@ -204,9 +207,9 @@ test-fuzz: packages-race ## run all fuzz targets for ten seconds, with the race 
 	@$(RACE) $(MAKE) --no-print-directory fuzz FUZZTIME=10s FUZZFLAGS="-race -vet off" $(call took,fuzzing)
 
 .PHONY: test-all
-test-all: ## run test, check, test-scenarios, test-system, test-long, test-kernel on Linux 6.12 and test-fuzz
-	@$(if $(narrowed),$(error PKG and RUN narrow test, check, test-scenarios, test-system and test-long, but not test-all))
-	@for target in test check test-scenarios test-system test-long "test-kernel KERNEL=6.12" test-fuzz; do $(MAKE) --no-print-directory $$target || exit; done
+test-all: ## run test, test-ci, test-long, test-kernel on Linux 6.12 and test-fuzz
+	@$(if $(narrowed),$(error PKG and RUN narrow test, check, test-scenarios, test-system, test-ci and test-long, but not test-all))
+	@for target in test test-ci test-long "test-kernel KERNEL=6.12" test-fuzz; do $(MAKE) --no-print-directory $$target || exit; done
 
 .PHONY: test-busy
 test-busy: root ## run test without Go's result cache, beside two loops that only take processor time (TARGET=test-all for another)

@@ -20,7 +20,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // These tests are about guests with ipam.answer. TestNativeDHCP has the part that OVN plays.
@@ -209,12 +208,10 @@ func answeredOutageCost(t *testing.T, guests int, repair func(*simulation)) (bro
 }
 
 func TestAnsweredGuestsTakeTurns(t *testing.T) {
-	testenv.Declare(t, testenv.SlowWithRace)
 	compareOutageCosts(t, answeredOutageCost)
 }
 
 func TestHandoverOfAnsweredGuestChangesNothing(t *testing.T) {
-	testenv.Declare(t, testenv.SlowWithRace)
 	for state, reach := range map[string]func(leaseUser){
 		"leased":     func(leaseUser) {},
 		"unanswered": func(u leaseUser) { u.DHCP.SetPaused(true) },

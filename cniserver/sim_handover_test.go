@@ -18,7 +18,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // migrateTo moves the VM to an empty node, which is the simulation's node from then on.
@@ -116,7 +115,6 @@ var handovers = map[string]func(leaseUser){
 
 // TestHandoverChangesNothing restarts the daemon or migrates the VM in each state of a lease, before and after its expiry.
 func TestHandoverChangesNothing(t *testing.T) {
-	testenv.Declare(t, testenv.SlowWithRace)
 	for state, reach := range leaseStates {
 		for kind, handOver := range handovers {
 			for _, isExpired := range []bool{false, true} {

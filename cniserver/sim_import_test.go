@@ -31,7 +31,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/oracle"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 const (
@@ -148,7 +147,6 @@ func simulateImport(t *testing.T, scenario func(*simulation)) {
 
 // TestPromisedPaceOfImport audits and then adopts the addresses of a full node. Ten were in use, and need a whole check again.
 func TestPromisedPaceOfImport(t *testing.T) {
-	testenv.Declare(t, testenv.SlowWithRace)
 	simulateImport(t, func(s *simulation) {
 		s.auditWithOriginals(s.workloads[:10])
 		s.checkProbeRate("the audit", promisedProbeRate)
@@ -159,7 +157,6 @@ func TestPromisedPaceOfImport(t *testing.T) {
 
 // TestPromisedPaceOfImportWithoutAudit also has a switch that drops the ARP from one address, which the node finds afterwards.
 func TestPromisedPaceOfImportWithoutAudit(t *testing.T) {
-	testenv.Declare(t, testenv.SlowWithRace)
 	simulateImport(t, func(s *simulation) {
 		isolated := s.workloads[fullNode/2]
 		s.node.Drop(func(f simnet.Frame) bool {
@@ -204,7 +201,6 @@ func TestOriginalReturnsAfterAudit(t *testing.T) {
 
 // TestPromisedVerdictDuringImport cuts the VLAN while the checks of the addresses could fill all turns.
 func TestPromisedVerdictDuringImport(t *testing.T) {
-	testenv.Declare(t, testenv.SlowWithRace)
 	simulateImport(t, func(s *simulation) {
 		running := s.addPod()
 		time.Sleep(time.Minute)
@@ -223,7 +219,6 @@ func TestPromisedVerdictDuringImport(t *testing.T) {
 
 // TestPromisedVerdictDuringAudit cuts the VLAN while repeated questions of the command audit could fill all turns.
 func TestPromisedVerdictDuringAudit(t *testing.T) {
-	testenv.Declare(t, testenv.SlowWithRace)
 	simulate(t, 12, simnet.Noise{}, func(s *simulation) {
 		for range 10 {
 			s.addImportedGuest(s.NewAddr(), s.Gateway.Addr(), true)
@@ -249,7 +244,6 @@ func TestPromisedVerdictDuringAudit(t *testing.T) {
 // TestPromisedPaceOfReboot starts the VMs of a node at once. With the cap, their frames need longer than the timeout of an ADD.
 // Another host has taken the address of the last VM while the node was down.
 func TestPromisedPaceOfReboot(t *testing.T) {
-	testenv.Declare(t, testenv.SlowWithRace)
 	for name, namespaces := range map[string]int{"one namespace": 1, "a namespace for each": fullNode} {
 		t.Run(name, func(t *testing.T) {
 			simulateImport(t, func(s *simulation) {
@@ -303,7 +297,6 @@ func (s *simulation) probeAllAsADDs(namespaces int) []error {
 
 // TestManyAdoptionsWithCap has more checks at once than the cap lets pass in the time of an ordinary job.
 func TestManyAdoptionsWithCap(t *testing.T) {
-	testenv.Declare(t, testenv.SlowWithRace)
 	simulate(t, 1, simnet.Noise{}, func(s *simulation) {
 		s.applySettings(oracle.Settings{FrameCap: 5})
 		for range 40 {

@@ -21,7 +21,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/testonly/simnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/seed"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // The judge applies the rules of sim_rules_test.go to random histories. It learns who is entitled to an address from the DHCP exchanges
@@ -29,7 +28,6 @@ import (
 
 // TestLeaseHistories shows a failed history in its simplest form. With SHRINK=off, it only names the broken rule.
 func TestLeaseHistories(t *testing.T) {
-	testenv.Declare(t, testenv.SlowWithRace)
 	seed.Each(t, 60, func(t *testing.T, chosen uint64) {
 		h := newHistory(chosen)
 		first := play(t, h, false)

@@ -23,7 +23,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // In these tests the administrator of the DHCP server or of the switch acts, while leases are long.
@@ -311,7 +310,6 @@ func outageCost(t *testing.T, guests int, repair func(*simulation)) (broadcasts,
 }
 
 func TestOutageCostsTheSameForManyGuests(t *testing.T) {
-	testenv.Declare(t, testenv.SlowWithRace)
 	compareOutageCosts(t, outageCost)
 }
 

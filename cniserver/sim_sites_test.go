@@ -66,7 +66,7 @@ func TestRareSites(t *testing.T) {
 			simulateSeed(t, seed, failoverNoise, func(s *simulation) { s.testSite(site, tally) })
 		})
 	}
-	tally.Require(t, map[oracle.Fault]oracle.Score{oracle.BindingsLost: {Seen: 4}})
+	tally.RequireAlways(t, map[oracle.Fault]oracle.Score{oracle.BindingsLost: {Seen: 4}})
 }
 
 func (s *simulation) testSite(site oracle.Site, tally *oracle.Tally) {

@@ -18,6 +18,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/audit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/seed"
 )
 
 const auditGrant = `
@@ -86,7 +87,7 @@ func TestAuditedPortReceivesForItsMACs(t *testing.T) {
 // TestRandomAuditedPorts checks that no MAC address is listed for two ports, that OVN learns on no port, and that a restart
 // derives the same rows.
 func TestRandomAuditedPorts(t *testing.T) {
-	for seed := range uint64(20) {
+	for seed := range uint64(seed.Count(20)) {
 		random := rand.New(rand.NewPCG(seed, 2))
 		mac := func() string { return fmt.Sprintf("0a:00:00:00:00:%02d", 1+random.IntN(6)) }
 		withGrants(t, "", func(b *grantBench) {

@@ -22,10 +22,9 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/sbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/seed"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
-var sequences = flag.Int("sequences", 100, "how many random sequences of events TestIncrementalMatchesFullSync goes through")
+var sequences = flag.Int("sequences", 100, "how many random sequences of events TestIncrementalMatchesFullSync goes through with TEST_CASES=all")
 
 // TestIncrementalMatchesFullSync changes leased, static, virtual and adopted addresses, MAC addresses, client identifiers, nodes, zones, labels, NADs,
 // topologies, chassis, static ranges, the grants and stations of appliances, migrations, policies, their logging, port bindings and what OVN hears from guests at random, and has the database refuse some rows
@@ -38,7 +37,6 @@ var sequences = flag.Int("sequences", 100, "how many random sequences of events 
 //
 // After each check the database is erased, and the same rows must return.
 func TestIncrementalMatchesFullSync(t *testing.T) {
-	testenv.Declare(t, testenv.SlowWithRace)
 	removable := sets.New[string]()
 	var checks, erasures int
 	withPrivilege := map[string]int{}

@@ -26,7 +26,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/seed"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 const guestAddress = "192.0.2.9"
@@ -219,7 +218,6 @@ func (v *moving) wantGuest(when string, want ...string) {
 // not at all, some migrations fail, and controllers restart. Two ports must never have the address at the same time,
 // and in the end the port where the guest is must have it.
 func TestMigrationInAnyOrder(t *testing.T) {
-	testenv.Declare(t, testenv.SlowWithRace)
 	for _, zones := range [][]string{{""}, {"z0", "z1"}} {
 		t.Run(strings.Join(zones, "+"), func(t *testing.T) {
 			for seed := range uint64(seed.Count(10)) {
@@ -269,7 +267,6 @@ func (v *moving) dies(node int) event {
 // TestMigrationInEveryOrder migrates a machine once for each order of the signs and ends of a migration, within a
 // zone and to another one. Before each, an attempt fails, and its pod remains.
 func TestMigrationInEveryOrder(t *testing.T) {
-	testenv.Declare(t, testenv.SlowWithRace)
 	migrate(t, []string{"z0", "z1"}, func(v *moving) {
 		guest, at := "pod1", 0
 		all := orders(5)

@@ -20,7 +20,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/seed"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // nadWith returns fixture.NAD with more members in its configuration.
@@ -221,7 +220,6 @@ func spoiltConfig(r *rand.Rand) (config []byte, key string) {
 
 // TestAnyMistakenKey checks that a new pod gets the right rows, or else no port and a message that names the key.
 func TestAnyMistakenKey(t *testing.T) {
-	testenv.Declare(t, testenv.SlowWithRace)
 	outcome := func(config []byte) (rows, problems string) {
 		startBench(t, func(b *bench) {
 			rows, problems = b.db.String(), b.m.reported()

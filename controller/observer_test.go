@@ -21,7 +21,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/seed"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // visible matches the events that leave no port with an unusable NAD or annotation. Only its row says what such a port has.
@@ -32,7 +31,6 @@ var waiting = regexp.MustCompile(`("ip_addresses":null,"ipam_mode":"dhcp","dhcp"
 // TestObserverAgreesWithRows changes pods and nodes at random. An address that an Observer gives a pod must be on the
 // pod's port, and an Observer that has seen all changes must say what a new one says.
 func TestObserverAgreesWithRows(t *testing.T) {
-	testenv.Declare(t, testenv.SlowWithRace)
 	const nad = `
 kind: NetworkAttachmentDefinition
 metadata: {namespace: a, name: %[1]s}

@@ -114,7 +114,6 @@ func (b *bench) change(changes string) {
 // TestPolicyObjectsFollowEveryChange checks that the rows are always those that a new controller would make, whatever
 // has changed and in whatever order.
 func TestPolicyObjectsFollowEveryChange(t *testing.T) {
-	testenv.Declare(t, testenv.SlowWithRace)
 	for seed := range uint64(seed.Count(20)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 0))

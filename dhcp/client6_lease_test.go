@@ -22,7 +22,6 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/seed"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 var leased6 = netip.MustParseAddr("2001:db8::77")
@@ -332,7 +331,6 @@ func FuzzReply6(f *testing.F) {
 
 // TestKeeperProperty6: whatever the servers do, the Keeper uses no address after its lease has expired.
 func TestKeeperProperty6(t *testing.T) {
-	testenv.Declare(t, testenv.SlowWithRace)
 	for seed := range uint64(seed.Count(20)) {
 		onStage6(t, func(s *stage, server *server6, _ Lease) {
 			random := rand.New(rand.NewPCG(seed, 6))

@@ -22,7 +22,6 @@ import (
 	"github.com/insomniacslk/dhcp/dhcpv4"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/seed"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // TestKeeperRenews: over two days, the Keeper renews a lease of an hour at each T1.
@@ -225,7 +224,6 @@ func (s *stage) bound(state string, probe bool) Lease {
 
 // TestKeeperRefusedAlways: the Keeper doesn't flood a server that offers an address and then always refuses it.
 func TestKeeperRefusedAlways(t *testing.T) {
-	testenv.Declare(t, testenv.SlowWithRace)
 	onStage(t, func(s *stage) {
 		lease := s.acquire("a")
 		s.serve(nak)

@@ -34,6 +34,7 @@ jobs:
         - {target: chaos, variables: TOPOLOGY=layer3}
         - {target: chaos-site}
         - {target: test-system, variables: PKG=./test/e2e RUN=Test} # all scenarios with the race detector
+        - {target: test-long, variables: PKG=./cniserver} # the scores of the findings hold only for the fixed seeds
         - {target: e2e, variables: OVN=25.03}
         - {target: e2e, variables: OVN=newest}
         - {target: e2e, variables: FORM=interconnect}

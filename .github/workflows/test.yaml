@@ -1,4 +1,5 @@
-# The targets of .ci/run, the fuzz targets, shellcheck and govulncheck, side by side.
+# The tests of .ci/run, the fuzz targets, shellcheck and govulncheck, side by side. Each job has a machine of its own, so
+# the three targets that "make test-ci" combines end sooner as three jobs.
 # The release and the nightly run call this workflow too, and only they ask for the long tests.
 name: test
 on:

@@ -3,7 +3,7 @@
 
 # These targets need Linux, and most of them root on Debian. All others run on the host.
 LINUX_TARGETS := demo shell cluster cluster-test test-kubevirt test-ovn-kubernetes test-kubevirt-ovn-kubernetes interop \
-	test check test-scenarios test-system test-long test-summary test-fuzz test-all test-busy e2e test-unit \
+	test check test-scenarios test-system test-ci test-long test-summary test-fuzz test-all test-busy e2e test-unit \
 	vet lint shellcheck govulncheck docs size generate manifests bench bench-leases vfio test-kernel \
 	test-kernel-ovn-kubernetes soak cycles chaos chaos-site fuzz
 

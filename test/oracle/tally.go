@@ -11,6 +11,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
+
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 )
 
@@ -43,13 +45,19 @@ func NewTally(t *testing.T) *Tally {
 	return tally
 }
 
-// Require fails a test if status has said less about a fault than it can. Saying less is never untrue, so no trial notices it.
+// Require is RequireAlways for a test that takes its seeds from seed.Each. The scores hold only for all of the usual seeds.
 func (tally *Tally) Require(t *testing.T, least map[Fault]Score) {
 	t.Helper()
-	if testing.Short() || os.Getenv("SEED") != "" || os.Getenv("SEEDS") != "" {
-		t.Log("The scores are not checked, since they hold only for the usual seeds.")
+	if os.Getenv(testenv.CasesEnv) != "all" || os.Getenv("SEED") != "" || os.Getenv("SEEDS") != "" {
+		t.Log(`The scores are not checked, since they hold only for the seeds of "make test-long".`)
 		return
 	}
+	tally.RequireAlways(t, least)
+}
+
+// RequireAlways fails a test if status has said less about a fault than it can. Saying less is never untrue, so no trial notices it.
+func (tally *Tally) RequireAlways(t *testing.T, least map[Fault]Score) {
+	t.Helper()
 	tally.mu.Lock()
 	defer tally.mu.Unlock()
 	for fault, want := range least {

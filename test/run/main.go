@@ -99,15 +99,14 @@ func printSummaryOfCI(ctx context.Context, logs string) error {
 	if err != nil {
 		return err
 	}
-	summary, err := summarizeCI(logs, packages)
+	targets := latestTargetsOfCI(logs)
+	summary, err := summarizeCI(logs, targets, packages)
 	if err != nil {
 		return err
 	}
 	var passes []string
-	for _, s := range suites {
-		if s.inCI {
-			passes = append(passes, filepath.Join(logs, s.target, "*"))
-		}
+	for _, target := range targets {
+		passes = append(passes, filepath.Join(logs, target, "*"))
 	}
 	usage, err := rights.Check(os.DirFS("."), passes...)
 	fmt.Print(summary, usage)

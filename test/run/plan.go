@@ -27,6 +27,7 @@ type job struct {
 	lane     lane
 	packages []*testPackage // all of one module
 	flags    []string       // the flags of go test that don't affect compilation
+	labs     int            // the number of its tests with the build tag lab, if it is in the packageLane
 }
 
 // A lane is a kind of job. The runner limits how many jobs of each lane run at a time.
@@ -48,7 +49,8 @@ const e2eParallel = "-parallel=1000"
 // packageParallel lets more tests run at a time than there are processors, since most of them wait for something.
 const packageParallel = "-parallel=6"
 
-// plan returns the jobs of a request, in the order in which they are compiled.
+// plan returns the jobs of a request, in the order in which they are compiled and started. Those that take longest come
+// first, so that the run doesn't end with one of them alone.
 func plan(r request, packages []*testPackage) ([]job, error) {
 	if _, err := regexp.Compile(r.run); err != nil {
 		return nil, fmt.Errorf("RUN=%q: %w", r.run, err)
@@ -69,7 +71,7 @@ func plan(r request, packages []*testPackage) ([]job, error) {
 	if len(jobs) == 0 {
 		return nil, r.explainEmptyPlan(packages)
 	}
-	slices.SortStableFunc(jobs, func(a, b job) int { return cmp.Compare(a.lane, b.lane) })
+	slices.SortStableFunc(jobs, func(a, b job) int { return cmp.Or(cmp.Compare(a.lane, b.lane), cmp.Compare(b.labs, a.labs)) })
 	return jobs, nil
 }
 
@@ -144,7 +146,7 @@ func (r request) labJob(p pass, pkg *testPackage) job {
 		j.flags = append(j.flags, packageParallel)
 	}
 	if p.race {
-		j.flags = append(j.flags, "-short") // see seed.Count
+		j.flags = append(j.flags, "-short") // The race detector makes the daemons too slow for the largest cases.
 	}
 	// All timers of a synctest bubble share one context of the race detector, which crashes if two threads fire timers at the
 	// same time (https://go.dev/issue/78156). The detector finds races on one thread too.
@@ -153,11 +155,17 @@ func (r request) labJob(p pass, pkg *testPackage) job {
 	}
 	var skipped []string
 	for _, t := range pkg.tests {
-		if !r.selects(p, t) {
+		switch {
+		case !r.selects(p, t):
 			skipped = append(skipped, t.name)
-		} else if pkg.folder == e2e || t.has(testenv.System) {
+		case pkg.folder == e2e || t.has(testenv.System):
 			j.lane = scenarioLane
+		case t.lab:
+			j.labs++
 		}
+	}
+	if j.lane == scenarioLane {
+		j.labs = 0
 	}
 	if len(skipped) > 0 {
 		j.flags = append(j.flags, "-skip=^("+strings.Join(skipped, "|")+")$")

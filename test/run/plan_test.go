@@ -4,6 +4,7 @@
 package main
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -11,6 +12,7 @@ import (
 	"strings"
 	"testing"
 	"testing/fstest"
+	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
@@ -22,8 +24,12 @@ var someSource = fstest.MapFS{
 	"dhcp/a_test.go": {Data: []byte(`package p
 		import "testing/synctest"
 		func FuzzReply(f *testing.F) {}
+		func TestSeeds(t *testing.T) { for range seed.Count(10) {} }
 		func TestProperty(t *testing.T) { testenv.Declare(t, testenv.SlowWithRace) }`)},
-	"dhcp/a_lab_test.go": {Data: []byte(labFile + "func TestKea(t *testing.T) {}")},
+	"dhcp/a_lab_test.go": {Data: []byte(labFile + `
+		func TestKea(t *testing.T) {}
+		func TestKeaAtRandom(t *testing.T) { seed.Each(t, 10, play) }`)},
+	"dhcp/sim_a_test.go": {Data: []byte("package p\nfunc TestSimulation(t *testing.T) {}")},
 	"trace/a_test.go":    {Data: []byte("package p\nfunc TestDiagnose(t *testing.T) {}")},
 	"test/e2e/a_test.go": {Data: []byte(labFile + `
 		func TestMain(m *testing.M) {}
@@ -39,7 +45,7 @@ var someSource = fstest.MapFS{
 func somePackages(t *testing.T) []*testPackage {
 	t.Helper()
 	var packages []*testPackage
-	for folder, files := range map[string][]string{"./dhcp": {"a.go", "a_test.go", "a_lab_test.go"}, "./trace": {"a_test.go"}, e2e: {"a_test.go"}} {
+	for folder, files := range map[string][]string{"./dhcp": {"a.go", "a_test.go", "a_lab_test.go", "sim_a_test.go"}, "./trace": {"a_test.go"}, e2e: {"a_test.go"}} {
 		pkg := &testPackage{module: ".", folder: folder}
 		if err := pkg.read(someSource, files); err != nil {
 			t.Fatal(err)
@@ -72,6 +78,9 @@ func testsOf(j job) []string {
 func TestTraitsDecideWhereTestsRun(t *testing.T) {
 	got := map[string][]string{}
 	for _, s := range suites {
+		if s.target == "test-ci" {
+			continue // see TestCICombinesThreeTargets
+		}
 		jobs, err := plan(request{suite: s}, somePackages(t))
 		if err != nil {
 			t.Fatal(err)
@@ -83,14 +92,17 @@ func TestTraitsDecideWhereTestsRun(t *testing.T) {
 		}
 	}
 	for name, want := range map[string][]string{
-		"TestDiagnose":     {"test/unit", "check/unit", "test-unit/unit"},
-		"FuzzReply":        {"test/unit", "check/unit", "test-system/race-packages", "test-unit/unit"},
-		"TestProperty":     {"test/unit", "check/unit", "test-unit/unit", "test-long/race-packages"},
+		"TestDiagnose":     {"test/unit", "check/unit", "test-unit/unit", "test-long/unit"},
+		"FuzzReply":        {"test/unit", "check/unit", "test-system/race-packages", "test-unit/unit", "test-long/unit"},
+		"TestProperty":     {"test/unit", "check/unit", "test-unit/unit", "test-long/unit", "test-long/race-packages"},
+		"TestSeeds":        {"test/unit", "check/unit", "test-unit/unit", "test-long/unit", "test-long/race-packages"},
+		"TestSimulation":   {"test/unit", "check/unit", "test-unit/unit", "test-long/unit", "test-long/race-packages"},
 		"TestKea":          {"test-scenarios/lab", "test-system/race-packages"},
+		"TestKeaAtRandom":  {"test-scenarios/lab", "test-long/long", "test-long/race-packages"},
 		"TestMain":         nil,
 		"TestPlain":        {"test-scenarios/lab"},
 		"TestPath":         {"test/main-job", "check/lab", "test-system/race-ovn-25.03"},
-		"TestPathOnOldOVN": {"test-scenarios/lab", "test-system/distribution-ovn", "test-system/race-ovn-25.03"},
+		"TestPathOnOldOVN": {"test-scenarios/lab", "test-system/distribution-ovn", "test-long/race-ovn-25.03"},
 		"TestZones":        {"check/lab"},
 		"TestChaos":        {"test-system/race-scenarios", "test-long/long"},
 		"TestQEMU":         {"test-system/system"},
@@ -102,21 +114,25 @@ func TestTraitsDecideWhereTestsRun(t *testing.T) {
 	}
 }
 
-func TestOnlyTheTraitLongTakesATestOutOfCI(t *testing.T) {
-	all := []testenv.Trait{
-		testenv.MainJob, testenv.Interconnect, testenv.OlderOVN, testenv.System, testenv.Race, testenv.SlowWithRace, testenv.Long, testenv.MoreCases,
+func TestLongestJobsStartFirst(t *testing.T) {
+	ci, err := findSuite("test-ci")
+	if err != nil {
+		t.Fatal(err)
 	}
-	for combination := range 1 << len(all) {
-		scenario := test{pkg: &testPackage{module: ".", folder: e2e}, lab: true}
-		for i, trait := range all {
-			if combination&(1<<i) != 0 {
-				scenario.traits = append(scenario.traits, trait)
-			}
-		}
-		wantCI := !scenario.has(testenv.Long)
-		if !slices.ContainsFunc(suites, func(s suite) bool { return s.inCI == wantCI && s.includes(scenario) }) {
-			t.Errorf("no fitting suite runs a test with the traits %v", scenario.traits)
-		}
+	jobs, err := plan(request{suite: ci}, somePackages(t))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got []string
+	for _, j := range jobs {
+		got = append(got, j.packages[0].folder+" "+j.pass.name)
+	}
+	want := []string{
+		e2e + " system", e2e + " distribution-ovn", e2e + " race-scenarios", e2e + " race-ovn-25.03", e2e + " lab",
+		"./dhcp lab", "./dhcp race-packages",
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("the jobs start in the order %q, want %q", got, want)
 	}
 }
 
@@ -142,7 +158,7 @@ func TestNarrowedRequests(t *testing.T) {
 	}
 	for _, c := range []struct{ pkg, run, want string }{
 		{e2e, "", "TestPlain TestPath TestPathOnOldOVN TestZones"},
-		{"./dhcp", "", "FuzzReply TestProperty TestKea"},
+		{"./dhcp", "", "FuzzReply TestSeeds TestProperty TestSimulation TestKea TestKeaAtRandom"},
 		{"", "^TestPlain$", "TestPlain"},
 		{"", "^TestLimit$", "TestLimit"},
 		{e2e, "^TestPath$/(a|b)|Chaos/c", "TestPath TestChaos"},
@@ -179,6 +195,14 @@ func TestUnreadableDeclarationIsRejected(t *testing.T) {
 	}
 }
 
+func TestLabHelperCannotCountSeeds(t *testing.T) {
+	pkg := testPackage{folder: "./a"}
+	source := fstest.MapFS{"a/a_test.go": {Data: []byte(labFile + "func helper() int { return seed.Count(10) }")}}
+	if err := pkg.read(source, []string{"a_test.go"}); err == nil || !strings.HasPrefix(err.Error(), "a/a_test.go:4:") {
+		t.Errorf("got %v, want an error with the position", err)
+	}
+}
+
 func TestUnitTestCannotLeaveItsTarget(t *testing.T) {
 	pkg := testPackage{module: ".", folder: "./a"}
 	source := fstest.MapFS{"a/a_test.go": {Data: []byte("package a\nfunc TestA(t *testing.T) { testenv.Declare(t, testenv.Long) }")}}
@@ -209,13 +233,33 @@ func TestSummaryOfCI(t *testing.T) {
 	const want = `Left to "make test-long":
   ./test/e2e TestChaos (further cases)
   ./test/e2e TestLimit
+  most seeds of the generated tests, and their runs with the race detector
+  the runs on OVN 25.03 of the scenarios with the trait OlderOVN
 Left to "make test-kernel": the further cases of the kernel datapath.
 
 Scenarios that passed, by version of OVN, form and datapath:
      2  kernel
      1  userspace
 `
-	if got, err := summarizeCI(logs, somePackages(t)); got != want {
+	if got, err := summarizeCI(logs, latestTargetsOfCI(logs), somePackages(t)); got != want {
 		t.Errorf("got (%v)\n%swant\n%s", err, got, want)
+	}
+}
+
+func TestSummaryReadsLatestRun(t *testing.T) {
+	logs, now := t.TempDir(), time.Now()
+	for i, c := range []struct{ ran, want string }{
+		{"test", "test test-ci"},
+		{"check", "test check test-scenarios test-system"},
+		{"test-ci", "test test-ci"},
+		{"test-system", "test check test-scenarios test-system"},
+	} {
+		folder, at := filepath.Join(logs, c.ran), now.Add(time.Duration(i)*time.Minute)
+		if err := errors.Join(os.Mkdir(folder, 0o755), os.Chtimes(folder, at, at)); err != nil {
+			t.Fatal(err)
+		}
+		if got := strings.Join(latestTargetsOfCI(logs), " "); got != c.want {
+			t.Errorf("after make %s, the summary reads %q, want %q", c.ran, got, c.want)
+		}
 	}
 }

@@ -28,6 +28,7 @@ type result struct {
 	waiting   bool   // it waits for its turn or for a slot
 	began     time.Time
 	took      time.Duration
+	processor time.Duration // the sum of its own and its subtests' values of testenv.ProcessorAttr
 	output    []string
 	stacks    []string // the values of testenv.StackAttr
 }
@@ -108,6 +109,15 @@ func (rs *results) addAttribute(r *result, e event) {
 		}
 	case testenv.StackAttr:
 		r.stacks = append(r.stacks, e.Value)
+	case testenv.ProcessorAttr:
+		used, err := time.ParseDuration(e.Value)
+		if err != nil {
+			rs.fail(r.pkg, r.topLevel(), fmt.Sprintf("The attribute %s is no duration: %v", e.Key, err))
+		}
+		r.processor += used
+		if !r.isTopLevelTest() {
+			rs.get(r.pkg, r.topLevel()).processor += used
+		}
 	}
 }
 
@@ -147,11 +157,13 @@ func (rs *results) running() []*result {
 	return slices.DeleteFunc(unfinished, func(r *result) bool { return r.waiting || parents[[2]string{r.pkg, r.name}] })
 }
 
-// table returns a line for each test, subtest and package, with its outcome, its duration in seconds and the pass.
+// table returns a line for each test, subtest and package, with its outcome, its duration, the pass, and the processor
+// time of its daemons.
 func (rs *results) table(pass string) string {
 	var lines []string
 	for _, r := range rs.all {
-		lines = append(lines, fmt.Sprintf("%s\t%s\t%s\t%.1f\t%s\n", r.pkg, r.name, cmp.Or(r.outcome, "unfinished"), r.took.Seconds(), pass))
+		lines = append(lines, fmt.Sprintf("%s\t%s\t%s\t%.1f\t%s\t%.1f\n",
+			r.pkg, r.name, cmp.Or(r.outcome, "unfinished"), r.took.Seconds(), pass, r.processor.Seconds()))
 	}
 	slices.Sort(lines)
 	return strings.Join(lines, "")

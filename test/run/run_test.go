@@ -154,3 +154,17 @@ func TestExcerptHasTheDataRaceOfADaemon(t *testing.T) {
 		t.Errorf("the excerpt lacks the data race:\n%s", got)
 	}
 }
+
+func TestResultsAddUpProcessorTime(t *testing.T) {
+	var rs results
+	for test, used := range map[string]string{"TestA": "1s", "TestA/one": "2.5s", "TestA/two": "500ms"} {
+		rs.add(e2e, event{Action: "attr", Test: test, Key: testenv.ProcessorAttr, Value: used})
+	}
+	const want = `./test/e2e	TestA	unfinished	0.0	lab	4.0
+./test/e2e	TestA/one	unfinished	0.0	lab	2.5
+./test/e2e	TestA/two	unfinished	0.0	lab	0.5
+`
+	if got := rs.table("lab"); got != want {
+		t.Errorf("got\n%swant\n%s", got, want)
+	}
+}

@@ -59,7 +59,8 @@ func (rn *runner) run(ctx context.Context, jobs []job, labs labLimit) error {
 	go func() { done <- rn.runJobs(ctx, jobs, slots) }()
 	err = rn.printProgressUntil(done)
 	if ctx.Err() != nil {
-		return errors.Join(fmt.Errorf("the run was interrupted; %s lists the unfinished tests", filepath.Join(rn.logs, resultsFile)), rn.save())
+		_, err := rn.printFailures()
+		return errors.Join(fmt.Errorf("the run was interrupted; %s lists the unfinished tests", filepath.Join(rn.logs, resultsFile)), err, rn.save())
 	}
 	if errors.Is(err, errCompile) {
 		return err
@@ -81,7 +82,7 @@ func (rn *runner) runJobs(ctx context.Context, jobs []job, slots string) error {
 	errs := make([]error, len(jobs))
 	for i, j := range jobs {
 		cost, err := compile(ctx, j)
-		rn.addCost("compiling", cost)
+		rn.addCost(fmt.Sprintf("compiling (%s)", j.pass.name), cost)
 		if err != nil {
 			interrupt()
 			group.Wait()

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
@@ -53,16 +54,30 @@ func countScenarios(table string) string {
 	return text.String()
 }
 
-// summarizeCI counts the scenarios in the latest runs of CI's suites together, and names the tests that CI leaves out.
-func summarizeCI(logs string, packages []*testPackage) (string, error) {
-	var tables []byte
-	for _, s := range suites {
-		if !s.inCI {
-			continue
-		}
-		table, err := os.ReadFile(filepath.Join(logs, s.target, scenariosFile))
+// latestTargetsOfCI returns the targets whose latest runs make up CI's tests. "make test-ci" and the three targets that
+// it combines can stand in for each other, so the one that has run last decides.
+func latestTargetsOfCI(logs string) []string {
+	lastRun := func(target string) time.Time {
+		info, err := os.Stat(filepath.Join(logs, target))
 		if err != nil {
-			return "", fmt.Errorf("\"make %s\" must pass first, without PKG and RUN: %w", s.target, err)
+			return time.Time{}
+		}
+		return info.ModTime()
+	}
+	parts := []string{"check", "test-scenarios", "test-system"}
+	if slices.ContainsFunc(parts, func(part string) bool { return lastRun(part).After(lastRun("test-ci")) }) {
+		return append([]string{"test"}, parts...)
+	}
+	return []string{"test", "test-ci"}
+}
+
+// summarizeCI counts the scenarios in the latest runs of some targets together, and names the tests that CI leaves out.
+func summarizeCI(logs string, targets []string, packages []*testPackage) (string, error) {
+	var tables []byte
+	for _, target := range targets {
+		table, err := os.ReadFile(filepath.Join(logs, target, scenariosFile))
+		if err != nil {
+			return "", fmt.Errorf("\"make %s\" must pass first, without PKG and RUN: %w", target, err)
 		}
 		tables = append(tables, table...)
 	}
@@ -77,6 +92,8 @@ func summarizeCI(logs string, packages []*testPackage) (string, error) {
 			}
 		}
 	}
+	text.WriteString("  most seeds of the generated tests, and their runs with the race detector\n")
+	text.WriteString("  the runs on OVN 25.03 of the scenarios with the trait OlderOVN\n")
 	text.WriteString("Left to \"make test-kernel\": the further cases of the kernel datapath.\n")
 	return text.String() + countScenarios(string(tables)), nil
 }

@@ -30,10 +30,12 @@ type testPackage struct {
 
 // A test is a top-level test, a fuzz target or an example.
 type test struct {
-	name   string
-	pkg    *testPackage
-	lab    bool // its file needs the build tag lab
-	traits []testenv.Trait
+	name string
+	pkg  *testPackage
+	lab  bool // its file needs the build tag lab
+	// generated is true for a simulation, which is in a file sim_*_test.go, and for a test that calls seed.Count or seed.Each.
+	generated bool
+	traits    []testenv.Trait
 }
 
 // has reports whether the test declares any of the traits.
@@ -59,7 +61,10 @@ func (p *testPackage) read(repository fs.FS, files []string) error {
 		if !strings.HasSuffix(name, "_test.go") {
 			continue
 		}
-		if stray := p.addTests(file); stray != nil {
+		if stray := findSeedsOfLabHelper(file); stray != nil {
+			return fmt.Errorf(`%v: with the build tag lab, only a top-level test may call seed.Count or seed.Each, or else "make test-long" doesn't find it`, positions.Position(stray.Pos()))
+		}
+		if stray := p.addTests(file, strings.HasPrefix(path.Base(name), "sim_")); stray != nil {
 			return fmt.Errorf("%v: testenv.Declare must be the first statement of a top-level test, and name constants of testenv", positions.Position(stray.Pos()))
 		}
 	}
@@ -81,20 +86,53 @@ func (p *testPackage) checkUnitTests() error {
 var testName = regexp.MustCompile(`^(Test|Fuzz|Example)($|[^a-z])`)
 
 // addTests adds the tests of a file. It returns a call of testenv.Declare that it can't use, or nil.
-func (p *testPackage) addTests(file *ast.File) (stray ast.Node) {
+func (p *testPackage) addTests(file *ast.File, isSimulation bool) (stray ast.Node) {
 	var used []*ast.CallExpr
 	for _, declaration := range file.Decls {
-		function, ok := declaration.(*ast.FuncDecl)
-		if !ok || function.Recv != nil || function.Name.Name == "TestMain" || !testName.MatchString(function.Name.Name) {
+		function := asTest(declaration)
+		if function == nil {
 			continue
 		}
 		call, traits := declarationOf(function)
 		used = append(used, call)
-		p.tests = append(p.tests, test{name: function.Name.Name, pkg: p, lab: needsLabTag(file), traits: traits})
+		generated := isSimulation || countsSeeds(function)
+		p.tests = append(p.tests, test{name: function.Name.Name, pkg: p, lab: needsLabTag(file), generated: generated, traits: traits})
 	}
 	for node := range ast.Preorder(file) {
-		if call, ok := node.(*ast.CallExpr); ok && nameInTestenv(call.Fun) == "Declare" && !slices.Contains(used, call) {
+		if call, ok := node.(*ast.CallExpr); ok && nameIn("testenv", call.Fun) == "Declare" && !slices.Contains(used, call) {
 			return call
+		}
+	}
+	return nil
+}
+
+// asTest returns nil unless a declaration is that of a test.
+func asTest(declaration ast.Decl) *ast.FuncDecl {
+	function, ok := declaration.(*ast.FuncDecl)
+	if !ok || function.Recv != nil || function.Name.Name == "TestMain" || !testName.MatchString(function.Name.Name) {
+		return nil
+	}
+	return function
+}
+
+// countsSeeds reports whether a declaration uses seed.Count or seed.Each.
+func countsSeeds(declaration ast.Decl) bool {
+	for node := range ast.Preorder(declaration) {
+		if name := nameIn("seed", node); name == "Count" || name == "Each" {
+			return true
+		}
+	}
+	return false
+}
+
+// findSeedsOfLabHelper returns a declaration that needs the build tag lab, is no test, and uses seed.Count or seed.Each, or nil.
+func findSeedsOfLabHelper(file *ast.File) ast.Decl {
+	if !needsLabTag(file) {
+		return nil
+	}
+	for _, declaration := range file.Decls {
+		if asTest(declaration) == nil && countsSeeds(declaration) {
+			return declaration
 		}
 	}
 	return nil
@@ -111,12 +149,12 @@ func declarationOf(function *ast.FuncDecl) (*ast.CallExpr, []testenv.Trait) {
 		return nil, nil
 	}
 	call, ok := first.X.(*ast.CallExpr)
-	if !ok || nameInTestenv(call.Fun) != "Declare" || len(call.Args) == 0 {
+	if !ok || nameIn("testenv", call.Fun) != "Declare" || len(call.Args) == 0 {
 		return nil, nil
 	}
 	var traits []testenv.Trait
 	for _, argument := range call.Args[1:] {
-		name := nameInTestenv(argument)
+		name := nameIn("testenv", argument)
 		if name == "" {
 			return nil, nil
 		}
@@ -125,13 +163,13 @@ func declarationOf(function *ast.FuncDecl) (*ast.CallExpr, []testenv.Trait) {
 	return call, traits
 }
 
-// nameInTestenv returns Name for the expression testenv.Name, and "" for any other.
-func nameInTestenv(expression ast.Expr) string {
-	selector, ok := expression.(*ast.SelectorExpr)
+// nameIn returns Name for the expression pkg.Name, and "" for any other node.
+func nameIn(pkg string, node ast.Node) string {
+	selector, ok := node.(*ast.SelectorExpr)
 	if !ok {
 		return ""
 	}
-	if pkg, ok := selector.X.(*ast.Ident); !ok || pkg.Name != "testenv" {
+	if left, ok := selector.X.(*ast.Ident); !ok || left.Name != pkg {
 		return ""
 	}
 	return selector.Sel.Name

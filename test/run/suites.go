@@ -22,7 +22,7 @@ type suite struct {
 	target   string
 	modules  []string
 	hasTools bool // the target installs the programs of test/tools
-	inCI     bool
+	inCI     bool // .ci/run calls the target
 	passes   []pass
 }
 
@@ -48,6 +48,52 @@ const (
 
 var unitPass = pass{name: "unit", unit: true, includes: test.isUnitTest}
 
+// systemPasses are those of "make test-system". Their jobs start in this order, and the first ones take longest.
+var systemPasses = []pass{
+	{
+		name:     "system",
+		env:      []string{currentOVN, withZones},
+		includes: func(t test) bool { return t.has(testenv.System) && !t.has(testenv.Long) },
+	},
+	{
+		name:     "distribution-ovn",
+		env:      []string{systemOVN},
+		includes: func(t test) bool { return t.has(testenv.OlderOVN) && !t.has(testenv.MainJob, testenv.Long) },
+	},
+	{
+		name:      "race-scenarios",
+		race:      true,
+		env:       []string{currentOVN, withZones},
+		includes:  func(t test) bool { return t.has(testenv.Race) && !t.has(testenv.Long) },
+		onRequest: func(t test) bool { return t.pkg.folder == e2e && !t.has(testenv.System) },
+	},
+	{
+		// The scenarios with the trait OlderOVN run on an older and on a newer version, so they leave this one to "make test-long".
+		name:     "race-ovn-25.03",
+		race:     true,
+		env:      []string{ovn25, withZones},
+		includes: func(t test) bool { return t.has(testenv.MainJob, testenv.OVN25) && !t.has(testenv.Long) },
+	},
+	{
+		// "make test-scenarios" runs these packages' labs on the current OVN.
+		name:     "race-packages",
+		race:     true,
+		env:      []string{systemOVN},
+		includes: func(t test) bool { return t.isOfConcurrentCode() && !t.isSlowWithRace() && !t.has(testenv.Long) },
+	},
+}
+
+// ciPasses returns the passes of "make check", "make test-scenarios" and "make test-system", except for the unit tests.
+// The ordinary scenarios share one pass, and so their commands and control planes. It is the last one, because its many
+// short tests can keep the processors busy until the end.
+func ciPasses() []pass {
+	passes := slices.Clone(systemPasses)
+	for i := range passes {
+		passes[i].onRequest = nil // RUN repeats a test only as CI has run it.
+	}
+	return append(passes, pass{name: "lab", env: []string{currentOVN, withZones}, includes: test.isOrdinaryLab})
+}
+
 var suites = []suite{
 	{target: "test", modules: modules[:1], inCI: true, passes: []pass{
 		unitPass,
@@ -58,7 +104,7 @@ var suites = []suite{
 			onRequest: func(t test) bool { return t.pkg.folder == e2e && !t.has(testenv.System) },
 		},
 	}},
-	{target: "check", modules: modules, hasTools: true, inCI: true, passes: []pass{
+	{target: "check", modules: modules, hasTools: true, passes: []pass{
 		unitPass,
 		{
 			name:      "lab",
@@ -68,53 +114,22 @@ var suites = []suite{
 			onRequest: func(t test) bool { return !t.isUnitTest() && !t.has(testenv.System) },
 		},
 	}},
-	{target: "test-scenarios", modules: modules, hasTools: true, inCI: true, passes: []pass{
+	{target: "test-scenarios", modules: modules, hasTools: true, passes: []pass{
 		{
 			name:     "lab",
 			env:      []string{currentOVN, withZones},
 			includes: func(t test) bool { return t.isOrdinaryLab() && !t.isCoreScenario() },
 		},
 	}},
-	{target: "test-system", modules: modules, hasTools: true, inCI: true, passes: []pass{
-		{
-			name:     "system",
-			env:      []string{currentOVN, withZones},
-			includes: func(t test) bool { return t.has(testenv.System) && !t.has(testenv.Long) },
-		},
-		{
-			name:     "distribution-ovn",
-			env:      []string{systemOVN},
-			includes: func(t test) bool { return t.has(testenv.OlderOVN) && !t.has(testenv.MainJob, testenv.Long) },
-		},
-		{
-			name:      "race-scenarios",
-			race:      true,
-			env:       []string{currentOVN, withZones},
-			includes:  func(t test) bool { return t.has(testenv.Race) && !t.has(testenv.Long) },
-			onRequest: func(t test) bool { return t.pkg.folder == e2e && !t.has(testenv.System) },
-		},
-		{
-			name: "race-ovn-25.03",
-			race: true,
-			env:  []string{ovn25, withZones},
-			includes: func(t test) bool {
-				return t.has(testenv.MainJob, testenv.OlderOVN, testenv.OVN25) && !t.has(testenv.Long)
-			},
-		},
-		{
-			// "make test-scenarios" has run these packages' labs on the current OVN.
-			name:     "race-packages",
-			race:     true,
-			env:      []string{systemOVN},
-			includes: func(t test) bool { return t.isOfConcurrentCode() && !t.has(testenv.SlowWithRace, testenv.Long) },
-		},
-	}},
+	{target: "test-system", modules: modules, hasTools: true, passes: systemPasses},
+	{target: "test-ci", modules: modules, hasTools: true, inCI: true, passes: ciPasses()},
 	{target: "test-unit", modules: modules[:1], passes: []pass{unitPass}},
 	{target: "test-long", modules: modules, hasTools: true, passes: []pass{
+		{name: "unit", unit: true, env: []string{allCases}, includes: test.isUnitTest},
 		{
 			name:     "long",
 			env:      []string{currentOVN, withZones, allCases},
-			includes: func(t test) bool { return t.has(testenv.Long, testenv.MoreCases) },
+			includes: func(t test) bool { return t.has(testenv.Long, testenv.MoreCases) || t.generated && !t.isUnitTest() },
 		},
 		{
 			name:     "ovn-25.03",
@@ -126,7 +141,15 @@ var suites = []suite{
 			env:      []string{systemOVN},
 			includes: func(t test) bool { return t.has(testenv.Long) && t.has(testenv.OlderOVN) },
 		},
-		{name: "race-packages", race: true, includes: func(t test) bool { return t.has(testenv.SlowWithRace) }},
+		{
+			name: "race-ovn-25.03",
+			race: true,
+			env:  []string{ovn25, withZones},
+			includes: func(t test) bool {
+				return t.has(testenv.OlderOVN) && !t.has(testenv.MainJob, testenv.OVN25, testenv.Long)
+			},
+		},
+		{name: "race-packages", race: true, env: []string{systemOVN}, includes: test.isSlowWithRace},
 		fabricPass("swallowing"),
 		fabricPass("answering"),
 	}},
@@ -156,6 +179,12 @@ func (t test) isCoreScenario() bool { return t.has(testenv.MainJob, testenv.Inte
 // isOfConcurrentCode reports whether a test belongs to a package of the product that has goroutines or locks.
 func (t test) isOfConcurrentCode() bool {
 	return t.pkg.concurrent && t.pkg.module == modules[0] && !strings.HasPrefix(t.pkg.folder, "./test/")
+}
+
+// isSlowWithRace reports whether only "make test-long" repeats a test of a package with the race detector. A generated
+// test repeats the same steps many times, on one goroutine or in virtual time, so it costs much there and shows little.
+func (t test) isSlowWithRace() bool {
+	return t.has(testenv.SlowWithRace) || t.generated && t.isOfConcurrentCode()
 }
 
 func (s suite) includes(t test) bool {

@@ -16,13 +16,13 @@ import (
 
 // The files in a run's folder.
 const (
-	resultsFile   = "results.tsv"   // the outcome and duration of every test
+	resultsFile   = "results.tsv"   // the outcome and duration of every test, and the processor time of its daemons
 	costsFile     = "processor.tsv" // the processor time of each part
 	scenariosFile = "scenarios.tsv" // the stacks of each scenario, if the whole suite has passed
 )
 
 // printedCosts is the number of parts whose processor time the summary has.
-const printedCosts = 6
+const printedCosts = 10
 
 // summarize prints the costs, the scenarios, the skipped tests, the failures and the totals. It returns an error unless the
 // run has passed. jobsErr is the error of the jobs themselves.
@@ -33,20 +33,15 @@ func (rn *runner) summarize(jobsErr error) error {
 		fmt.Printf("%6.0f s  %s\n", rn.costs[part].Seconds(), part)
 	}
 	fmt.Print(countScenarios(rn.scenarios()))
-	failures := 0
 	for _, p := range rn.suite.passes {
-		rs := rn.results[p.name]
-		for _, r := range rs.all {
+		for _, r := range rn.results[p.name].all {
 			if r.outcome == skipped && r.name != "" {
 				fmt.Printf("SKIP %s %s: %s\n", r.pkg, r.name, strings.TrimSpace(excerpt(r.output)))
 			}
 		}
-		for _, f := range rs.failures() {
-			failures++
-			fmt.Printf("\n%s", f.describe(rn.logsOf(p), rn.suite.target))
-			errs = append(errs, f.save(rn.logsOf(p)))
-		}
 	}
+	failures, err := rn.printFailures()
+	errs = append(errs, err)
 	fmt.Printf("\n%d passed, %d failed, %d skipped\n", rn.count(passed), failures, rn.count(skipped))
 	switch {
 	case failures > 0:
@@ -58,6 +53,18 @@ func (rn *runner) summarize(jobsErr error) error {
 		return err
 	}
 	return os.WriteFile(filepath.Join(rn.logs, scenariosFile), []byte(rn.scenarios()), 0o644)
+}
+
+// printFailures prints the failures of all passes, saves their whole output, and returns their number.
+func (rn *runner) printFailures() (count int, err error) {
+	for _, p := range rn.suite.passes {
+		for _, f := range rn.results[p.name].failures() {
+			count++
+			fmt.Printf("\n%s", f.describe(rn.logsOf(p), rn.suite.target))
+			err = errors.Join(err, f.save(rn.logsOf(p)))
+		}
+	}
+	return count, err
 }
 
 // partsByCost returns the parts of the run, beginning with the one that has taken the most processor time.
@@ -76,7 +83,7 @@ func (rn *runner) scenarios() string {
 
 // save writes resultsFile and costsFile.
 func (rn *runner) save() error {
-	outcomes := []byte("package\ttest\toutcome\tseconds\tconfiguration\n")
+	outcomes := []byte("package\ttest\toutcome\tseconds\tconfiguration\tprocessor seconds of daemons\n")
 	for _, p := range rn.suite.passes {
 		outcomes = append(outcomes, rn.results[p.name].table(p.name)...)
 	}

@@ -3,14 +3,17 @@
 
 package seed
 
-import "testing"
+import (
+	"os"
 
-// Count returns how many of its cases a property test runs: all of them, or a fifth with go test -short.
-// "make test" runs all cases. The race detector makes each case several times slower, and all cases start the same
-// goroutines, so the runs with the race detector pass -short.
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
+)
+
+// Count returns how many of its cases a generated test runs: a fifth, or all of them with TEST_CASES=all, as in
+// "make test-long". CI doesn't repeat a test that calls Count or Each with the race detector.
 func Count(all int) int {
-	if testing.Short() {
-		return (all + 4) / 5
+	if os.Getenv(testenv.CasesEnv) == "all" {
+		return all
 	}
-	return all
+	return (all + 4) / 5
 }

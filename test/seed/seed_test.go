@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 func TestSeedFollowsEnvironment(t *testing.T) {
@@ -26,6 +28,15 @@ func TestRandomSeedsDiffer(t *testing.T) {
 	}
 	if len(seeds) == 1 {
 		t.Errorf("ten random seeds are all the same: %v", seeds)
+	}
+}
+
+func TestCountIsAFifthUnlessAllCasesRun(t *testing.T) {
+	for value, want := range map[string][2]int{"": {1, 12}, "all": {1, 60}} {
+		t.Setenv(testenv.CasesEnv, value)
+		if got := [2]int{Count(1), Count(60)}; got != want {
+			t.Errorf("%s=%s gives %d of 1 and 60 cases, want %d", testenv.CasesEnv, value, got, want)
+		}
 	}
 }
 

@@ -20,10 +20,11 @@ const (
 	// MainJob marks the scenarios of "make test", which runs them on the distribution's OVN and without Kubernetes.
 	// "make check" repeats them on the current OVN, and "make test-system" on OVN 25.03 with the race detector.
 	MainJob Trait = "MainJob"
-	// OlderOVN marks a scenario whose course depends on the version of OVN. It is repeated on OVN 25.03 and on the
-	// distribution's.
+	// OlderOVN marks a scenario whose course depends on the version of OVN. "make test-system" repeats it on the
+	// distribution's OVN, and "make test-long" on OVN 25.03 with the race detector.
 	OlderOVN Trait = "OlderOVN"
-	// OVN25 is like OlderOVN for a scenario with a layer2 network, for which the distribution's OVN may be too old.
+	// OVN25 is like OlderOVN for a scenario with a layer2 network, for which the distribution's OVN may be too old. So
+	// "make test-system" repeats it on OVN 25.03.
 	OVN25 Trait = "OVN25"
 	// Interconnect gives a scenario the form interconnect, and moves it from "make test-scenarios" to "make check".
 	// Those with several nodes or an API server have that form anyway, unless they name another form.
@@ -33,7 +34,8 @@ const (
 	// Race moves a scenario to "make test-system", where its daemons have the race detector.
 	Race Trait = "Race"
 	// SlowWithRace marks a test that only "make test-long" repeats with the race detector. Cheaper tests of its package
-	// must start the same goroutines.
+	// must start the same goroutines. The tests in files sim_*_test.go, and those that call seed.Count or seed.Each, are
+	// treated so without the trait.
 	SlowWithRace Trait = "SlowWithRace"
 	// Long moves a test out of CI, to "make test-long". A cheaper test with real parts must cover its feature.
 	Long Trait = "Long"
@@ -59,7 +61,7 @@ func Has(t testing.TB, trait Trait) bool {
 	return ok && slices.Contains(traits.([]Trait), trait)
 }
 
-// CasesEnv is the environment variable whose value "all" adds the cases that CI leaves out.
+// CasesEnv is the environment variable whose value "all" adds the cases and the seeds that CI leaves out.
 const CasesEnv = "TEST_CASES"
 
 // AllCases reports whether a test with the trait MoreCases is to run the cases that CI leaves out.

@@ -24,7 +24,7 @@ const maxReports = 3
 // SEED is the first sequence, and SEQUENCES their number.
 func TestTenantsAreIndependent(t *testing.T) {
 	const usual = 500
-	count, err := strconv.ParseUint(cmp.Or(os.Getenv("SEQUENCES"), strconv.Itoa(usual)), 10, 64)
+	count, err := strconv.ParseUint(cmp.Or(os.Getenv("SEQUENCES"), strconv.Itoa(seed.Count(usual))), 10, 64)
 	if err != nil || count == 0 {
 		t.Fatalf("SEQUENCES=%s is not a positive number", os.Getenv("SEQUENCES"))
 	}
