@@ -14,7 +14,9 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// portUpgradeCheck returns the work that brings the port of an older version up to date.
+// This file has the migrations that need the pod or the kernel. internal/core/state/migrate.go has the others, and lists all.
+
+// portUpgradeCheck returns the work that brings a port of format 2 or earlier up to date.
 func (s *Server) portUpgradeCheck() reconcile.Check {
 	return reconcile.Check{
 		Name: "upgrade port", Run: s.upgradePort,
@@ -46,8 +48,8 @@ func (s *Server) upgradePort(ctx context.Context, a state.Attachment) (next time
 	return reconcile.Done, s.attachments.Put(a.Key(), a)
 }
 
-// disableNodeEndIPStacks turns off the node's IP stack on the host-side interfaces of the pods that an older version has
-// attached.
+// disableNodeEndIPStacks turns off the node's IP stack on the host-side interfaces of the pods that a daemon of format 3 or
+// earlier has attached.
 func (s *Server) disableNodeEndIPStacks() {
 	s.attachments.Survey(func(a state.Attachment) {
 		if a.State != state.Live {

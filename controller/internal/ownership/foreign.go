@@ -101,7 +101,7 @@ func (f *ForeignNADs) otherInstallations(db Database) sets.Set[string] {
 			continue
 		}
 		for _, row := range db.Rows(rowgroup.Network(n.Network).String(), nbdb.Rows{}).Switches {
-			types.Insert(cmp.Or(row.ExternalIDs[nbrows.PluginKey], n.Plugin)) // Earlier versions didn't write their type.
+			types.Insert(cmp.Or(row.ExternalIDs[nbrows.PluginKey], n.Plugin)) // Up to format 2, a switch has no type.
 		}
 	}
 	return types

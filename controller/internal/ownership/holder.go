@@ -116,17 +116,10 @@ func (s networkState) heldByController() string {
 }
 
 // switchPlugin returns the plugin type of the controller that has the switch; "" if there is none, or
-// if all that is known is that it isn't the default. Earlier versions wrote nbrows.PluginKey on ports only.
+// if all that is known is that it isn't the default.
 func (s networkState) switchPlugin() string {
 	if s.ownedSwitch == nil {
 		return ""
 	}
-	ids := s.ownedSwitch.ExternalIDs
-	switch {
-	case ids[nbrows.PluginKey] != "":
-		return ids[nbrows.PluginKey]
-	case ids[nbrows.OwnNetworkKey] == "":
-		return derive.DefaultPluginType
-	}
-	return s.ports().plugin
+	return nbrows.PluginOfSwitch(s.ownedSwitch.ExternalIDs, func() string { return s.ports().plugin })
 }

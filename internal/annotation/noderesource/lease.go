@@ -96,10 +96,8 @@ func Restore(node *corev1.Node, lease *coordinationv1.Lease) Reports {
 	}
 	tests := ReportsOf(lease)
 	for name, r := range all {
-		if r.Proof == 0 { // Otherwise v0.7.0 has written the Node, and the Lease is from before a rollback.
-			r.Peer = tests[name].Peer
-			r.Neighbor = tests[name].Neighbor
-		}
+		r.Peer = tests[name].Peer
+		r.Neighbor = tests[name].Neighbor
 		r.Proof = tests[name].Proof // Any other proof would look like the reply to a challenge.
 		all[name] = r
 	}

@@ -102,6 +102,16 @@ func Open[T any](dir string, log *slog.Logger) (*Store[T], error) {
 	return s, nil
 }
 
+// Migrate replaces each record with what a function returns for it. It writes no file. Call it right after Open.
+func (s *Store[T]) Migrate(migrate func(T) T) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for key, r := range s.records {
+		r.record = migrate(r.record)
+		s.records[key] = r
+	}
+}
+
 // surplus returns all *.corrupt files but the newest.
 func surplus(files []os.DirEntry) (aside []os.FileInfo) {
 	for _, f := range files {

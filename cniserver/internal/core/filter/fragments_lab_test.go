@@ -151,7 +151,7 @@ func testFragmentRules(t *testing.T, ifname string, hook *nftables.ChainHook) {
 			}
 		}
 	}
-	guest := state.Attachment{Endpoint: state.Endpoint{Watched: &state.GuestPort{AllowDHCPServer: true}}}
+	guest := state.Migrate(state.Attachment{Endpoint: state.Endpoint{Watched: &state.GuestPort{AllowDHCPServer: true}}})
 	if err := replaceChain(ifname, ifname, hook, leaseIndependentFilterRules(guest)); err != nil {
 		t.Fatal(err)
 	}

@@ -45,7 +45,7 @@ func (r GuestRequest) In(ctx context.Context) context.Context {
 // from the node's own port, where it can't divert the frames of a guest that is just migrating.
 func (m *Manager) RenewForGuest(ctx context.Context, a state.Attachment, r GuestRequest, guestsPort *dhcp.Link) (renewed dhcp.Lease, err error) {
 	ctx = m.Servers.Observe(r.In(ctx), a.Segment())
-	identity := cmp.Or(r.Lease.GuestIdentity, identityOf(r.Lease, nil)) // The records of v0.5.0 and earlier have none.
+	identity := cmp.Or(r.Lease.GuestIdentity, identityOf(r.Lease, nil)) // Records up to format 5 have none.
 	client := adaptToSegment(a, clientWithIdentity(r.MAC, identity))
 	if guestsPort != nil {
 		renewed, err = m.keeper.RenewAsGuest(ctx, guestsPort, client, r.Lease, r.Regain)

@@ -41,16 +41,15 @@ type Attachment struct {
 	// UID is podnet.UID of the pod.
 	UID ktypes.UID `json:"uid"`
 	// SandboxKey is the key of ContainerID in the port's external_ids. It is empty until the daemon has
-	// migrated the record of an older version.
+	// migrated the record of format 2.
 	SandboxKey string `json:"sandbox_key,omitempty"`
-	// Limits are the port's bandwidth limits. They are nil in the records of v0.5.0 and earlier.
+	// Limits are the port's bandwidth limits. They are nil up to format 5.
 	Limits *Limits `json:"limits,omitempty"`
 	// Audit says whether the port is or was in audit mode.
 	Audit AuditPhase `json:"audit,omitempty"`
 	// Untracked says that the port is in audit mode, and that OVN lets replies leave through any of its siblings.
 	Untracked bool `json:"untracked,omitempty"`
-	// Announced lists the addresses of a pod that the node has announced to its neighbors. It is nil for a VM, and in the records
-	// of v0.6.0 and earlier.
+	// Announced lists the addresses of a pod that the node has announced to its neighbors. It is nil for a VM, and up to format 6.
 	Announced []netip.Addr `json:"announced,omitzero"`
 	// Replaced says that a newer attachment has taken this one's place: see Store.IsReplaced.
 	Replaced bool `json:"replaced,omitempty"`
@@ -94,7 +93,7 @@ type OnNetwork struct {
 	PhysicalNetwork string `json:"physical_network"`
 	VLAN            int    `json:"vlan,omitempty"`
 	MTU             int    `json:"mtu"`
-	// RelayNextHop is the site's router on an overlay's uplink. The records of v0.5.0 and earlier lack it.
+	// RelayNextHop is the site's router on an overlay's uplink. Records up to format 5 lack it.
 	RelayNextHop netip.Addr `json:"relay_next_hop,omitzero"`
 	// Layer3 is the zero value on the other topologies.
 	Layer3 Layer3 `json:"layer3,omitzero"`
@@ -169,8 +168,7 @@ type Addressing struct {
 	// IPv6 is set if the pod has IPv6 on the network. Router says that the pod may act as a router or DHCP server.
 	IPv6   *IPv6 `json:"ipv6,omitempty"`
 	Router bool  `json:"router,omitempty"`
-	// RouterKnown is false in the records of v0.3.0 and earlier, which set Router only together with IPv6. Only
-	// an ADD sets it, so it tells those attachments apart after any number of upgrades.
+	// RouterKnown is false up to format 3. Only an ADD sets it, so it tells those attachments apart after any number of upgrades.
 	RouterKnown bool `json:"router_known,omitempty"`
 	// IPv6Only says that the attachment has no IPv4. It is part of the stored form of the AddressKind. Use HasIPv4 to
 	// read it.

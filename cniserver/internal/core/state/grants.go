@@ -47,10 +47,8 @@ func (a Attachment) MayForward() bool {
 	return a.NetAdmin || a.Static != nil && (a.Static.Appliance != nil || len(a.Static.Virtual) > 0)
 }
 
-// AllowsDHCPServer reports whether the network had allowDHCPServer at the ADD. An older record may not say so.
-func (a Attachment) AllowsDHCPServer() bool {
-	return a.Router || a.Watched != nil && a.Watched.AllowDHCPServer
-}
+// AllowsDHCPServer reports whether the network had allowDHCPServer at the ADD. A pod's record of format 3 may not say so.
+func (a Attachment) AllowsDHCPServer() bool { return a.Router }
 
 // HasRole reports whether a role is granted to the attachment. A network with allowDHCPServer gives it three.
 func (a Attachment) HasRole(role podnet.ApplianceRole) bool {
@@ -59,15 +57,14 @@ func (a Attachment) HasRole(role podnet.ApplianceRole) bool {
 }
 
 // MaySpeakForOtherClients reports whether the pod or guest may relay DHCP requests, and lease addresses for other MAC
-// addresses. Up to v0.3.0 every attachment could, and it keeps that right until its DEL.
+// addresses.
 func (a Attachment) MaySpeakForOtherClients() bool {
-	return a.HasRole(podnet.RoleDHCPRelay) || !a.RouterKnown
+	return a.HasRole(podnet.RoleDHCPRelay) || a.hasRelayRightsOfFormat3()
 }
 
-// MayAnswerRelays reports whether the pod or guest may send replies to DHCP relay agents. The attachments of v0.3.0 keep
-// that right too.
+// MayAnswerRelays reports whether the pod or guest may send replies to DHCP relay agents.
 func (a Attachment) MayAnswerRelays() bool {
-	return a.HasRole(podnet.RoleDHCPServer) || !a.RouterKnown
+	return a.HasRole(podnet.RoleDHCPServer) || a.hasRelayRightsOfFormat3()
 }
 
 // VirtualMACs returns the virtual MAC addresses that the controller has granted to the attachment.

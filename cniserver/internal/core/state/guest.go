@@ -36,7 +36,7 @@ type GuestPort struct {
 	Detour Detour `json:"detour,omitzero"`
 	// HadLease says that the guest has used a lease on this NIC in an earlier pod.
 	HadLease bool `json:"had_lease,omitempty"`
-	// AllowDHCPServer says that the guest may be a DHCP server.
+	// AllowDHCPServer is read only by Migrate. Today Addressing.Router says that the guest may be a DHCP server.
 	AllowDHCPServer bool `json:"allow_dhcp_server,omitempty"`
 }
 
@@ -47,7 +47,7 @@ type FormerLease struct {
 }
 
 // MayChooseAddress reports whether a guest is on a network with learn: all, and OVN may learn its address from its ARP.
-// Records of v0.3.0 and earlier say so only in Watched.
+// Some records say so only in Watched: see migrate.go.
 func (a Attachment) MayChooseAddress() bool {
 	return a.Chooses || a.Watched != nil && a.Watched.State.Chooses
 }

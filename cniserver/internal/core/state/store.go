@@ -44,12 +44,13 @@ type Store struct {
 	Panics *panics.Catcher
 }
 
-// Open reads the records in dir.
+// Open reads the records in dir, and migrates them.
 func Open(dir string, log *slog.Logger) (*Store, error) {
 	records, err := store.Open[Attachment](dir, log)
 	if err != nil {
 		return nil, err
 	}
+	records.Migrate(Migrate)
 	records.GroupBy(func(a Attachment) string { return podGroup(a.Namespace, a.Pod) })
 	s := &Store{Store: records}
 	for key, a := range records.All() {

@@ -91,5 +91,5 @@ func recordFromExternalIDs(ids map[string]string, idRecord string) (a state.Atta
 	if a.Watched != nil {
 		a.Watched.Unused = nil // the ADD's unused lease was released since, or expires by itself
 	}
-	return a, nil
+	return state.Migrate(a), nil
 }

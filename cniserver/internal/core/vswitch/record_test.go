@@ -49,3 +49,11 @@ func FuzzNoted(f *testing.F) {
 		_, _ = a.MayLearnAddress(), a.Replaces(a)
 	})
 }
+
+func TestRecordFromExternalIDsIsMigrated(t *testing.T) {
+	const record = `{"container_id":"c1","ifname":"net1","watched":{"allow_dhcp_server":true}}`
+	a, err := recordFromExternalIDs(map[string]string{idSandbox: "c1", idIfName: "net1", "record": record}, "record")
+	if err != nil || !a.AllowsDHCPServer() {
+		t.Errorf("a guest of format 3 may be a DHCP server: %t, %v; want true", a.AllowsDHCPServer(), err)
+	}
+}

@@ -93,7 +93,7 @@ func (g *Tracker) giveUpKeptLease(ctx context.Context, a state.Attachment) error
 	port, _ := guestlease.Next(now, a.Watched.State, left)
 	a.LeaveDHCPToGuest()
 	a.Discovered = &dhcp.Lease{HardwareAddr: a.HardwareAddr()}
-	a.Watched = &state.GuestPort{State: port, Unpublished: true, AllowDHCPServer: a.Watched.AllowDHCPServer}
+	a.Watched = &state.GuestPort{State: port, Unpublished: true}
 	if unused.Addr.IsValid() {
 		a.Watched.Unused = &unused
 	}

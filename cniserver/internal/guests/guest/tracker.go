@@ -120,7 +120,7 @@ func (g *Tracker) Track(ctx context.Context, a *state.Add) error {
 		g.recordEvent(ctx, a.Attachment, "", e)
 	}
 	a.Watched = &state.GuestPort{
-		State: port, AllowDHCPServer: a.Conf.AllowDHCPServer, HadLease: a.Former.IsValid(),
+		State: port, HadLease: a.Former.IsValid(),
 		Awaited: a.Guest.Migrating, SourcePod: a.Guest.SourcePod, SourceNADKey: a.Guest.SourceNADKey,
 	}
 	p := g.newWatchedPort(a.Attachment)

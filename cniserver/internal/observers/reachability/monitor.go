@@ -20,6 +20,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/reconcile"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/migrate"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
@@ -331,7 +332,11 @@ func (m *Monitor) OnPodUpdate(pod *corev1.Pod) {
 		m.update(a, func(s *subnet, old *member) {
 			if old.isInherited {
 				annotation := m.cfg.Pods.Annotation().Value(pod)
-				s.inherit(time.Now(), old, sitereport.ReportIn(annotation, a.NADKey), entryproblem.Node.Read(annotation)[a.NADKey].Problems)
+				problems := entryproblem.Node.Read(annotation)[a.NADKey].Problems
+				for i, p := range problems {
+					problems[i] = migrate.NodeProblem(p, old.peer())
+				}
+				s.inherit(time.Now(), old, sitereport.ReportIn(annotation, a.NADKey), problems)
 			}
 		})
 	}
@@ -365,7 +370,6 @@ func (s *subnet) inherit(now time.Time, m *member, report sitereport.Report, pro
 		case podevent.GuestSilent:
 			m.silence = suspicion{due: now, hasFailed: true, problem: p}
 		case podevent.DHCPServersDiffer:
-			p.AtRisk = true // Older daemons have recorded an outage.
 			s.segment.servers.inherit(now, p.Server, p)
 		case podevent.DuplicateAddress:
 			if p.Causes == finding.MACInUse.Name {
@@ -383,7 +387,7 @@ func hadAnswered(report sitereport.Report, problems []entryproblem.Problem) bool
 	for _, p := range problems {
 		switch p.Reason {
 		case podevent.GatewaySilent:
-			return p.SilentPeer.IsValid() || !p.Advisory || p.Causes == finding.GatewayDown.Name // Older daemons store only the cause.
+			return p.SilentPeer.IsValid() || !p.Advisory
 		case podevent.HostSilent:
 			return true
 		}

@@ -20,6 +20,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/noderesource"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/panics"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/records/migrate"
 )
 
 const (
@@ -94,7 +95,7 @@ func (p *publisher) publish(ctx context.Context) error {
 		if err := p.lease.load(ctx); err != nil {
 			return err
 		}
-		p.reports = noderesource.Restore(node, p.lease.present.Load())
+		p.reports = noderesource.Restore(node, migrate.TestsLease(node, p.lease.present.Load()))
 	}
 	switch since := p.cfg.FaultSince(); {
 	case since.IsZero() || len(networks) == 0:

@@ -4,13 +4,11 @@
 package nbrows
 
 import (
-	"cmp"
 	"net/netip"
 	"slices"
 	"strings"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plugintype"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -117,15 +115,6 @@ func NetworkOfRows(k rowgroup.Key, rows nbdb.Rows) string {
 		return NetworkIn(rows.ACLs[0].ExternalIDs)
 	}
 	return ""
-}
-
-// NetworkIn returns the network that a row's external_ids name. A row can have both nbdb.NetworkKey and OwnNetworkKey if
-// its plugin type was changed under an earlier release.
-func NetworkIn(ids map[string]string) string {
-	if ids[PluginKey] == plugintype.OVNKubernetes {
-		return ids[nbdb.NetworkKey]
-	}
-	return cmp.Or(ids[OwnNetworkKey], ids[nbdb.NetworkKey])
 }
 
 // OwnAddressesKey is the key of external_ids that lists a port's own IP addresses, if the column addresses lacks some.
