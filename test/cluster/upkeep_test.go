@@ -9,14 +9,12 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // The tag cluster is for "make cluster-test", which runs nothing beside these tests.
 func init() { alone = true }
-
-// older is a revision that pods have to survive an upgrade from. It can be installed by manifest and by Helm, but has
-// no IPv6, and its records and rights differ.
-const older = "3905bb5fc3ce0309fbd85ec4d1d9fa81604e6988"
 
 // renewed waits until the DHCP server has renewed the leases of all pods.
 func renewed(t *testing.T, all []attached) {
@@ -37,18 +35,14 @@ func renewed(t *testing.T, all []attached) {
 func TestHelm(t *testing.T)     { upkeep(t, "chart", "n1") }
 func TestManifest(t *testing.T) { upkeep(t, "manifest", "n2") }
 
-// upkeep installs an older version in a form. Under running pods it upgrades that, and restarts, upgrades and reboots
+// upkeep installs the last release in a form. Under running pods it upgrades that, and restarts, upgrades and reboots
 // what else there is on one of the nodes. The pods must keep their addresses and reach each other. At the end nothing
 // may be left of them, nor of the product in OVN's databases.
 func upkeep(t *testing.T, form, node string) {
 	logs(t)
 	remove(t)
 	t.Cleanup(func() { remove(t) })
-	install, from := "test/cluster/install.sh "+form+" ", olderVersion(t, older)
-	if from != "" {
-		// The older version brings its own CRDs, and Helm doesn't replace those that an earlier test's controller has created.
-		shell(t, "kubectl delete --ignore-not-found --filename "+from+"/chart/crds")
-	}
+	install, from := "test/cluster/install.sh "+form+" ", olderVersion(t, testenv.LastRelease)
 	shell(t, install+from)
 	all := workloads(t)
 	newer := "node " + node + " ovs-vswitchd --version | grep 'Open vSwitch) 3.5'"
@@ -60,11 +54,11 @@ func upkeep(t *testing.T, form, node string) {
 	}
 	if from == "" {
 		t.Run("upgraded", func(t *testing.T) {
-			t.Skipf("NOT TESTED: the repository lacks revision %s to upgrade from; \"git fetch --unshallow\" gets it", older)
+			t.Skipf("NOT TESTED: the repository lacks revision %s to upgrade from; \"git fetch --unshallow\" gets it", testenv.LastRelease)
 		})
 	} else {
 		during("upgraded", install)
-		during("back to the older version", install+from)
+		during("back to the last release", install+from)
 		during("upgraded again", install)
 	}
 	during("daemons restarted", `

@@ -37,9 +37,6 @@ const (
 	checkout = "../.."
 )
 
-// formats lists the commits whose stored data is recorded, each in the folder of its name. The first has format 1.
-var formats = []string{"0bccf8b", "b0298c7", "82dac3d", "85ba8c5a", "1ce64497", "025d0162", "14b56ea7", "5d86734f", "7ca1608a", "a27d11b5"}
-
 var release = flag.String("record", "", "`directory` with the source of testenv.LastRelease, to record it")
 
 // A recorder returns the contents of a file in testdata for the source of a release.

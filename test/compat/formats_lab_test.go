@@ -13,6 +13,7 @@ import (
 	"slices"
 	"testing"
 
+	recordings "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/recording"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
@@ -22,7 +23,7 @@ func forEachFormat(t *testing.T, file string, record recorder, check func(t *tes
 	if *release != "" {
 		writeFile(t, recordingPath(testenv.LastRelease, file), record(t, *release))
 	}
-	for _, commit := range formatsToReplay(t, formats, file) {
+	for _, commit := range formatsToReplay(t, 1, file) {
 		t.Run(commit, func(t *testing.T) {
 			t.Parallel()
 			check(t, commit, readFile(t, recordingPath(commit, file)))
@@ -30,11 +31,11 @@ func forEachFormat(t *testing.T, file string, record recorder, check func(t *tes
 	}
 }
 
-// formatsToReplay returns the commits that have a recording with this file name. CI replays only the oldest, which needs
-// the most migrations, and the newest, from which users upgrade. "make test-long" replays all.
-func formatsToReplay(t *testing.T, commits []string, file string) []string {
+// formatsToReplay returns the commits, from the format first on, that have a recording with this file name. CI replays only
+// the oldest, which needs the most migrations, and the newest, from which users upgrade. "make test-long" replays all.
+func formatsToReplay(t *testing.T, first int, file string) []string {
 	t.Helper()
-	commits = slices.DeleteFunc(slices.Clone(commits), func(commit string) bool {
+	commits := slices.DeleteFunc(slices.Clone(recordings.Commits[first-1:]), func(commit string) bool {
 		_, err := os.Stat(recordingPath(commit, file))
 		return errors.Is(err, fs.ErrNotExist)
 	})

@@ -159,7 +159,7 @@ func TestStoredDataWithoutStateDirectory(t *testing.T) {
 	t.Parallel()
 	for _, file := range []string{"stored.txtar", "stored-layer2.txtar"} {
 		// Format 1 has no records in Open vSwitch.
-		for _, commit := range formatsToReplay(t, formats[1:], file) {
+		for _, commit := range formatsToReplay(t, 2, file) {
 			t.Run(commit+"/"+file, func(t *testing.T) {
 				t.Parallel()
 				s, sandboxes := replay(t, readFile(t, recordingPath(commit, file)))

@@ -13,6 +13,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/version"
 
+	recordings "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/recording"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
@@ -23,7 +24,7 @@ var ownVersion = regexp.MustCompile(`(?m)(?:ovn-dhcp-ipam:v|^appVersion: v|^  ta
 // checkout calls itself by one version, which is later than that release's.
 func TestVersionFollowsRecordings(t *testing.T) {
 	var listed []string
-	for _, commit := range formats {
+	for _, commit := range recordings.Commits {
 		listed = append(listed, filepath.Join("testdata", commit, "stored.txtar"))
 	}
 	recorded, err := filepath.Glob("testdata/*/stored.txtar")
@@ -31,7 +32,7 @@ func TestVersionFollowsRecordings(t *testing.T) {
 	if slices.Sort(listed); !slices.Equal(listed, recorded) {
 		t.Errorf("the formats would have the recordings %v, but there are %v", listed, recorded)
 	}
-	if newest := formats[len(formats)-1]; newest != testenv.LastRelease {
+	if newest := recordings.Commits[recordings.Latest-1]; newest != testenv.LastRelease {
 		t.Errorf("the newest format is that of %s, but the last release is %s", newest, testenv.LastRelease)
 	}
 

@@ -16,17 +16,17 @@ import (
 	"golang.org/x/tools/txtar"
 )
 
-// commits names the recording of each format, from format 1 on.
-var commits = [...]string{"0bccf8b", "b0298c7", "82dac3d", "85ba8c5a", "1ce64497", "025d0162", "14b56ea7", "5d86734f", "7ca1608a", "a27d11b5"}
+// Commits names the recording of each format, from format 1 on.
+var Commits = [...]string{"0bccf8b", "b0298c7", "82dac3d", "85ba8c5a", "1ce64497", "025d0162", "14b56ea7", "5d86734f", "7ca1608a", "a27d11b5"}
 
 // Latest is the number of the last recorded format.
-const Latest = len(commits)
+const Latest = len(Commits)
 
 // Values returns the JSON values in those files of a format's recordings whose names match one of the patterns of path.Match.
 // The test fails if there is none.
 func Values[T any](t testing.TB, format int, patterns ...string) (values []T) {
 	t.Helper()
-	archives, _ := filepath.Glob(filepath.Join(testdata(t), commits[format-1], "stored*.txtar")) // The pattern is valid.
+	archives, _ := filepath.Glob(filepath.Join(testdata(t), Commits[format-1], "stored*.txtar")) // The pattern is valid.
 	for _, name := range archives {
 		archive, err := txtar.ParseFile(name)
 		if err != nil {
