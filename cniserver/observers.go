@@ -233,3 +233,6 @@ func (s *Server) observeScheduling(o *observers) {
 	})
 	s.hooks.Work = append(s.hooks.Work, offerer.Run)
 }
+
+// NodeResources is the part of the Kubernetes API through which a node offers extended resources for its networks.
+type NodeResources = scheduling.API

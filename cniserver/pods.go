@@ -12,7 +12,6 @@ import (
 	ktypes "k8s.io/apimachinery/pkg/types"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/podapi"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/offering"
 )
 
 // Pods gives access to the pods: in the Kubernetes API, or in a directory of objects.
@@ -89,8 +88,3 @@ type FullPods interface {
 
 // This assertion ensures that FullPods includes every method for which package podapi has a fallback.
 var _ podapi.FullAPI = FullPods(nil)
-
-// NodeResources is the part of the Kubernetes API through which a node offers extended resources for its networks.
-// It should also implement [offering.Leases]. Otherwise nodes compare their tests through the labels of their Nodes, whose changes
-// make work for other controllers.
-type NodeResources interface{ offering.API }

@@ -121,7 +121,7 @@ type Config struct {
 	// namespace has the annotation k8s.ovn.org/acl-logging. 0 means DefaultACLLoggingRateLimit.
 	ACLLoggingRateLimit int
 	// Socket is the unix socket on which a running controller answers why a pod has no address
-	// (package trace). A name that begins with @ is abstract (unix(7)). Only root and the process's
+	// (internal/daemonapi/tracesocket). A name that begins with @ is abstract (unix(7)). Only root and the process's
 	// own user get answers. Empty means no socket.
 	Socket string
 	// Metrics is where the controller registers its metrics; nil for nowhere.

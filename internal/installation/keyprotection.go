@@ -26,11 +26,9 @@ type KeyProtection struct {
 	Recorded podnet.AnnotationKey
 	// Allowed is the only key that the policy lets them write. It is empty if they may write both.
 	Allowed podnet.AnnotationKey
-	// HasParameter says that the policy is that of v0.9.0, which reads the key from a ConfigMap.
-	HasParameter bool
 }
 
-// KeyProtection reads the policy and the record. It returns the zero value if there is no such policy, as in an older installation.
+// KeyProtection reads the policy and the record. It returns the zero value if there is no such policy.
 func (c *Cluster) KeyProtection(ctx context.Context) (KeyProtection, error) {
 	policy, err := c.typed.AdmissionregistrationV1().ValidatingAdmissionPolicies().Get(ctx, keyPolicy, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
@@ -43,7 +41,7 @@ func (c *Cluster) KeyProtection(ctx context.Context) (KeyProtection, error) {
 	if err != nil {
 		return KeyProtection{}, err
 	}
-	p := KeyProtection{Recorded: podnet.AnnotationKey(settings.Data[keyAnnotation]), HasParameter: policy.Spec.ParamKind != nil}
+	p := KeyProtection{Recorded: podnet.AnnotationKey(settings.Data[keyAnnotation])}
 	for _, variable := range policy.Spec.Variables {
 		if variable.Name == keyVariable {
 			p.Allowed = podnet.AnnotationKey(strings.Trim(variable.Expression, `"`))
@@ -55,9 +53,6 @@ func (c *Cluster) KeyProtection(ctx context.Context) (KeyProtection, error) {
 // Warning says what is wrong and what to set, or returns "". Daemons that share OVN-Kubernetes' annotation have no protection to lose.
 func (p KeyProtection) Warning() string {
 	switch {
-	case p.HasParameter:
-		return fmt.Sprintf("The admission policy %s still has a ConfigMap as its parameter, which can keep aggregated API servers from becoming ready. "+
-			"Apply the current manifests, which replace it.", keyPolicy)
 	case p.Allowed == "" && p.Recorded == podnet.OwnAnnotation:
 		return fmt.Sprintf("Nothing keeps a compromised daemon from changing a pod's primary network in OVN-Kubernetes' annotation. "+
 			"Set the chart value annotationKey to %s, or add the kustomize component own-annotation.", p.Recorded)

@@ -26,6 +26,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	v1 "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/cudn"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
@@ -180,7 +181,7 @@ func TestNetwork(t *testing.T) {
 	c.says("cameras", "False", podevent.NetworkAttachmentDefinitionSyncError, "foreign NetworkAttachmentDefinition with the desired name already exist [lab/cameras]")
 	c.delete(nadResource(), "lab", "cameras")
 	c.says("cameras", "True", podevent.NetworkAttachmentDefinitionCreated, createdIn+"[lab]")
-	if f := c.networks()["cameras"].Finalizers; !slices.Equal(f, []string{Finalizer}) {
+	if f := c.networks()["cameras"].Finalizers; !slices.Equal(f, []string{cudn.Finalizer}) {
 		t.Errorf("finalizers of the network: %v", f)
 	}
 

@@ -15,7 +15,7 @@ import (
 func TestRenderOutageSettings(t *testing.T) {
 	network := &v1.ClusterUserDefinedNetwork{}
 	network.Name = "lan"
-	network.Annotations = map[string]string{AnnotationRelease: "never", AnnotationStartWithoutLease: "true"}
+	network.Annotations = map[string]string{cudn.AnnotationRelease: "never", cudn.AnnotationStartWithoutLease: "true"}
 	network.Spec.Network.Localnet = &v1.Localnet{PhysicalNetworkName: "physnet"}
 	conf, err := podnet.ParseNetConf([]byte(cudn.Render(network, "ns", "plugin").Spec.Config))
 	if err != nil {
@@ -24,7 +24,7 @@ func TestRenderOutageSettings(t *testing.T) {
 	if conf.DHCP.Release != podnet.ReleaseNever || !conf.DHCP.StartWithoutLease {
 		t.Errorf("ipam = %+v, want both settings", conf.DHCP)
 	}
-	for _, key := range []string{AnnotationRelease, AnnotationStartWithoutLease} {
+	for _, key := range []string{cudn.AnnotationRelease, cudn.AnnotationStartWithoutLease} {
 		network.Annotations = map[string]string{key: "yes"}
 		if err := cudn.Check(network); err == nil || !strings.Contains(err.Error(), key+`: Invalid value: "yes"`) {
 			t.Errorf("check with %s = %v, want an error that names it", key, err)

@@ -85,7 +85,7 @@ func TestRestore(t *testing.T) {
 		{"config", func(nad *podnet.NetworkAttachmentDefinition) { nad.Spec.Config = "{}" }, true},
 		{"label removed", func(nad *podnet.NetworkAttachmentDefinition) { nad.Labels = nil }, true},
 		{"label added", func(nad *podnet.NetworkAttachmentDefinition) {
-			nad.Labels = map[string]string{"use": "cameras", Label: "", "mine": "too"}
+			nad.Labels = map[string]string{"use": "cameras", cudn.Label: "", "mine": "too"}
 		}, true},
 		{"annotation added", func(nad *podnet.NetworkAttachmentDefinition) {
 			nad.Annotations = map[string]string{"note": "hall two", "mine": "too"}
@@ -144,7 +144,7 @@ func TestCheck(t *testing.T) {
 	if err := cudn.Check(network); err != nil {
 		t.Error(err)
 	}
-	network.Annotations[AnnotationIPv6] = "on"
+	network.Annotations[cudn.AnnotationIPv6] = "on"
 	if err := cudn.Check(network); err == nil || !strings.Contains(err.Error(), `ovn-dhcp-ipam/ipv6: Invalid value: "on"`) {
 		t.Errorf("error %v", err)
 	}

@@ -16,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/cudn"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -149,7 +150,7 @@ func TestUnclaimedNAD(t *testing.T) {
 			backup = asVelero(backup)
 		}
 		if test.unlabelled {
-			delete(backup.Labels, Label)
+			delete(backup.Labels, cudn.Label)
 		}
 		restored := c.restoreNAD(backup)
 		if test.floor != "" {
@@ -163,7 +164,7 @@ func TestUnclaimedNAD(t *testing.T) {
 		c.settle()
 		c.eventually(func() string {
 			nad := c.nadsNow()[key]
-			held := nad != nil && nad.UID == restored.GetUID() && slices.Contains(nad.Finalizers, Finalizer)
+			held := nad != nil && nad.UID == restored.GetUID() && slices.Contains(nad.Finalizers, cudn.Finalizer)
 			if held == test.released {
 				return fmt.Sprintf("%s: released = %v, want %v", key, !held, test.released)
 			}

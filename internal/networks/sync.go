@@ -45,8 +45,8 @@ func (c *Controller) sync(ctx context.Context, name cache.ObjectName) error {
 		return c.syncInvalid(ctx, network, err)
 	}
 	network = network.DeepCopy()
-	if network.DeletionTimestamp == nil && !slices.Contains(network.Finalizers, Finalizer) {
-		if err := c.setFinalizers(ctx, network, append(slices.Clone(network.Finalizers), Finalizer)); err != nil {
+	if network.DeletionTimestamp == nil && !slices.Contains(network.Finalizers, cudn.Finalizer) {
+		if err := c.setFinalizers(ctx, network, append(slices.Clone(network.Finalizers), cudn.Finalizer)); err != nil {
 			return err
 		}
 	}
@@ -101,7 +101,7 @@ func (c *Controller) syncNADs(ctx context.Context, network *v1.ClusterUserDefine
 	return errors.Join(err, c.setCondition(ctx, clusterwideResource(), network, network.Status, result.condition()))
 }
 
-func isFinalizer(f string) bool { return f == Finalizer }
+func isFinalizer(f string) bool { return f == cudn.Finalizer }
 
 // put creates or restores a network's NAD in a namespace. deleting is true if the existing NAD is
 // being deleted.
@@ -179,7 +179,7 @@ func (c *Controller) checkCurrent(ctx context.Context, name string, uid types.UI
 // takeAway deletes one of our NADs if no pod uses it. It removes the finalizer only after the
 // deletion. So nothing is left behind if only the first of the two is done.
 func (c *Controller) takeAway(ctx context.Context, nad *podnet.NetworkAttachmentDefinition) error {
-	if !slices.Contains(nad.Finalizers, Finalizer) {
+	if !slices.Contains(nad.Finalizers, cudn.Finalizer) {
 		return nil
 	}
 	users, err := c.users(ctx, nad)
@@ -284,7 +284,7 @@ func ownershipOf(nad *podnet.NetworkAttachmentDefinition, network types.UID, plu
 	if owner != nil && owner.Kind == kind && owner.Name == nad.Name {
 		return staleOwner
 	}
-	if _, labelled := nad.Labels[Label]; labelled && rendered && len(nad.OwnerReferences) == 0 {
+	if _, labelled := nad.Labels[cudn.Label]; labelled && rendered && len(nad.OwnerReferences) == 0 {
 		return orphaned
 	}
 	return foreign
@@ -305,35 +305,13 @@ func adopted(nad, want *podnet.NetworkAttachmentDefinition) *podnet.NetworkAttac
 	restored, _ := restore(nad, want)
 	result := *restored
 	result.OwnerReferences = want.OwnerReferences
-	if !slices.Contains(result.Finalizers, Finalizer) {
-		result.Finalizers = append(slices.Clone(result.Finalizers), Finalizer)
+	if !slices.Contains(result.Finalizers, cudn.Finalizer) {
+		result.Finalizers = append(slices.Clone(result.Finalizers), cudn.Finalizer)
 	}
 	return &result
 }
 
-const (
-	// Label is on every NAD that is made from a network. Its value is empty.
-	Label = cudn.Label
-	// Finalizer keeps a network while it has NADs, and a NAD while pods use it.
-	Finalizer = cudn.Finalizer
-	// AnnotationAnswer on a network becomes ipam.answer of its NADs. OVN-Kubernetes doesn't know it.
-	AnnotationAnswer = cudn.AnnotationAnswer
-	// AnnotationBorrowVF on a network becomes ipam.borrowVF of its NADs.
-	AnnotationBorrowVF = cudn.AnnotationBorrowVF
-	// AnnotationGuestClientID on a network becomes ipam.guestClientID of its NADs.
-	AnnotationGuestClientID = cudn.AnnotationGuestClientID
-	// AnnotationIPv4 on a network becomes ipam.ipv4 of its NADs.
-	AnnotationIPv4 = cudn.AnnotationIPv4
-	// AnnotationIPv6 on a network becomes ipam.ipv6 of its NADs. The network's spec has no field for it.
-	AnnotationIPv6 = cudn.AnnotationIPv6
-	// AnnotationLearn on a network becomes learn of its NADs. The network's spec has no field for it.
-	AnnotationLearn = cudn.AnnotationLearn
-	// AnnotationRelease and AnnotationStartWithoutLease become ipam.release and ipam.startWithoutLease.
-	AnnotationRelease           = cudn.AnnotationRelease
-	AnnotationStartWithoutLease = cudn.AnnotationStartWithoutLease
-
-	kind = cudn.Kind
-)
+const kind = cudn.Kind
 
 // restore returns nad with the labels, annotations and configuration of want. It keeps the annotations that
 // programs have written, the owner and the finalizers. changed is false if nothing differs.

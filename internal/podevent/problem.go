@@ -60,8 +60,8 @@ func Annotations(facts []Fact) map[string]string {
 type Problem struct {
 	Reason  string
 	Message string
-	// Facts is the value of the Event's FactsAnnotation. It is empty if the Event is from an older controller, or has
-	// passed through a program that embeds a daemon and drops annotations.
+	// Facts is the value of the Event's FactsAnnotation. It is empty if the Event has passed through
+	// a program that embeds a daemon and drops annotations.
 	Facts string
 }
 

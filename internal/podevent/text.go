@@ -11,11 +11,11 @@ import (
 	"strings"
 )
 
-// This file is the only place that reads the words of a message. It serves where there is no data: for older daemons,
-// which run beside newer ones during an upgrade, and for the container runtime. Older node daemons and kubectl plugins
-// read the same words in today's messages, so these words must stay. Don't add to them: add a field to Fact instead.
+// This file is the only place that reads the words of a message. It serves where there is no data: for a daemon whose host
+// program drops the annotations of Events, and for the container runtime. So these words must stay. Don't add to them: add a
+// field to Fact instead.
 
-// ParseProblem returns the problem in a line of the form "reason: message", which released interfaces use.
+// ParseProblem returns the problem in a line of the form "reason: message", as cniserver.Pods.PodProblems returns it.
 func ParseProblem(line string) Problem {
 	reason, message, _ := strings.Cut(line, ":")
 	return Problem{Reason: reason, Message: strings.TrimPrefix(message, " ")}
@@ -50,8 +50,8 @@ func holderInMessage(message string, addr netip.Addr) (Holder, bool) {
 	return Holder{}, false
 }
 
-// NetworkInMessage returns the network in an Event of a node daemon that predates NetworkAnnotation. All messages of
-// those daemons have the name after the word "network".
+// NetworkInMessage returns the network in an Event of a node daemon that lacks NetworkAnnotation. Its message
+// has the name after the word "network".
 func NetworkInMessage(message string) string {
 	_, rest, _ := strings.Cut(message, "network ")
 	name, _, _ := strings.Cut(rest, " ")
@@ -59,21 +59,8 @@ func NetworkInMessage(message string) string {
 }
 
 // AsVirtualMAC ends the message of a MACAddressInUse problem if the address is granted to the members of a virtual IP.
-// Older node daemons look for it.
+// Node daemons look for it in an Event without facts.
 const AsVirtualMAC = "as a virtual MAC address"
-
-// ReportedOnPod precedes the controller's problems where the error of an ADD quotes them.
-const ReportedOnPod = "reported on the pod"
-
-// ErrorQuotesProblems reports whether the error of an ADD quotes the controller's problems. It is for node daemons
-// that predate trace.Add.ReportedOnPod.
-func ErrorQuotesProblems(addError string) bool { return strings.Contains(addError, ReportedOnPod) }
-
-// ErrorBlamesSelection reports whether the error of an ADD is about the pod's network selection. It is for node daemons
-// that predate trace.Add.InvalidSelection.
-func ErrorBlamesSelection(addError string) bool {
-	return strings.Contains(addError, "network selection")
-}
 
 // SaysPluginIsMissing reports whether the problem has the error with which the CNI library tells a container runtime
 // that a plugin is not installed.

@@ -166,21 +166,6 @@ func (n Network) slotSets(i int) (guest, own nbdb.AddressSet, name, index id) {
 	return n.addressSet(familyMAC, ownerCluster, name, index), n.addressSet(familyIPv4, ownerCluster, name, index), name, index
 }
 
-// SlotsIn returns the number of each MAC address's slot in rows of GuestSlots.
-func SlotsIn(rows nbdb.Rows) map[string]int {
-	slots := map[string]int{}
-	for _, set := range rows.AddressSets {
-		index, err := strconv.Atoi(set.ExternalIDs[idRule])
-		if err != nil || set.ExternalIDs[idFamily] != string(familyMAC) {
-			continue
-		}
-		for mac := range set.Addresses.All() {
-			slots[mac] = index
-		}
-	}
-	return slots
-}
-
 // NodeAddresses returns the address set of the nodes' IPv4 addresses that ChoosingGuests must not send from.
 func (n Network) NodeAddresses() nbdb.AddressSet {
 	return n.addressSet(familyIPv4, ownerCluster, id{idName, "nodeAddresses"})

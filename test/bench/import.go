@@ -19,6 +19,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1alpha1"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/status"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
@@ -116,7 +117,7 @@ func (n *importingNode) startAudited(ctx context.Context, guests int) error {
 		return err
 	}
 	_, err := n.pingDuring(ctx, func() error {
-		return n.awaitAll(ctx, func(a status.Attachment) bool { return a.Audit != nil && a.Audit.State == status.AuditNotReady })
+		return n.awaitAll(ctx, func(a status.Attachment) bool { return a.Audit != nil && a.Audit.State == assess.AuditNotReady })
 	})
 	return err
 }
@@ -160,7 +161,7 @@ func (n *importingNode) measureImport(ctx context.Context) ([]row, error) {
 	progress("the guests adopt them")
 	isReady := func(a status.Attachment) bool {
 		// A node watches a guest for half a minute before it calls it ready. At the full size, that time is long over.
-		return len(a.Adopted) > 0 && a.Audit != nil && (a.Audit.State == status.AuditReady || n.bench.tiny)
+		return len(a.Adopted) > 0 && a.Audit != nil && (a.Audit.State == assess.AuditReady || n.bench.tiny)
 	}
 	var cost nodeCost
 	pings, err := n.pingDuring(ctx, func() (err error) {

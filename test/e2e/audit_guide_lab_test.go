@@ -15,7 +15,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/yaml"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/status"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/manual"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
@@ -52,7 +52,7 @@ func TestImportGuide(t *testing.T) {
 	proposed := w.runAudit("-o", "yaml")
 	w.applyGrant(proposed)
 	for _, pod := range pods {
-		w.waitForAuditState(pod, status.AuditReady)
+		w.waitForAuditState(pod, assess.AuditReady)
 	}
 	w.waitForAuditInManual(manual.Output{Page: page, Command: "kubectl ovn-dhcp audit", Skip: 1, Await: []string{"2 of 2"}})
 	pings.assertNoLoss("with the grant")

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/status"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
@@ -51,7 +51,7 @@ func testImport(t *testing.T, guests, frameCap int) {
 		}
 	}
 	contested := f.useInTwoNamespaces(10)
-	waitForAll(status.AuditNotReady)
+	waitForAll(assess.AuditNotReady)
 	w.must(w.StopNode(0, syscall.SIGKILL))
 	w.must(w.StartNode(t.Context(), 0))
 
@@ -73,7 +73,7 @@ func testImport(t *testing.T, guests, frameCap int) {
 			return e.Adoption.Grants(addrs[i])
 		}))
 	}
-	waitForAll(status.AuditReady)
+	waitForAll(assess.AuditReady)
 	t.Logf("all guests were ready %.0f s after the grant", time.Since(began).Seconds())
 	w.deleteObject("NetworkGrant", "", "lan-default")
 	waitForAll("")
@@ -101,7 +101,7 @@ func TestImportWhileOriginalRuns(t *testing.T) {
 	w.waitForAdminReport([]string{"health"}, "AT RISK: AddressNotAdopted", "the host with MAC address")
 
 	w.changePhysAddr("del", addr)
-	w.waitForAuditState(v.pod, status.AuditReady)
+	w.waitForAuditState(v.pod, assess.AuditReady)
 	w.waitForAdminReport([]string{"status"}, "10.1.192.20/24 adopted never audit:ready -")
 	w.waitForReachable(addr.Addr().String())
 }
@@ -111,7 +111,7 @@ func (f *auditedFleet) useInTwoNamespaces(host byte) netip.Addr {
 	for _, namespace := range []string{"tenant", "default"} {
 		f.runInPhys("ip neighbor flush to " + f.hostPrefix(host).Addr().String())
 		v := f.startGuest(namespace, "rival-"+namespace, 0, host)
-		f.waitForAuditState(v.pod, status.AuditNotReady)
+		f.waitForAuditState(v.pod, assess.AuditNotReady)
 		v.removeAddress(f.hostPrefix(host))
 	}
 	return f.hostPrefix(host).Addr()

@@ -19,7 +19,7 @@ import (
 
 	"github.com/containernetworking/cni/pkg/types"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/status"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
@@ -115,7 +115,7 @@ func (w *world) testSilentGateway() {
 	w.callCNI(0, w.Attach("ADD", pod, w.lan, netns))
 	w.waitForPodEvent(pod, podevent.AddressUnconfirmed, w.Lab.Phys.Gateway.String())
 	isUnconfirmed := func() bool {
-		return slices.ContainsFunc(w.statusByPod(0)[pod.Name].Findings, func(f status.Finding) bool { return f.Reason == podevent.AddressUnconfirmed })
+		return slices.ContainsFunc(w.statusByPod(0)[pod.Name].Findings, func(f finding.Finding) bool { return f.Reason == podevent.AddressUnconfirmed })
 	}
 	poll.Eventually(w.t, poll.True("the finding", isUnconfirmed))
 	w.runInPhys("nft delete table arp mute")

@@ -14,7 +14,7 @@ import (
 )
 
 // conclusionType matches the types whose values say what is wrong, why, or what to do.
-var conclusionType = regexp.MustCompile(`^(\[\])?(finding\.(Finding|Cause|Candidate|Remedy)|assess\.(Result|Row)|status\.(Finding|Problem))$`)
+var conclusionType = regexp.MustCompile(`^(\[\])?(finding\.(Finding|Cause|Candidate|Remedy)|assess\.(Result|Row)|status\.Problem)$`)
 
 func TestOnlyPackageAssessConcludes(t *testing.T) {
 	inAssess := 0

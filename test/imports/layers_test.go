@@ -37,7 +37,7 @@ var layers = []layer{
 	{"dhcp", "vfio", "nbdb", "sbdb", "internal/diagnose/status", "internal/networks", "cniserver/watcher", "internal/policy"},
 
 	// The node daemon's core, and its work for guests.
-	{core + "cnierr", core + "fault", core + "netdev", core + "addqueue", guests + "takeover", guests + "adoption", "cniserver/internal/offering"},
+	{core + "cnierr", core + "fault", core + "netdev", core + "addqueue", guests + "takeover", guests + "adoption"},
 	{core + "state"},
 	{core + "cniresult", core + "reconcile", core + "sriov"},
 	{core + "cnicall"},

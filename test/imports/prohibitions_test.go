@@ -63,7 +63,7 @@ var prohibitions = []prohibition{
 		reason: "the diagnosis only explains, so the controller and the libraries can be read and used without it",
 	},
 	{
-		folders: []string{"cniserver/internal/core", "cniserver/internal/guests", "cniserver/internal/offering", "cniserver/watcher", "internal/daemonapi/wire"},
+		folders: []string{"cniserver/internal/core", "cniserver/internal/guests", "cniserver/watcher", "internal/daemonapi/wire"},
 		banned:  observersAndDiagnosis,
 		reason:  "the node's core reaches its observers only through package hooks, so that it can be read and run without them",
 	},

@@ -4,7 +4,7 @@
 // Package entry describes the protocol between the node daemon and the controller, which is an attachment's entry in
 // the pod's annotation. [Fields] lists every field of an entry and says who owns it.
 //
-// Most fields are those of podnet.Entry, which is a released type; [Edit] changes them. The others are mostly about
+// Most fields are those of podnet.Entry, and [Edit] changes them. The others are mostly about
 // something unusual, and are read and written one at a time through an [Extra]. So a broken one doesn't invalidate the
 // entry, and one can be written into an entry that is invalid.
 package entry

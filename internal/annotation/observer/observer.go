@@ -14,7 +14,6 @@ import (
 	"strings"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entry"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
 )
 
 // Name identifies an observer. The values are public.
@@ -97,14 +96,9 @@ func (s Set) String() string {
 const field = entry.Extra[Set](entry.DisabledObservers)
 
 // DisabledIn returns the disabled observers that the entries of a pod's annotation list, by NAD key. It leaves out unknown names.
-//
-// After a rollback, an older daemon keeps the list without knowing it. A result of the site's probes shows that, and the list is ignored.
 func DisabledIn(annotation string) map[string]Set {
 	var sets map[string]Set
 	for nadKey, listed := range field.Read(annotation) {
-		if listed.Has(SiteProbes) && sitereport.ReportIn(annotation, nadKey).Verdict != sitereport.Unknown {
-			continue
-		}
 		if sets == nil {
 			sets = map[string]Set{}
 		}

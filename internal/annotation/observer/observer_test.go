@@ -41,10 +41,3 @@ func TestUnknownNamesAreNotRead(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
-
-func TestListIsIgnoredAfterRollback(t *testing.T) {
-	const rewritten = `{"ns/lan":{"dhcp":{"disabled_observers":["drops","site-probes"],"reachability":{"verdict":"reachable"}}}}`
-	if got := DisabledIn(rewritten); len(got) > 0 {
-		t.Errorf("got %v, although the daemon that has written the entry probes the site", got)
-	}
-}

@@ -21,10 +21,16 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// Package networks exports these names, and says what each means.
 const (
-	Label                       = "k8s.ovn.org/user-defined-network"
-	Finalizer                   = "k8s.ovn.org/user-defined-network-protection"
+	// Label is on every NAD that is made from a network. Its value is empty.
+	Label = "k8s.ovn.org/user-defined-network"
+	// Finalizer keeps a network while it has NADs, and a NAD while pods use it.
+	Finalizer = "k8s.ovn.org/user-defined-network-protection"
+)
+
+// These annotations of a network become settings of its NADs, for which its spec has no fields: AnnotationLearn becomes learn, and
+// each other one the key of its name in ipam. OVN-Kubernetes doesn't know them.
+const (
 	AnnotationAnswer            = "ovn-dhcp-ipam/answer"
 	AnnotationBorrowVF          = "ovn-dhcp-ipam/borrow-vf"
 	AnnotationGuestClientID     = "ovn-dhcp-ipam/guest-client-id"
@@ -34,6 +40,7 @@ const (
 	AnnotationRelease           = "ovn-dhcp-ipam/release"
 	AnnotationStartWithoutLease = "ovn-dhcp-ipam/start-without-lease"
 )
+
 const (
 	// Kind is the kind of a network.
 	Kind = "ClusterUserDefinedNetwork"

@@ -54,7 +54,7 @@ func Copy(ctx context.Context, w io.Writer, socket string) error {
 	}
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusOK {
-		return fmt.Errorf("the daemon answers %s; dumps need v0.7.0 or later", response.Status)
+		return fmt.Errorf("the daemon answers %s", response.Status)
 	}
 	if _, err := io.Copy(w, response.Body); err != nil {
 		return err

@@ -26,10 +26,10 @@ func TestCopy(t *testing.T) {
 		handler       http.Handler
 		text, failure string
 	}{
-		"whole": {dumping("rows", nil), "rows", "<nil>"},
-		"half":  {dumping("ro", errors.New("no\nsession")), "ro", "no session"},
-		"none":  {dumping("", errors.New("no session")), "", "no session"},
-		"older": {http.NotFoundHandler(), "", "the daemon answers 404 Not Found; dumps need v0.7.0 or later"},
+		"whole":   {dumping("rows", nil), "rows", "<nil>"},
+		"half":    {dumping("ro", errors.New("no\nsession")), "ro", "no session"},
+		"none":    {dumping("", errors.New("no session")), "", "no session"},
+		"no dump": {http.NotFoundHandler(), "", "the daemon answers 404 Not Found"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			socket := filepath.Join(t.TempDir(), "s")

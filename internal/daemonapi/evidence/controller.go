@@ -22,17 +22,17 @@ type GrantReview struct {
 	IsGranted bool `json:"isGranted,omitempty"`
 	// Subnets are those that the network's grants name.
 	Subnets []netip.Prefix `json:"subnets,omitempty"`
-	// Gateways are those that the grants name. Older controllers leave them out.
+	// Gateways are those that the grants name.
 	Gateways []netip.Addr `json:"gateways,omitempty"`
 }
 
 // Controller is what the controller knows. Its errors are texts, "" for none.
 type Controller struct {
-	// Dependencies is nil if the daemon is of a version that doesn't say.
+	// Dependencies is the state of what the controller depends on.
 	Dependencies dependency.States `json:"dependencies,omitempty"`
 	// Unchecked lists the checks that the daemon can't make as it is set up.
 	Unchecked []dependency.Unchecked `json:"unchecked,omitempty"`
-	// Leads and IsStandby say whether the controller is the one that writes the rows. Older ones set neither.
+	// Leads and IsStandby say whether the controller is the one that writes the rows.
 	Leads     bool `json:"leads,omitempty"`
 	IsStandby bool `json:"isStandby,omitempty"`
 	// Behind says why the leader's rows may be out of date although its dependencies work.
@@ -45,8 +45,7 @@ type Controller struct {
 	Busy bool `json:"busy,omitempty"`
 	// ZoneError says that the controller changes no rows, since its zone has no node.
 	ZoneError string `json:"zoneError,omitempty"`
-	// Problems and NADProblems are what is wrong with the attachment and with its NAD: messages by reason. Older
-	// controllers include the pod's other attachments, and the Advisories.
+	// Problems and NADProblems are what is wrong with the attachment and with its NAD: messages by reason.
 	Problems    map[string]string `json:"problems,omitempty"`
 	NADProblems map[string]string `json:"nadProblems,omitempty"`
 	// Advisories are problems in spite of which the attachment works.
@@ -57,7 +56,7 @@ type Controller struct {
 	IsGranted bool `json:"isGranted,omitempty"`
 	// GrantedSubnets are those that the network's grants name. They come only with the answer to a Request.
 	GrantedSubnets []netip.Prefix `json:"grantedSubnets,omitempty"`
-	// Audit has an item for each of the requests in an AuditQuestion, unless the controller is too old for that.
+	// Audit has an item for each of the requests in an AuditQuestion.
 	Audit []GrantReview `json:"audit,omitempty"`
 	// Proposal is the grant that the pod's namespace lacks for that Request; nil if none would help.
 	Proposal *granttext.Proposal `json:"proposal,omitempty"`
@@ -76,7 +75,7 @@ type Controller struct {
 	Uplink *Uplink `json:"uplink,omitempty"`
 	// Zones is set for a layer2 network with a zone on each node.
 	Zones *Zones `json:"zones,omitempty"`
-	// PluginType is the type of the networks that the installation serves. Older controllers leave it out.
+	// PluginType is the type of the networks that the installation serves.
 	PluginType string `json:"pluginType,omitempty"`
 	// OtherWorkloads are a few on the network's VLAN or overlay that have got a lease or reach the site, each on a different node.
 	OtherWorkloads []OtherWorkload `json:"otherWorkloads,omitempty"`
@@ -84,7 +83,7 @@ type Controller struct {
 	SegmentUnused bool `json:"segmentUnused,omitempty"`
 	// UnmappedGateways are the gateway nodes that the controller passes over, since they lack the bridge mapping.
 	UnmappedGateways []string `json:"unmappedGateways,omitempty"`
-	// Network is nil unless the question has one, and the controller is of a version that knows it.
+	// Network is nil unless the question has one.
 	Network *ControllerNetwork `json:"network,omitempty"`
 }
 
@@ -157,7 +156,7 @@ func (u *Uplink) GatewayNodes(meets func(GatewayNode) bool) (names []string) {
 type Zones struct {
 	// Own is the zone's node.
 	Own string `json:"own"`
-	// RouterMAC is the MAC address that the router has on the uplink while it is in this zone. Older controllers leave it out.
+	// RouterMAC is the MAC address that the router has on the uplink while it is in this zone.
 	RouterMAC string `json:"routerMAC,omitempty"`
 	// Gateways are the gateway nodes, as their Node objects describe them.
 	Gateways []GatewayNode `json:"gateways,omitempty"`
@@ -169,7 +168,7 @@ type Zones struct {
 type ControllerNetwork struct {
 	// NodePorts are the nodes that have a port of their own on a layer2 network.
 	NodePorts []string `json:"nodePorts,omitempty"`
-	// WorkloadNodes are the nodes on which a pod or VM is attached to the network. Older controllers leave them out.
+	// WorkloadNodes are the nodes on which a pod or VM is attached to the network.
 	WorkloadNodes []string `json:"workloadNodes,omitempty"`
 	// UnknownNodes are the names in ipam.relay.nodeSubnets that no Node has.
 	UnknownNodes []string `json:"unknownNodes,omitempty"`

@@ -86,15 +86,6 @@ type ClusterNetwork struct {
 	Prefixes []netip.Prefix `json:"prefixes,omitempty"`
 }
 
-// Forwarded says that port security drops packets that an attachment forwards, or that it is expected to forward.
-type Forwarded struct {
-	// Source is the address that the attachment has sent a packet from. It is the zero Addr if the dropped packets were on
-	// their way to the attachment, and then their address isn't known.
-	Source netip.Addr `json:"source,omitzero"`
-	// Time is when that was last noticed.
-	Time time.Time `json:"time"`
-}
-
 // AuditedPort is what a node knows about a port with findings.
 type AuditedPort struct {
 	DropPort
@@ -120,7 +111,7 @@ type Drop struct {
 	Remedy  string  `json:"remedy"`
 	// Request is what the grant in Remedy is for; nil if it proposes none that the controller could refuse.
 	Request *podnet.Static `json:"request,omitempty"`
-	// Facts is what Cause and Remedy follow from. It is nil if the daemon is of a version that doesn't say.
+	// Facts is what Cause and Remedy follow from.
 	Facts *DropFacts `json:"facts,omitempty"`
 }
 

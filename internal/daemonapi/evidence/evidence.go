@@ -1,12 +1,14 @@
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package evidence has what the commands ask the daemons, and what these answer. It contains no rule. Other versions and package
-// trace read the answers too, so their JSON may only gain fields.
+// Package evidence has what the commands ask the daemons, and what these answer. It contains no rule. The last release's commands
+// read the answers too, so their JSON must keep the fields that those commands use.
 package evidence
 
 import (
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
 // Evidence is everything that was found out about one attachment.
@@ -31,10 +33,8 @@ type Evidence struct {
 	ClusterNodes []*corev1.Node
 	// LacksVirtualMachine says that the pod's guest is known to have no VirtualMachine that a remedy could patch.
 	LacksVirtualMachine bool
-	// Events are warnings on the pod, the newest last, each as "reason: message".
-	Events []string
-	// EventFacts has the annotation ovn-dhcp-ipam/facts of each of Events, or "" for one without it. It may be nil.
-	EventFacts []string
+	// Events are warnings on the pod, the newest last.
+	Events []podevent.Problem
 	// Node and Controller are nil if they did not answer; NodeError and ControllerError
 	// say why. It may be that the user may not ask them.
 	Node            *Node

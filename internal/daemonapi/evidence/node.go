@@ -17,7 +17,7 @@ import (
 // Node is what the daemon of the pod's node knows. Its errors are texts, "" for none.
 type Node struct {
 	Name string `json:"name"`
-	// Dependencies is nil if the daemon is of a version that doesn't say.
+	// Dependencies is the state of what the daemon depends on.
 	Dependencies dependency.States `json:"dependencies,omitempty"`
 	// Unchecked lists the checks that the daemon can't make as it is set up.
 	Unchecked []dependency.Unchecked `json:"unchecked,omitempty"`
@@ -60,22 +60,18 @@ type Node struct {
 	LacksSubnetRoute bool `json:"lacksSubnetRoute,omitempty"`
 	// LacksSiteRoute says that a pod on a layer2 or layer3 network has no route that leads out of that network.
 	LacksSiteRoute bool `json:"lacksSiteRoute,omitempty"`
-	// Check is the result of a CNI CHECK, and Lease the current lease. Dropped is another address that a guest has
-	// lately used. Each is nil if there is none, or if the daemon is of a version that doesn't say.
-	Check   *Check   `json:"check,omitempty"`
-	Lease   *Lease   `json:"lease,omitempty"`
-	Dropped *Dropped `json:"dropped,omitempty"`
+	// Check is the result of a CNI CHECK, and Lease the current lease. Each is nil if there is none.
+	Check *Check `json:"check,omitempty"`
+	Lease *Lease `json:"lease,omitempty"`
 	// RenewalError says why the node could not send the last request to renew a lease, if it couldn't.
 	RenewalError string `json:"renewalError,omitempty"`
-	// Forwarded is nil unless port security has lately dropped packets that the attachment forwards.
-	Forwarded *Forwarded `json:"forwarded,omitempty"`
 	// Drops lists what port security and the node's filters have dropped. It is nil only if the pod is not attached, or if the
-	// daemon is of a version that doesn't say. Otherwise it supersedes Dropped and Forwarded.
+	// observer drops is turned off.
 	Drops []Drop `json:"drops,omitzero"`
 	// Holders has the addresses of Drops, WouldDrop and the question's Request for which the node has asked on the segment. The
 	// value is the MAC address of another host that has answered, or "".
 	Holders map[netip.Addr]string `json:"holders,omitempty"`
-	// Audit answers an AuditQuestion. It is nil if the daemon is too old for that.
+	// Audit answers an AuditQuestion.
 	Audit []AuditedPort `json:"audit,omitzero"`
 	// DropsUnsettled says that frames were dropped, but that it is too early to say whether that matters.
 	DropsUnsettled bool `json:"dropsUnsettled,omitempty"`
@@ -105,9 +101,9 @@ type Node struct {
 	// server has answered the node, and some workload there has a lease.
 	OtherHolder *Reply `json:"otherHolder,omitempty"`
 	LeaseHolder *Reply `json:"leaseHolder,omitempty"`
-	// Reachability is the result of a test of the way to the site. Daemons up to v0.5.0 report only Gateway and Site.
+	// Reachability is the result of a test of the way to the site. It is nil if the node has made none.
 	Reachability *Reachability `json:"reachability,omitempty"`
-	// Site is the reply to that test, or nil if it has shown nothing.
+	// Site is nil unless that test has found the node cut off, which its Error then describes.
 	Site *Reply `json:"site,omitempty"`
 	// SiteUntested says why that test could not be finished.
 	SiteUntested string `json:"siteUntested,omitempty"`
@@ -116,7 +112,7 @@ type Node struct {
 	// Elsewhere are the servers on other VLANs of the physical network, by VLAN, 0 for
 	// untagged frames. The daemon looks there only if nobody answers on the network itself.
 	Elsewhere map[int]Servers `json:"elsewhere,omitempty"`
-	// Network is nil unless the question has one, and the daemon is of a version that knows it.
+	// Network is nil unless the question has one, and Open vSwitch answers.
 	Network *NodeNetwork `json:"network,omitempty"`
 }
 
@@ -145,12 +141,6 @@ type Lease struct {
 	Stored bool `json:"stored,omitempty"`
 }
 
-// Dropped is an address from which port security doesn't let a guest send, and when that was last reported.
-type Dropped struct {
-	Address netip.Addr `json:"address"`
-	Time    time.Time  `json:"time"`
-}
-
 // Add is an ADD that has failed, has succeeded, or is under way.
 type Add struct {
 	UID   types.UID `json:"uid,omitempty"`
@@ -165,12 +155,10 @@ type Add struct {
 	Error string `json:"error,omitempty"`
 	// Reason is the reason of the finding, if the error shows it, as when the controller has rejected the MAC address.
 	Reason string `json:"reason,omitempty"`
-	// ReportedOnPod says whether Error quotes problems that the controller has reported on the pod. It is nil
-	// if no step has ended the ADD, or if the daemon is of a version that doesn't say.
-	ReportedOnPod *bool `json:"reportedOnPod,omitempty"`
-	// InvalidSelection says whether the pod's network selection has to be corrected. It is nil if the ADD has not
-	// ended, or if the daemon is of a version that doesn't say.
-	InvalidSelection *bool `json:"invalidSelection,omitempty"`
+	// ReportedOnPod says whether Error quotes problems that the controller has reported on the pod.
+	ReportedOnPod bool `json:"reportedOnPod"`
+	// InvalidSelection says whether the pod's network selection has to be corrected.
+	InvalidSelection bool `json:"invalidSelection"`
 	// InvalidConfig says that the ADD was refused before its first step, because of a mistake in the pod's annotations or in
 	// a network that they name.
 	InvalidConfig bool `json:"invalidConfig,omitempty"`
@@ -199,7 +187,7 @@ type Exchange struct {
 	Received uint64 `json:"received"`
 	// Former is the address that the client has had on the network before, if any.
 	Former netip.Addr `json:"former,omitzero"`
-	// Unanswered is nil if a server has replied, or if the daemon is of a version that doesn't say.
+	// Unanswered is nil if a server has replied.
 	Unanswered *Unanswered `json:"unanswered,omitempty"`
 }
 

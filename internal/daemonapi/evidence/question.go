@@ -24,7 +24,7 @@ type AuditQuestion struct {
 	Requests  []GrantRequest `json:"requests,omitempty"`
 }
 
-// Question returns q in a form that an older daemon answers without doing anything.
+// Question returns q as a Question about no pod.
 func (q AuditQuestion) Question() Question {
 	return Question{Namespace: NoPod, Pod: NoPod, NADKey: NoPod + "/" + NoPod, Audit: &q}
 }
@@ -72,7 +72,7 @@ type Question struct {
 	OnlyDependencies bool `json:"onlyDependencies,omitempty"`
 }
 
-// DependenciesQuestion asks either daemon for its dependencies. An older daemon sends no frame to answer it.
+// DependenciesQuestion asks either daemon for its dependencies.
 func DependenciesQuestion() Question {
 	return Question{Namespace: NoPod, Pod: NoPod, NADKey: NoPod + "/" + NoPod, OnlyDependencies: true}
 }
@@ -83,7 +83,7 @@ type Overlay struct {
 	Network string `json:"network"`
 	// Hop is the station on the uplink to which its router sends what is for the DHCP server.
 	Hop netip.Addr `json:"hop"`
-	// Router is the pods' gateway, and NextHop the router's own. Older commands leave them out.
+	// Router is the pods' gateway, and NextHop the router's own.
 	Router  netip.Addr `json:"router,omitzero"`
 	NextHop netip.Addr `json:"nextHop,omitzero"`
 	// Topology is empty for layer2. A layer3 network has a router on each node, so its Router is empty.
@@ -134,8 +134,7 @@ func (q Question) Check() error {
 	return nil
 }
 
-// NoPod is the Pod of a Question about a whole network. No pod has this name. So a daemon that doesn't know the field
-// Network answers as for a pod that has not started: with the bridge mapping, the ports and the DHCP servers.
+// NoPod is the Pod of a Question about a whole network. No pod has this name.
 const NoPod = "(none)"
 
 // NetworkQuestion makes a Question one about a whole network. On a gateway node of a layer2 network, the Question has

@@ -23,7 +23,7 @@ type Reply struct {
 	// Error says why there is no answer.
 	Error string `json:"error,omitempty"`
 	// Unsent is set if the request has not left the pod. It says what has kept it there: "firewall", "route", "address",
-	// "interface" or "other". Older daemons leave it out.
+	// "interface" or "other".
 	Unsent string `json:"unsent,omitempty"`
 	// SilentServer is the server of the pod's lease, if it is in the pod's subnet and has not answered a DHCPINFORM.
 	SilentServer netip.Addr `json:"silentServer,omitzero"`
@@ -45,7 +45,7 @@ type Server struct {
 	Gateway netip.Addr `json:"gateway,omitzero"`
 	// MTU is the offer's option 26; 0 for none.
 	MTU int `json:"mtu,omitempty"`
-	// MAC is the MAC address of the server or its relay. Older daemons leave it out.
+	// MAC is the MAC address of the server or its relay.
 	MAC string `json:"mac,omitempty"`
 }
 
@@ -110,13 +110,11 @@ type NodePorts struct {
 
 // Who names the stations that answered.
 func (r *Reply) Who() string {
-	if len(r.From) == 0 {
-		return "somebody" // an older daemon doesn't say who
-	}
+	who := strings.Join(podnet.Texts(r.From), ", ")
 	if r.MAC != "" {
-		return r.From[0].String() + " at " + r.MAC
+		return who + " at " + r.MAC
 	}
-	return strings.Join(podnet.Texts(r.From), ", ")
+	return who
 }
 
 // PortUsage says how close a VLAN is to the number of ports that a broadcast can reach on one node.

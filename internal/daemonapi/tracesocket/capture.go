@@ -9,6 +9,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -26,9 +27,6 @@ const (
 	// lastRecordsTimeout is how long the daemon waits for a client to take the last records of a capture.
 	lastRecordsTimeout = 3 * time.Second
 )
-
-// ErrNoCapture says that a daemon doesn't know CapturePath.
-var ErrNoCapture = errors.New("the node daemon is too old to capture frames; upgrade it to v0.7.0 or later")
 
 var errDaemonStops = errors.New("the node daemon is stopping")
 
@@ -115,7 +113,7 @@ func Capture(ctx context.Context, socket string, r capture.Request, stop <-chan 
 		return err
 	}
 	if response.Header.Get("Content-Type") != recordsType {
-		return ErrNoCapture
+		return fmt.Errorf("the daemon answers %s instead of a capture", response.Status)
 	}
 	_, err = io.Copy(out, response.Body)
 	return err

@@ -59,7 +59,7 @@ func (a *attachment) addFailure() Result {
 		seen = "the CNI ADD call is waiting for OVN to apply the port or its address, although the node's ovn-controller reports no fault"
 		reason = podevent.PortOutOfDate
 		remedy = finding.RowOf(reason).Step()
-	case add.Step == evidence.StepAwaitOVN && !quotesProblems(add):
+	case add.Step == evidence.StepAwaitOVN && !add.ReportedOnPod:
 		reason = podevent.PortNotBound
 		remedy = a.usualRemedy(reason)
 	case add.Step == evidence.StepCheckSite:
@@ -74,7 +74,7 @@ func (a *attachment) addFailure() Result {
 	case add.Step == evidence.StepAcquireIPv6:
 		seen = cmp.Or(add.Error, "the pod is waiting for an IPv6 address from a router or a DHCPv6 server")
 		remedy = checkIPv6Source
-	case blamesSelection(add):
+	case add.InvalidSelection:
 		remedy = "correct the network selection in the pod's manifest (annotation " + podnet.SelectionAnnotation + "), then " + a.recreate()
 	case add.InvalidConfig:
 		remedy = "correct the annotation or the network that the error names; after you have changed an annotation, " + a.recreate()
@@ -115,22 +115,6 @@ func (a *attachment) slowAdd() Result {
 	return r.advise("see the node daemon's log")
 }
 
-// quotesProblems reports whether the ADD's error quotes problems that the controller has reported.
-func quotesProblems(a *evidence.Add) bool {
-	if a.ReportedOnPod != nil {
-		return *a.ReportedOnPod
-	}
-	return podevent.ErrorQuotesProblems(a.Error)
-}
-
-// blamesSelection reports whether the ADD has failed because of the pod's network selection.
-func blamesSelection(a *evidence.Add) bool {
-	if a.InvalidSelection != nil {
-		return *a.InvalidSelection
-	}
-	return podevent.ErrorBlamesSelection(a.Error)
-}
-
 // leaseOfAdd says why an ADD gets no lease.
 func (a *attachment) leaseOfAdd() Result {
 	searchLog := a.checkServerLog(entryproblem.Problem{})
@@ -158,7 +142,7 @@ func (a *attachment) leaseOfAdd() Result {
 // explainSlowLease returns the remedy for requests that had no answer at first. Only the server knows whether they have reached it.
 func (a *attachment) explainSlowLease() string {
 	return a.checkServerLog(entryproblem.Problem{}) + ", which says why the first requests got no offer, such as a full pool. Only if it lacks them, " +
-		a.layout.hints().slowLease
+		a.layout.slowLeaseHint()
 }
 
 // surveyKnowsBetter reports whether a trace has newer facts about the server than the ADD. An offer to the node doesn't show

@@ -120,7 +120,7 @@ func TestOffersThatNeverArrive(t *testing.T) {
 	e := healthy()
 	failing(e, evidence.StepAcquireLease, "no lease")
 	e.Node.Add.DHCP = unansweredOn(100, evidence.Unanswered{AnsweringServer: dhcpServer}).DHCP
-	f := Trace(now, *e).Findings()[0]
+	f := Trace(now, *e, nil).Findings()[0]
 	if f.Reason != podevent.NoDHCPOffer || strings.Contains(f.Message(), "ignores") || !strings.Contains(f.Message(), lostOffer.Text) {
 		t.Errorf("got %+v", f)
 	}
@@ -134,8 +134,8 @@ func TestRefusedPortIsNoFaultOfOVN(t *testing.T) {
 		e := healthy()
 		failing(e, step, "the pod needs a MAC address of its own")
 		e.Node.Add.Reason = podevent.MACAddressInUse
-		e.Node.Add.ReportedOnPod = new(true)
-		got := Trace(now, *e).Findings()
+		e.Node.Add.ReportedOnPod = true
+		got := Trace(now, *e, nil).Findings()
 		if impactsOf(got) != "outage MACAddressInUse" || !strings.Contains(got[0].Advice(), "strategy.type") {
 			t.Errorf("at step %q: got %+v", step, got)
 		}
@@ -161,7 +161,7 @@ func TestPodWithoutAnyAddIsNotStarting(t *testing.T) {
 			}
 			continue
 		}
-		for _, got := range [][]finding.Finding{listed, Trace(now, *e).Findings()} {
+		for _, got := range [][]finding.Finding{listed, Trace(now, *e, nil).Findings()} {
 			if impactsOf(got) != "outage NotAttached" || !strings.Contains(got[0].Message(), want) {
 				t.Errorf("got %+v, want %q", got, want)
 			}
@@ -174,7 +174,7 @@ func TestKnownFaultsOfOVNStayOutOfFindings(t *testing.T) {
 	e.Node.OVNVersion = "26.03.1"
 	e.Node.UserspaceOVSVersion = "3.1.0"
 	e.Controller.Policies = []evidence.Policy{{Name: "default/p", Isolates: []string{"Ingress"}}}
-	got := Trace(now, *e).Findings()
+	got := Trace(now, *e, nil).Findings()
 	if len(got) != 1 || len(got[0].Observations) != 1 {
 		t.Errorf("got %+v, want only what the policy does", got)
 	}

@@ -59,7 +59,10 @@ func checkAddress(a *attachment) Result {
 		return warning(podevent.AddressChanging, "the pod has %s, but its annotation says %s", a.Node.Address, a.ipv4()).
 			advise("run this command again; if they still differ, see the node daemon's log")
 	}
-	advisories := a.advisories()
+	var advisories map[string]string
+	if a.Controller != nil {
+		advisories = a.Controller.Advisories
+	}
 	if advisories[podevent.StaticRangeMismatch] != "" {
 		return warning(podevent.StaticRangeMismatch, "%s", list(advisories)).
 			advise("have a cluster administrator restore the grant, or correct the network's static ranges (docs/guides/static-addresses.md)")

@@ -24,7 +24,6 @@ func adoptingGuest(e *evidence.Evidence, state, fields string) *evidence.Evidenc
 	e.Subject.Labels = map[string]string{"vm.kubevirt.io/name": "db"}
 	e.Subject.Annotations[podnet.Annotation] = `{"default/lan":{"mac_address":"7e:c9:bb:84:00:55","ipam_mode":"dhcp","dhcp":{"state":"` + state + `"},` + fields + `}}`
 	e.Node.Address = netip.Prefix{}
-	e.Node.Gateway = nil
 	e.Controller.Port.Addresses = []string{"7e:c9:bb:84:00:55 10.1.192.20 10.1.192.142"}
 	return e
 }
@@ -41,9 +40,9 @@ func TestAdoption(t *testing.T) {
 		noServer(e)
 		e.NADConfig = strings.Replace(lan, `"type":"dhcp"`, `"type":"dhcp","ipv4":"static"`, 1)
 	}
-	cutOff := func(e *evidence.Evidence) {
+	siteDown := func(e *evidence.Evidence) {
 		noServer(e)
-		e.Node.Site = &evidence.Reply{Error: "silence"}
+		cutOff(e)
 	}
 	for name, test := range map[string]struct {
 		state, fields string
@@ -54,7 +53,7 @@ func TestAdoption(t *testing.T) {
 		"adopted":                {"bound", `"adoption":{` + granted + `}`, nil, "", "all in order"},
 		"server is down":         {"bound", `"adoption":{` + granted + `}`, noServer, "", "all in order"},
 		"network without server": {"bound", `"adoption":{` + granted + `}`, staticOnly, "", "adopted by the guest: 10.1.192.20/24"},
-		"cut off":                {"bound", `"adoption":{` + granted + `}`, cutOff, finding.PlaceGateway, "silence\n"},
+		"cut off":                {"bound", `"adoption":{` + granted + `}`, siteDown, finding.PlaceGateway, cutOffText},
 		"port lacks an address":  {"bound", leased + `"adoption":{"granted":[{"address":"10.1.192.21/24"}]}`, nil, "port security", "the annotation has 10.1.192.21"},
 		"DHCP guest":             {"bound", leased + `"adoption":{` + offered + `}`, nil, "", "all in order"},
 		"guest is booting":       {"open", leased + `"adoption":{` + offered + `}`, nil, "", "is leased for the guest"},
@@ -68,7 +67,6 @@ func TestAdoption(t *testing.T) {
 		"further one rejected":   {"bound", strings.Replace(recorded, `"reason"`, `"advisory":true,"reason"`, 1) + `"adoption":{` + granted + `}`, nil, "", "a host has it"},
 	} {
 		e := adoptingGuest(healthy(), test.state, test.fields)
-		e.Node.Site = &evidence.Reply{}
 		if test.change != nil {
 			test.change(e)
 		}

@@ -10,20 +10,8 @@ import (
 	"strings"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/droprules"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
-
-// droppedForwarding is the finding about packets that an attachment may not forward.
-func (a *attachment) droppedForwarding(dropped *evidence.Forwarded, port *evidence.Port) Result {
-	if dropped.Source.IsValid() {
-		return warning(podevent.CheckWarned, "it sent packets from %s at %s, which port security drops; %s", dropped.Source, localTime(dropped.Time), a.allowedSources(port)).
-			advise(droprules.GrantUnknownPrefix)
-	}
-	return warning(podevent.CheckWarned, "packets for other addresses than its own are sent to it, which port security drops; %s", a.allowedSources(port)).
-		advise(droprules.GrantUnknownPrefix)
-}
 
 // isApplianceWithoutPrivileges reports whether the attachment has asked for privileges, and the pod has got none on any
 // network. It is normal for an appliance to have them only on some.

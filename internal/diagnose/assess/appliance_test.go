@@ -10,6 +10,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -28,8 +29,10 @@ func TestDiagnoseAppliance(t *testing.T) {
 		e.Subject.Annotations[podnet.Annotation] = `{"default/wan":{"mac_address":"7e:c9:bb:84:00:56","ipam_mode":"dhcp",` +
 			`"static":{"appliance":{"all":true},"grant":{"appliance":{"stations":2}}}},` + e.Subject.Annotations[podnet.Annotation][1:]
 	}
-	event := func(text string) change { return func(e *evidence.Evidence) { e.Events = append(e.Events, text) } }
-	withFacts := func(facts string) change { return func(e *evidence.Evidence) { e.EventFacts = []string{facts} } }
+	event := func(text string) change {
+		return func(e *evidence.Evidence) { e.Events = append(e.Events, podevent.ParseProblem(text)) }
+	}
+	withFacts := func(facts string) change { return func(e *evidence.Evidence) { e.Events[0].Facts = facts } }
 	rejected := func(e *evidence.Evidence) {
 		failing(e, evidence.StepAwaitGrant, "namespace default may not route 10.8.0.0/16")
 		e.Subject.Annotations = map[string]string{}

@@ -15,9 +15,12 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
-// These say whether a workload in audit mode is ready for port security. Package status explains them.
+// These say whether a workload in audit mode is ready for port security.
 const (
-	AuditPending  = "pending"
+	// AuditPending means that port security is still enforced, because the node has not begun audit mode.
+	AuditPending = "pending"
+	// AuditWatching means that the node has found nothing, but has just begun, can't watch now, or has not seen the guest use an address.
+	// A workload that is cut off from its network also has this state.
 	AuditWatching = "watching"
 	AuditReady    = "ready"
 	AuditNotReady = "not-ready"

@@ -18,7 +18,7 @@ func (a *attachment) check() (*evidence.Check, Result) {
 	case a.Node.VSwitchError != "":
 		return nil, unknown("not checked: Open vSwitch does not answer")
 	case a.Node.Check == nil:
-		return nil, unknown("not checked: the node daemon is older than this command")
+		return nil, unknown("not checked: the node daemon's answer has no result of a CNI CHECK")
 	}
 	return a.Node.Check, Result{}
 }

@@ -24,8 +24,8 @@ func TestInOrderOnlyIfCheckPasses(t *testing.T) {
 		}
 	}
 	for name, change := range map[string]func(*evidence.Node){
-		"older daemon": func(n *evidence.Node) { n.Check = nil },
-		"no plugin":    func(n *evidence.Node) { n.PluginError = "no such file" },
+		"no CHECK":  func(n *evidence.Node) { n.Check = nil },
+		"no plugin": func(n *evidence.Node) { n.PluginError = "no such file" },
 		"ADD under way": func(n *evidence.Node) {
 			n.Attached = false
 			n.Add = &evidence.Add{Began: now}

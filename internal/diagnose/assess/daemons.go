@@ -44,7 +44,7 @@ type DaemonPod struct {
 	DisabledObservers observer.Set
 }
 
-// DaemonAnswer is the result of asking a daemon for its dependencies. It is the zero value for an older daemon.
+// DaemonAnswer is the result of asking a daemon for its dependencies.
 type DaemonAnswer struct {
 	Dependencies dependency.States
 	Unchecked    []dependency.Unchecked

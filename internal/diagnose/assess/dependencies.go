@@ -167,7 +167,7 @@ func DescribeDependencies(all dependency.States) (texts []string) {
 	return texts
 }
 
-// answering returns the result for a daemon that answers. An older one has no list.
+// answering returns the result for a daemon that answers.
 func answering(all dependency.States) Result {
 	return ok("answers%s", clause(strings.Join(DescribeDependencies(all), ", ")))
 }

@@ -28,7 +28,7 @@ func TestTraceBlamesTheDependency(t *testing.T) {
 		return func(e *evidence.Evidence) { e.Node.Dependencies = failingSince(name, hasLasted) }
 	}
 	silent := func(e *evidence.Evidence) {
-		e.Node.Reachability = &evidence.Reachability{Verdict: "unreachable", Reason: podevent.SiteUnreachable}
+		e.Node.Reachability = &evidence.Reachability{Verdict: "unreachable", Harmful: true, Reason: podevent.SiteUnreachable}
 		report := entryproblem.Report{Problems: []entryproblem.Problem{{Reason: podevent.SiteUnreachable, Message: "x"}}}
 		e.Subject.Annotations[podnet.Annotation], _ = entryproblem.Node.Write(bound, e.NADKey, report)
 	}
@@ -54,7 +54,7 @@ func TestTraceBlamesTheDependency(t *testing.T) {
 		for _, change := range test.changes {
 			change(e)
 		}
-		if got := impactsOf(Trace(now, *e).Findings()); got != test.want {
+		if got := impactsOf(Trace(now, *e, nil).Findings()); got != test.want {
 			t.Errorf("%s: got %q, want %q", name, got, test.want)
 		}
 	}
@@ -63,7 +63,7 @@ func TestTraceBlamesTheDependency(t *testing.T) {
 func TestTraceShowsWhatTheDaemonsCannotCheck(t *testing.T) {
 	e := healthy()
 	notChecked := func() (places []string) {
-		for _, r := range Trace(now, *e) {
+		for _, r := range Trace(now, *e, nil) {
 			if r.Verdict == Unknown && r.Message() == "not checked: a flag is empty" {
 				places = append(places, r.Place)
 			}
@@ -132,7 +132,7 @@ func TestNewErrorIsNotInOrder(t *testing.T) {
 	} {
 		e := healthy()
 		e.Node.Dependencies = dependencies
-		if got := Trace(now, *e).at(finding.PlaceDaemon); got.Verdict != want {
+		if got := Trace(now, *e, nil).at(finding.PlaceDaemon); got.Verdict != want {
 			t.Errorf("got %v (%s), want %v", got.Verdict, got.Message(), want)
 		}
 	}
@@ -171,7 +171,7 @@ func TestStoppedNorthdIsTheOnlyFinding(t *testing.T) {
 					failing(e, step, "timed out")
 					e.Node.Add.Reason = podevent.PortOutOfDate
 				}
-				check("trace at "+step, Trace(now, *e).Findings())
+				check("trace at "+step, Trace(now, *e, nil).Findings())
 			}
 		}
 		e := healthy()

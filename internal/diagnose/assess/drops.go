@@ -114,19 +114,16 @@ func (a *attachment) uncheckedDrops() (r Result, isUnchecked bool) {
 func (a *attachment) dropResult(d evidence.Drop, intro string) Result {
 	e := droprules.ExplainedBy(d.Cause, d.Remedy)
 	var since time.Time
-	switch {
-	case droprules.HasFacts(d):
+	if droprules.HasFacts(d) {
 		e = a.explainDrop(droprules.NewCase(d, *a.Evidence))
 		since = d.Facts.Since
-	case d.Request != nil:
-		e = droprules.ExplainedBy(d.Cause, "check that no other host has the address, which this older node daemon has not done; then: "+d.Remedy)
 	}
 	reason := droprules.FindingReason(dropreason.Reason(d.Reason), podnet.VMName(a.Subject) != "")
 	r := warning(reason, "%s%s; %s%s", intro, e.Cause, describeCount(d), describeSamples(d))
 	r.Observations[0].Time = d.Last
 	r.Observations[0].Since = since
 	impact := droprules.DropImpact(d)
-	// The entry knows better than an older daemon's answer, and than the few frames of a guest that is cut off.
+	// The entry knows better than an answer without facts, and than the few frames of a guest that is cut off.
 	isRecorded := slices.ContainsFunc(a.record.NodeProblems, func(p entryproblem.Problem) bool { return p.Reason == reason && !p.Advisory })
 	if isRecorded && (!droprules.HasFacts(d) || !d.Facts.Port.HasAddress) {
 		impact = finding.Outage

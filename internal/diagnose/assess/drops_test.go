@@ -33,7 +33,7 @@ func TestDroppedFrames(t *testing.T) {
 		"beside a failure":  {[]evidence.Drop{tagged}, "it is down", "on VLAN 20"},
 	} {
 		e := healthy()
-		e.Events = []string{"ForeignMACDropped: network lan: grant stations"}
+		e.Events = []podevent.Problem{podevent.ParseProblem("ForeignMACDropped: network lan: grant stations")}
 		e.Node.Drops = test.drops
 		e.Node.VSwitchError = test.vswitchError
 		if text := textOf(diagnose(now, *e)); !strings.Contains(text, test.want) {
@@ -113,12 +113,12 @@ func TestDoubtedDropsAreNoOutage(t *testing.T) {
 	e := withDropFrom(dropreason.ForeignAddress, "10.1.192.9")
 	e.Node.Drops[0].Facts.Lasting = true
 	e.Node.Drops[0].Facts.Port.HasAddress = false
-	if got := Trace(now, *e).Findings(); len(got) != 1 || got[0].Impact != finding.Outage {
+	if got := Trace(now, *e, nil).Findings(); len(got) != 1 || got[0].Impact != finding.Outage {
 		t.Fatalf("with a working controller, got %+v, want an outage", got)
 	}
 	e.Controller = nil
 	e.ControllerError = context.DeadlineExceeded
-	got := Trace(now, *e).Findings()
+	got := Trace(now, *e, nil).Findings()
 	if len(got) != 2 || got[0].Reason != podevent.ControllerNotReady || got[1].Impact != finding.AtRisk {
 		t.Errorf("with a paused controller, got %+v, want it first, and the drops as a risk", got)
 	}

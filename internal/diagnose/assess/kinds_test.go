@@ -13,8 +13,11 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/siterules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -23,7 +26,6 @@ func TestFailsExactlyIfBroken(t *testing.T) {
 	type change = func(*evidence.Evidence)
 	guest := func(e *evidence.Evidence) {
 		e.Subject.Labels = map[string]string{"vm.kubevirt.io/name": "db"}
-		e.Node.Gateway = nil
 	}
 	target := func(e *evidence.Evidence) { e.Controller.Port.Disabled = true }
 	noLease := func(e *evidence.Evidence) {
@@ -31,17 +33,17 @@ func TestFailsExactlyIfBroken(t *testing.T) {
 		e.Node.Address = netip.Prefix{}
 	}
 	overlay := func(e *evidence.Evidence) { *e = *healthyOverlay() }
-	site := func(reply evidence.Reply) change {
+	noServer := func(e *evidence.Evidence) { e.Node.Servers.Servers = nil }
+	routedSilence := func(relay outcome.Result) change {
 		return func(e *evidence.Evidence) {
-			e.Node.Servers.Servers = nil
-			e.Node.Site = &reply
+			o := siterules.Observation{Peer: gateway, IsRouted: true, Reply: outcome.Failed, HasAnswered: true}
+			o.Relay = relay
+			e.Node.Reachability = siterules.ReachabilityOf(o, true)
 		}
 	}
-	cutOff := site(evidence.Reply{Error: "silence"})
-	problem := func(reason string) change {
-		return func(e *evidence.Evidence) { e.Controller.Problems = map[string]string{reason: "x"} }
+	advisory := func(reason string) change {
+		return func(e *evidence.Evidence) { e.Controller.Advisories = map[string]string{reason: "x"} }
 	}
-	advisory := func(e *evidence.Evidence) { e.Controller.Advisories = map[string]string{"AddressRefused": "x"} }
 	noIngress := func(e *evidence.Evidence) {
 		e.Controller.Policies = []evidence.Policy{{Name: "default/deny", Isolates: []string{"Ingress"}}}
 	}
@@ -52,7 +54,7 @@ func TestFailsExactlyIfBroken(t *testing.T) {
 		e.NodeError = apierrors.NewForbidden(schema.GroupResource{}, "", nil)
 	}
 	oldEvent := func(e *evidence.Evidence) {
-		e.Events = []string{`X: failed to find plugin "ovn-k8s-cni-overlay" in path [/x]`}
+		e.Events = []podevent.Problem{podevent.ParseProblem(`X: failed to find plugin "ovn-k8s-cni-overlay" in path [/x]`)}
 	}
 	hanging := func(e *evidence.Evidence) { e.Node.Add = &evidence.Add{Began: now.Add(-time.Minute), Step: "plug"} }
 	for name, test := range map[string]struct {
@@ -60,9 +62,9 @@ func TestFailsExactlyIfBroken(t *testing.T) {
 		place   string // where it stops; "" for nowhere
 	}{
 		"guest":                        {[]change{guest}, ""},
-		"holder of a contested one":    {[]change{problem("AddressContested")}, ""},
-		"guest with many addresses":    {[]change{guest, problem("TooManyAddresses")}, ""},
-		"further address refused":      {[]change{guest, advisory}, ""},
+		"holder of a contested one":    {[]change{advisory("AddressContested")}, ""},
+		"guest with many addresses":    {[]change{guest, advisory("TooManyAddresses")}, ""},
+		"further address refused":      {[]change{guest, advisory("AddressRefused")}, ""},
 		"client without ingress":       {[]change{noIngress}, ""},
 		"mistaken key, running pod":    {[]change{mistakenKey}, ""},
 		"mistaken key, new pod":        {[]change{mistakenKey, notAdded}, "network"},
@@ -71,12 +73,12 @@ func TestFailsExactlyIfBroken(t *testing.T) {
 		"ADD hangs":                    {[]change{notAdded, hanging}, finding.PlaceCall},
 		"guest without a lease":        {[]change{guest, noLease, asksInVain}, "lease"},
 		"target without a lease":       {[]change{guest, noLease, target}, ""},
-		"guest while server is down":   {[]change{guest, site(evidence.Reply{})}, ""},
-		"guest is cut off":             {[]change{guest, cutOff}, finding.PlaceGateway},
-		"source's node is cut off":     {[]change{guest, target, cutOff}, ""},
-		"overlay while server is down": {[]change{overlay, site(evidence.Reply{})}, ""},
-		"overlay is cut off":           {[]change{overlay, cutOff}, finding.PlaceGateway},
-		"policy may stop the test":     {[]change{overlay, cutOff, noIngress}, ""},
+		"guest while server is down":   {[]change{guest, noServer}, ""},
+		"guest is cut off":             {[]change{guest, noServer, cutOff}, finding.PlaceGateway},
+		"source's node is cut off":     {[]change{guest, target, noServer, cutOff}, finding.PlaceGateway},
+		"overlay while server is down": {[]change{overlay, noServer}, ""},
+		"overlay is cut off":           {[]change{overlay, noServer, routedSilence(outcome.Failed)}, finding.PlaceGateway},
+		"policy may stop the test":     {[]change{overlay, routedSilence(outcome.Passed), noIngress}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			e := healthy()
@@ -101,7 +103,7 @@ func TestFailsExactlyIfBroken(t *testing.T) {
 // TestUnfinishedTestOfTheSiteIsReported checks that a test for which the node had no time doesn't count as unnecessary.
 func TestUnfinishedTestOfTheSiteIsReported(t *testing.T) {
 	e := healthy()
-	e.Node.Gateway = nil
+	e.Node.Reachability = nil
 	e.Node.Servers.Servers = nil
 	e.Node.SiteUntested = "context deadline exceeded"
 	findings := diagnose(now, *e)

@@ -41,6 +41,7 @@ func TestDiagnoseLayer2(t *testing.T) {
 	noLease := func(e *evidence.Evidence) { failing(e, evidence.StepAcquireLease, "no lease") }
 	silent := func(e *evidence.Evidence) { e.Node.Servers.Servers = nil }
 	noHop := func(e *evidence.Evidence) { e.Controller.Uplink.HopMAC = "" }
+	untested := func(e *evidence.Evidence) { e.Node.Reachability = nil }
 	noSurvey := func(e *evidence.Evidence) { e.Node.Servers = evidence.Servers{Error: "no port"} }
 	offering := func(address, gateway string) change {
 		return func(e *evidence.Evidence) {
@@ -64,8 +65,8 @@ func TestDiagnoseLayer2(t *testing.T) {
 		"refused": {[]change{func(e *evidence.Evidence) {
 			e.Controller.NADProblems = map[string]string{"InvalidNetworkConfig": "needs OVN 24.09"}
 		}}, "network", Failed, "24.09"},
-		"was localnet":             {[]change{func(e *evidence.Evidence) { e.Node.Topology, e.Node.PhysicalNetwork = "", "physnet" }}, "network", Failed, "has moved to layer2 overlay 10.50.0.0/24"},
-		"is localnet now":          {[]change{configured(lan)}, "network", Failed, "attached to topology layer2"},
+		"was localnet":             {[]change{untested, func(e *evidence.Evidence) { e.Node.Topology, e.Node.PhysicalNetwork = "", "physnet" }}, "network", Failed, "has moved to layer2 overlay 10.50.0.0/24"},
+		"is localnet now":          {[]change{untested, configured(lan)}, "network", Failed, "attached to topology layer2"},
 		"no chassis":               {[]change{func(e *evidence.Evidence) { e.Controller.Uplink.Gateways = nil }}, "gateway node", Failed, "has no chassis"},
 		"port not claimed":         {[]change{func(e *evidence.Evidence) { e.Controller.Uplink.Gateways[0].Active = false }}, "gateway node", Failed, "not claimed by gw1 or gw2"},
 		"standby is gone":          {[]change{func(e *evidence.Evidence) { e.Controller.Uplink.Gateways = e.Controller.Uplink.Gateways[:1] }}, "gateway node", Warning, "only 1 of the 2"},
@@ -73,8 +74,8 @@ func TestDiagnoseLayer2(t *testing.T) {
 		"active isn't mapped":      {[]change{func(e *evidence.Evidence) { e.Controller.Uplink.Gateways[0].PhysicalNetworks = nil }}, "bridge mapping", Failed, "gw1, has no bridge mapping"},
 		"standby isn't mapped":     {[]change{func(e *evidence.Evidence) { e.Controller.Uplink.Gateways[1].PhysicalNetworks = nil }}, "bridge mapping", Warning, "failover to gw2"},
 		"node is passed over":      {[]change{func(e *evidence.Evidence) { e.Controller.UnmappedGateways = []string{"gw3"} }}, "bridge mapping", Warning, "passes over gw3"},
-		"next hop is silent":       {[]change{silent, noHop}, "next hop", Failed, "no answer to ARP from 10.1.192.1"},
-		"server on the uplink":     {[]change{silent, noHop, configured(strings.Replace(overlayNAD, "10.2.0.2", "10.1.192.2", 1))}, "next hop", Failed, "from 10.1.192.2"},
+		"next hop is silent":       {[]change{silent, untested, noHop}, "next hop", Failed, "no answer to ARP from 10.1.192.1"},
+		"server on the uplink":     {[]change{silent, untested, noHop, configured(strings.Replace(overlayNAD, "10.2.0.2", "10.1.192.2", 1))}, "next hop", Failed, "from 10.1.192.2"},
 		"next hop wasn't asked":    {[]change{noSurvey, noHop}, "next hop", Unknown, "may not have asked"},
 		"offer proves the hop":     {[]change{noHop}, "next hop", OK, "10.1.192.1"},
 		"no offer":                 {[]change{noLease, silent}, finding.PlaceServer, Failed, "no offer comes from 10.2.0.2"},

@@ -21,20 +21,12 @@ type layout interface {
 	onNode() []place
 	// toServer returns the places from the logical switch to the DHCP server.
 	toServer() []place
-	// hints returns the remedies that name the parts on the way.
-	hints() hints
+	// slowLeaseHint explains a first lease that has come late.
+	slowLeaseHint() string
 	// packets returns the packets that test an attachment with an address.
 	packets(a *attachment) []Packet
 	// needs returns what the site must provide.
 	needs() []string
-}
-
-// hints are remedies for findings that all topologies have.
-type hints struct {
-	// slowLease explains a first lease that has come late, and silentGateway one that doesn't answer ARP.
-	slowLease, silentGateway string
-	// silentSite is for a site that doesn't answer the test of Node.Site.
-	silentSite string
 }
 
 // layoutOf chooses the layout. A network whose configuration can't be read counts as localnet.
@@ -78,12 +70,8 @@ func (localnet) onNode() []place { return []place{{finding.PlaceMapping, checkMa
 
 func (localnet) toServer() []place { return []place{{finding.PlaceServer, checkServers}} }
 
-func (localnet) hints() hints {
-	return hints{
-		slowLease:     "a switch on the way may block a port for some time after it comes up: make it an edge port (portfast)",
-		silentGateway: "check the way from the node's bridge to the gateway, and whether others can reach the gateway",
-		silentSite:    "check the node's uplink, that its switch port has the VLAN, and whether others can reach the gateway",
-	}
+func (localnet) slowLeaseHint() string {
+	return "a switch on the way may block a port for some time after it comes up: make it an edge port (portfast)"
 }
 
 func (localnet) needs() []string { return nil }

@@ -40,7 +40,7 @@ func (a *attachment) awaitsFirstLease() bool {
 
 func (a *attachment) hasEvent(reason string) bool {
 	isRecorded := slices.ContainsFunc(a.record.Events, func(e Event) bool { return e.Reason == reason })
-	return isRecorded || slices.ContainsFunc(a.Events, func(e string) bool { return podevent.ParseProblem(e).Reason == reason })
+	return isRecorded || slices.ContainsFunc(a.Events, func(p podevent.Problem) bool { return p.Reason == reason })
 }
 
 func (a *attachment) onStoredLease() bool {

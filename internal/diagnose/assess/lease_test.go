@@ -153,7 +153,7 @@ func TestIPv4TurnedOffUnderStaticPod(t *testing.T) {
 		e.Subject.Annotations[podnet.Annotation] = `{"default/lan":{"ip_addresses":[` + addrs +
 			`],"mac_address":"7e:c9:bb:84:00:55","ipam_mode":"dhcp","dhcp":{"state":"bound","ipv6":true},"static":{"addresses":["10.1.192.20"]}}}`
 		e.Node.Address = netip.MustParsePrefix("10.1.192.20/24")
-		e.Node.Gateway.Error = "no reply"
+		cutOff(e)
 		e.Controller.Port.Addresses = []string{"7e:c9:bb:84:00:55 2001:db8::5"}
 		findings := diagnose(now, *e)
 		var stop Row

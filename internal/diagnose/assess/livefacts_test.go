@@ -41,14 +41,14 @@ func TestTraceNamesEditOfVLAN(t *testing.T) {
 			n.Servers.Servers = nil
 			n.Elsewhere = map[int]evidence.Servers{0: {Servers: []evidence.Server{server("10.9.0.1", untaggedOffer)}}}
 			n.Reachability = &evidence.Reachability{
-				Verdict: "unreachable", Reason: podevent.SiteUnreachable, Peer: netip.MustParseAddr("10.1.192.1"), Silent: true, Causes: []finding.Candidate{finding.SwitchPort, finding.GatewayDown},
+				Verdict: "unreachable", Harmful: true, Reason: podevent.SiteUnreachable, Peer: netip.MustParseAddr("10.1.192.1"), Silent: true, Causes: []finding.Candidate{finding.SwitchPort, finding.GatewayDown},
 			}
-			f := Trace(now, *e).Findings()[0]
+			f := Trace(now, *e, nil).Findings()[0]
 			if causeNamesOf(f) != want || !strings.Contains(f.Message(), "from physical network physnet, untagged") {
 				t.Errorf("ADD on VLAN %d: got %q, want the edit and the cause %s", vlanAtAdd, f.Message(), want)
 			}
 			e.WorkingNode = "node2"
-			if f := Trace(now, *e).Findings()[0]; causeNamesOf(f) != finding.SwitchPort.Name {
+			if f := Trace(now, *e, nil).Findings()[0]; causeNamesOf(f) != finding.SwitchPort.Name {
 				t.Errorf("the new VLAN works on another node, but got %q", f.Message())
 			}
 		}
@@ -69,7 +69,7 @@ func TestImpactOfInvalidPolicy(t *testing.T) {
 		e := healthy()
 		e.Controller.Policies = test.policies
 		e.Controller.ObjectProblems = []evidence.ObjectProblem{{Kind: "MultiNetworkPolicy", Namespace: "default", Name: "bad", Reason: podevent.InvalidPolicy}}
-		if f := Trace(now, *e).Findings()[0]; f.Reason != podevent.InvalidPolicy || f.Impact != test.want {
+		if f := Trace(now, *e, nil).Findings()[0]; f.Reason != podevent.InvalidPolicy || f.Impact != test.want {
 			t.Errorf("%s: got %s %s, want %s", name, f.Impact, f.Reason, test.want)
 		}
 	}
@@ -109,7 +109,7 @@ func TestTraceDoesNotReferToItself(t *testing.T) {
 	refused := healthy()
 	failing(refused, evidence.StepAwaitGrant, "x; trace shows whether it can be granted")
 	for _, e := range []*evidence.Evidence{dropping, refused} {
-		if got := Trace(now, *e).Findings()[0].Message(); got != "x" {
+		if got := Trace(now, *e, nil).Findings()[0].Message(); got != "x" {
 			t.Errorf("got %q, want only the observation", got)
 		}
 	}
@@ -118,7 +118,7 @@ func TestTraceDoesNotReferToItself(t *testing.T) {
 func TestDropsAreUnknownIfNodeIsNotAsked(t *testing.T) {
 	e := healthy()
 	withoutExec(e)
-	if !slices.ContainsFunc(Trace(now, *e), func(r Result) bool { return r.Place == finding.PlaceDrops && r.Verdict == Unknown }) {
+	if !slices.ContainsFunc(Trace(now, *e, nil), func(r Result) bool { return r.Place == finding.PlaceDrops && r.Verdict == Unknown }) {
 		t.Error("no row says that dropped frames are unknown")
 	}
 }

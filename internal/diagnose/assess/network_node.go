@@ -56,6 +56,10 @@ func (n networkNode) trace() NodeTrace {
 	case !n.network.isOverlay() && n.ControlPlane && !n.Required && n.Answer.MappingError != "":
 		t.Checks = append(t.Checks, n.pod.placed(finding.PlaceMapping, skipped("a control plane node without the bridge mapping").showing("none")))
 		return t
+	case n.Answer.Network == nil:
+		for _, column := range n.network.columns() {
+			t.Checks = append(t.Checks, n.pod.placed(column.Place, unknown("not checked: Open vSwitch does not answer").showing("")))
+		}
 	default:
 		t.Checks = append(t.Checks, n.checkColumns()...)
 		for _, r := range n.pod.uncheckedOnNode() {
@@ -143,8 +147,6 @@ func (n networkNode) checkMapping() NetworkCheck {
 		return notGatewayNode()
 	case n.Answer.MappingError != "":
 		return checkMapping(n.pod).advise("leave the node out with --selector, if it isn't meant to have the network").showing("none")
-	case n.Answer.Bridge == "":
-		return olderDaemon()
 	}
 	return checkMapping(n.pod).showing(n.Answer.Bridge)
 }
@@ -173,8 +175,6 @@ func (n networkNode) checkPorts() NetworkCheck {
 	switch usage := n.Answer.Ports; {
 	case usage == nil && n.Answer.MappingError != "":
 		return noMapping()
-	case usage == nil && n.Answer.Network == nil:
-		return olderDaemon()
 	case usage == nil:
 		return checkPortLimit(n.pod).showing("")
 	case usage.Limit == 0:
@@ -195,8 +195,6 @@ func (n networkNode) onVLAN() (*evidence.NodeNetwork, NetworkCheck) {
 		return nil, notGatewayNode()
 	case n.Answer.MappingError != "":
 		return nil, noMapping()
-	case n.Answer.Network == nil:
-		return nil, olderDaemon()
 	}
 	return n.Answer.Network, NetworkCheck{}
 }
@@ -204,10 +202,6 @@ func (n networkNode) onVLAN() (*evidence.NodeNetwork, NetworkCheck) {
 func notGatewayNode() NetworkCheck { return skipped("not a gateway node").showing("") }
 
 func noMapping() NetworkCheck { return skipped("the node has no bridge mapping").showing("") }
-
-func olderDaemon() NetworkCheck {
-	return unknown("not checked: the node daemon is older than this command").advise("upgrade the node daemon").showing("")
-}
 
 // checkUplink compares the MTU of the bridge's uplinks with the network's.
 func (n networkNode) checkUplink() NetworkCheck {
@@ -246,8 +240,6 @@ func (n networkNode) checkUplink() NetworkCheck {
 func (n networkNode) checkTunnel() NetworkCheck {
 	found := n.Answer.Network
 	switch {
-	case found == nil:
-		return olderDaemon()
 	case found.TunnelError != "":
 		return unknown("can't read the tunnels: %s", found.TunnelError).showing("")
 	case found.Tunnel == nil:
@@ -380,8 +372,6 @@ func (n networkNode) checkSilence() Result {
 		return r
 	case n.network.isOverlay(), f.lacksNeighbor, f.ignoresHolder:
 		return n.network.weigh(r)
-	case !f.siteAnswers && f.neighbor.IsValid() && n.Answer.Network == nil:
-		return olderDaemon().Result
 	case n.found().NeighborError != "":
 		return cannotSend(n.found().NeighborError).Result
 	case mayHaveNoServer, f.others.holder != nil:
@@ -441,8 +431,6 @@ func (n networkNode) checkNeighbor() NetworkCheck {
 	switch {
 	case found == nil:
 		return why
-	case network.StaticOnly && !network.isOverlay() && len(n.servers()) > 0: // It has looked for servers, and not for the gateway.
-		return olderDaemon()
 	case network.IPv6Only && len(found.Neighbors) > 0:
 		return ok("a router or DHCPv6 server answers: %s", describeHosts(found.Neighbors)).showing(describeHosts(found.Neighbors))
 	case !network.IPv6Only && !network.neighbor().IsValid():

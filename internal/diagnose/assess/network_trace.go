@@ -127,7 +127,7 @@ func (n CheckedNode) servers() []evidence.Server {
 
 func (n CheckedNode) hasOffer() bool { return len(offersOf(n.servers())) > 0 }
 
-// found returns the part of the node's answer that daemons of previous releases lack; the zero value if there is none.
+// found returns the part of the node's answer that is about the whole network; the zero value if there is none.
 func (n CheckedNode) found() evidence.NodeNetwork {
 	if n.Answer == nil || n.Answer.Network == nil {
 		return evidence.NodeNetwork{}

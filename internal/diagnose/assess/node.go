@@ -172,7 +172,7 @@ func checkMapping(a *attachment) Result {
 const installPlugin = "set the chart value paths.cniBin to where the container runtime looks for plugins; if it is right, restart the node daemon's pod, which installs the plugin. Without Kubernetes, run ovn-dhcp-ipam install, with the daemon's --cni-bin-dir"
 
 func checkCall(a *attachment) Result {
-	missing := slices.IndexFunc(a.Events, func(e string) bool { return podevent.ParseProblem(e).SaysPluginIsMissing(a.PluginType) })
+	missing := slices.IndexFunc(a.Events, func(p podevent.Problem) bool { return p.SaysPluginIsMissing(a.PluginType) })
 	never, isNeverAttached := a.neverAttached(a.now)
 	switch {
 	case a.entryErr != nil:
@@ -187,7 +187,7 @@ func checkCall(a *attachment) Result {
 	case a.add == nil && a.Node != nil && a.Node.PluginError != "":
 		return failed(podevent.PluginNotInstalled, "%s", a.Node.PluginError).advise(installPlugin)
 	case a.add == nil && !a.hasEntry && missing >= 0:
-		r := failed(podevent.PluginNotInstalled, "%s", sandboxError(a.Events[missing])).advise(installPlugin)
+		r := failed(podevent.PluginNotInstalled, "%s", sandboxError(a.Events[missing].String())).advise(installPlugin)
 		r.Subject.Kind = finding.Workload // The pod's owner can write such an Event.
 		return r
 	case a.awaitsHotplug():

@@ -80,7 +80,7 @@ func TestTraceWithDisabledObservers(t *testing.T) {
 			for _, change := range test.changes {
 				change(e)
 			}
-			results := Trace(now, *e)
+			results := Trace(now, *e, nil)
 			text := textOf(results.Rows())
 			got := map[string]string{}
 			stop := ""
@@ -159,11 +159,11 @@ func TestPendingPodWithoutScheduling(t *testing.T) {
 func TestStartingPodWithoutTrace(t *testing.T) {
 	for name, test := range map[string]struct {
 		age     time.Duration
-		events  []string
+		events  []podevent.Problem
 		verdict Verdict
 	}{
 		"nothing is known to have failed": {age: 15 * time.Second, verdict: Unknown},
-		"the kubelet reports a failure":   {age: time.Minute, events: []string{podevent.FailedCreatePodSandBox + ": no lease"}, verdict: Failed},
+		"the kubelet reports a failure":   {age: time.Minute, events: []podevent.Problem{{Reason: podevent.FailedCreatePodSandBox, Message: "no lease"}}, verdict: Failed},
 		"it has waited for too long":      {age: time.Hour, verdict: Failed},
 	} {
 		e := healthy()
@@ -173,7 +173,7 @@ func TestStartingPodWithoutTrace(t *testing.T) {
 		e.Subject.Status = corev1.PodStatus{Phase: corev1.PodPending}
 		e.Subject.CreationTimestamp.Time = now.Add(-test.age)
 		e.Events = test.events
-		results := Trace(now, *e)
+		results := Trace(now, *e, nil)
 		call := results[slices.IndexFunc(results, func(r Result) bool { return r.Place == finding.PlaceCall })]
 		isOff := test.verdict == Unknown
 		if call.Verdict != test.verdict || (call.TurnedOff != "") != isOff || hasReason(results.Findings(), podevent.PodStarting) != isOff {

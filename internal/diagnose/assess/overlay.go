@@ -53,13 +53,17 @@ func (l overlay) toServer() []place {
 	}
 }
 
-func (l overlay) hints() hints {
-	return hints{
-		slowLease:     "ovn-controller, which relays DHCP on the pod's node and on the gateway node, may be overloaded or restarting",
-		silentGateway: fmt.Sprintf("OVN answers for the router, %s: check that the lease names no other, and see the logs of the controller and of ovn-controller", l.router.Gateway.Addr()),
-		silentSite: fmt.Sprintf("check the active gateway node's uplink and switch port, the tunnels to that node, and your router's route to %s through %s; if %s never answers ICMP, only the DHCP server may be at fault",
-			l.router.Routed(), l.router.Uplink.Addr(), l.router.NextHop),
-	}
+func (overlay) slowLeaseHint() string {
+	return "ovn-controller, which relays DHCP on the pod's node and on the gateway node, may be overloaded or restarting"
+}
+
+func (l overlay) silentGatewayRemedy() string {
+	return fmt.Sprintf("OVN answers for the router, %s: check that the lease names no other, and see the logs of the controller and of ovn-controller", l.router.Gateway.Addr())
+}
+
+func (l overlay) silentSiteRemedy() string {
+	return fmt.Sprintf("check the active gateway node's uplink and switch port, the tunnels to that node, and your router's route to %s through %s; if %s never answers ICMP, only the DHCP server may be at fault",
+		l.router.Routed(), l.router.Uplink.Addr(), l.router.NextHop)
 }
 
 func (l overlay) needs() []string {
@@ -85,7 +89,7 @@ func uplinkOf(a *attachment) (*evidence.Uplink, Result) {
 	case a.Controller == nil:
 		return nil, unknown(controllerNotAsked)
 	case a.Controller.Uplink == nil:
-		return nil, unknown("not checked: the controller has no --sb, or is older than this command")
+		return nil, unknown("not checked: the controller has no --sb")
 	case a.Controller.Uplink.Error != "":
 		return nil, unknown("can't read the southbound database: %s", a.Controller.Uplink.Error)
 	}
@@ -316,7 +320,7 @@ func (l overlay) packets(a *attachment) []Packet {
 	if a.Node != nil {
 		arp, echo = a.Node.Gateway, a.Node.Echo
 	}
-	silent := l.hints().silentGateway
+	silent := l.silentGatewayRemedy()
 	toRouter := course{ports: []string{names.SwitchToRouter()}, does: "reaches the router", would: "would reach the router", beyond: silent}
 	andBack := course{ports: []string{pod}, does: "is answered by OVN", would: "would be answered by OVN", beyond: silent}
 	toSite := leaving(names.SwitchToRouter(), names.RouterToUplink(), names.LocalnetPort())
@@ -325,7 +329,7 @@ func (l overlay) packets(a *attachment) []Packet {
 	case a.isRouterElsewhere() && l.isLayer3():
 		toSite = course{ports: []string{names.SwitchToRouter(), names.RouterToTransit()}, would: "would leave the zone for the gateway node"}
 	case a.isRouterElsewhere():
-		toRouter = course{ports: []string{names.SwitchToTransit()}, does: "leaves the zone for the router", would: "would leave the zone for the router", beyond: l.hints().silentSite}
+		toRouter = course{ports: []string{names.SwitchToTransit()}, does: "leaves the zone for the router", would: "would leave the zone for the router", beyond: l.silentSiteRemedy()}
 		toRouter.endsAtSwitch = true
 		andBack = toRouter
 		toSite = toRouter

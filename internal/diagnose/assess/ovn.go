@@ -81,19 +81,7 @@ func (a *attachment) problems(about func(reason string) bool) map[string]string 
 		return nil
 	}
 	out := maps.Clone(a.Controller.Problems)
-	maps.DeleteFunc(out, func(reason, _ string) bool { return !about(reason) || entryproblem.IsAdvisory(reason) })
-	return out
-}
-
-// advisories returns the controller's other problems. Older controllers don't list them apart.
-func (a *attachment) advisories() map[string]string {
-	out := map[string]string{}
-	if a.Controller == nil {
-		return out
-	}
-	maps.Copy(out, a.Controller.Problems)
-	maps.DeleteFunc(out, func(reason, _ string) bool { return !entryproblem.IsAdvisory(reason) })
-	maps.Copy(out, a.Controller.Advisories)
+	maps.DeleteFunc(out, func(reason, _ string) bool { return !about(reason) })
 	return out
 }
 
@@ -131,7 +119,7 @@ func (a *attachment) portRefusals() map[string]string {
 // wasPortRefused reports whether the last ADD has failed because of such a problem. The controller forgets it when the ADD is undone.
 func (a *attachment) wasPortRefused() bool {
 	isWaitingForPort := a.stuckAt(evidence.StepAwaitOVN) || a.stuckAt(evidence.StepAwaitGrant)
-	return isWaitingForPort && quotesProblems(a.add) && a.add.Reason != podevent.PortNotBound
+	return isWaitingForPort && a.add.ReportedOnPod && a.add.Reason != podevent.PortNotBound
 }
 
 func checkPort(a *attachment) Result {
@@ -216,16 +204,10 @@ func checkPortSecurity(a *attachment) Result {
 // checkFurtherAddresses is the finding about a port that has its first address.
 func (a *attachment) checkFurtherAddresses(port *evidence.Port) Result {
 	missing := a.missingAddresses(port)
-	isOlderNode := a.Node != nil && !a.nodeReportsDrops()
 	droppedMAC := a.lastEventAboutMAC(podevent.ForeignMACDropped, podevent.VirtualMACDropped)
 	switch {
 	case len(missing) > 0:
 		return a.droppedAddresses(port, missing)
-	case isOlderNode && a.Node.Forwarded != nil:
-		return a.droppedForwarding(a.Node.Forwarded, port)
-	case isOlderNode && a.Node.Dropped != nil && !a.entry.Adoption.Grants(a.Node.Dropped.Address):
-		return warning(podevent.CheckWarned, "the guest also used %s at %s, which port security drops; %s", a.Node.Dropped.Address, localTime(a.Node.Dropped.Time), a.allowedSources(port)).
-			advise("remove the address from the guest, make it a virtual IP (docs/guides/virtual-ips.md), or give the virtual machine another interface for it")
 	case droppedMAC != "":
 		return warning(podevent.CheckWarned, "%s; an Event says: %s", a.allowedSources(port), droppedMAC).
 			advise("do what the Event says, if that MAC address is still in use")

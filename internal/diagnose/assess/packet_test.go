@@ -78,7 +78,6 @@ func TestPackets(t *testing.T) {
 	}{
 		"in order":                {answered, leaves, OK, "answered by 10.1.192.1 at 02:00:00:00:00:aa; it leaves OVN through lan_ovn_localnet_port"},
 		"in order, no OVN tools":  {answered, "", OK, "answered by 10.1.192.1"},
-		"older daemon":            {&evidence.Reply{}, leaves, OK, "answered by somebody"},
 		"nobody beyond":           {silent, leaves, Failed, "to 10.1.192.1: no answer; it leaves OVN through lan_ovn_localnet_port"},
 		"port security":           {silent, portSecurity, Failed, "OVN drops it, in table ls_in_apply_port_sec: reg0[15] == 1"},
 		"policy":                  {silent, policy, Failed, "OVN drops it, in table ls_in_acl_after_lb_eval: reg0[9] == 1 && (inport == @a123 && ip)"},

@@ -64,7 +64,7 @@ func TestUnreportedPolicyBlocksOnlyWithController(t *testing.T) {
 func TestTraceNamesPolicyThatIsNotInForce(t *testing.T) {
 	e := healthy()
 	e.Controller.ObjectProblems = []evidence.ObjectProblem{{Kind: "MultiNetworkPolicy", Namespace: "default", Name: "deny", Reason: podevent.NetworkUnusable, Network: "default/lna"}}
-	results := Trace(now, *e)
+	results := Trace(now, *e, nil)
 	want := finding.Subject{Kind: finding.Policy, Namespace: "default", Name: "deny", Network: "default/lna"}
 	if !slices.ContainsFunc(results, func(r Result) bool { return r.Subject == want && r.Verdict == Warning && r.Impact == finding.AtRisk }) {
 		t.Errorf("no result says that the policy is at risk: %+v", results)
@@ -78,7 +78,7 @@ func TestDefaultDenyIsOnlyAdvice(t *testing.T) {
 	for _, directions := range [][]string{{"Ingress"}, {"Egress"}, {"Ingress", "Egress"}} {
 		e := healthy()
 		e.Controller.Policies = []evidence.Policy{{Name: "default/deny", Isolates: directions}}
-		found := slices.DeleteFunc(Trace(now, *e), func(r Result) bool { return r.Verdict != Failed && r.Verdict != Warning })
+		found := slices.DeleteFunc(Trace(now, *e, nil), func(r Result) bool { return r.Verdict != Failed && r.Verdict != Warning })
 		if len(found) != 1 || found[0].Impact != finding.Advice {
 			t.Errorf("%v: got %+v, want one piece of advice", directions, found)
 		}

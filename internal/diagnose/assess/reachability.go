@@ -42,7 +42,7 @@ func checkGateway(a *attachment) Result {
 	case a.Node.SiteUntested != "":
 		return a.unconfirmed("not checked: the node could not finish its test: %s", a.Node.SiteUntested)
 	case a.Node.Reachability == nil:
-		return a.gatewayOfOlderNode()
+		return a.untestedGateway()
 	case j.Reason == podevent.SiteUnreachable, j.Reason == podevent.GatewaySilent && j.IsHarmful():
 		return failedBy(j)
 	case j.Reason == podevent.GatewaySilent, j.Reason == podevent.HostSilent:
@@ -181,7 +181,7 @@ func (a *attachment) measured() (j siterules.Judgement) {
 	}
 	r := a.Node.Reachability
 	j = siterules.Judgement{Verdict: sitereport.Verdict(r.Verdict), Reason: r.Reason, Evidence: r.Evidence, Causes: r.Causes, IsOwn: r.Isolated && r.IsOwn}
-	j.IsAdvisory = j.Verdict != sitereport.Unreachable && !r.Harmful // Older daemons send only the verdict.
+	j.IsAdvisory = !r.Harmful
 	if !r.Silent {
 		return j.GivenLargerPacketsOn(a.WorkingNode)
 	}
@@ -220,23 +220,11 @@ func (a *attachment) givenRecordedServer(j siterules.Judgement) siterules.Judgem
 	return j
 }
 
-// gatewayOfOlderNode is checkGateway for the daemons up to v0.5.0, which send single requests and compare nothing.
-func (a *attachment) gatewayOfOlderNode() Result {
+// untestedGateway is checkGateway for a node that has not tested the way to the site.
+func (a *attachment) untestedGateway() Result {
 	switch {
 	case a.Subject == nil:
-		return skipped("not checked: the node daemon is older than this command")
-	case a.Node.Gateway != nil && a.Node.Gateway.Error != "":
-		request := "an ARP request"
-		if a.isIPv6Only() {
-			request = "a neighbor solicitation"
-		}
-		return failed(podevent.SiteUnreachable, "%s from the pod's address failed: %s", request, a.Node.Gateway.Error).advise(a.layout.hints().silentGateway)
-	case a.Node.Site != nil && a.Node.Site.Error != "":
-		return a.silentSite()
-	case a.Node.Gateway != nil:
-		return ok("answers the pod")
-	case a.Node.Site != nil:
-		return ok("answers the node")
+		return skipped("not checked: the node has not tested the way to the site")
 	case !a.address().IsValid():
 		return pending("there is no address yet")
 	case a.entry.Static.Privileges().HasRole(podnet.RoleGateway):
@@ -245,21 +233,6 @@ func (a *attachment) gatewayOfOlderNode() Result {
 		return a.unconfirmed("not checked: the node doesn't ask for it in a guest's name")
 	}
 	return a.unconfirmed("not checked: the pod's lease or static range names neither a gateway nor a DHCP server on its subnet")
-}
-
-// silentSite is the finding about a site that hasn't answered the node's test.
-func (a *attachment) silentSite() Result {
-	remedy := a.layout.hints().silentSite
-	_, isOverlay := a.layout.(overlay)
-	switch {
-	case isOverlay && (a.Controller == nil || len(a.Controller.Policies) > 0):
-		return warning(podevent.CheckWarned, "%s, but a policy may be dropping them", a.Node.Site.Error).advise(remedy)
-	case a.isIPv6Only() && a.entry.Static.IPv6().IsValid():
-		return warning(podevent.CheckWarned, "%s, but a static address needs no router", a.Node.Site.Error).advise(remedy)
-	case a.isIPv6Only(), a.isStaticOnly(), a.isAdopted():
-		return failed(podevent.SiteUnreachable, "%s", a.Node.Site.Error).advise(remedy)
-	}
-	return failed(podevent.SiteUnreachable, "%s, and no DHCP server answers either", a.Node.Site.Error).advise(remedy)
 }
 
 const guestElsewhere = "the virtual machine's guest runs in another pod"

@@ -87,7 +87,7 @@ func TestTraceNamesTheSubnetOnOffer(t *testing.T) {
 		e := healthy()
 		e.Node.Reachability = siterules.ReachabilityOf(silentGateway(), true)
 		e.Node.Servers.Servers = []evidence.Server{server("172.16.0.1", offer)}
-		if f := Trace(now, *e).Findings()[0]; causeNamesOf(f) != want {
+		if f := Trace(now, *e, nil).Findings()[0]; causeNamesOf(f) != want {
 			t.Errorf("with an offer of %s: got %s, want the causes %s", offer, f.Message(), want)
 		}
 	}
@@ -98,7 +98,7 @@ func TestServerThatIgnoresItsOwnClientIsARisk(t *testing.T) {
 		e := healthy()
 		e.Node.Servers = evidence.Servers{}
 		e.Node.LeaseHolder = holder
-		if got := impactsOf(Trace(now, *e).Findings()); got != want {
+		if got := impactsOf(Trace(now, *e, nil).Findings()); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
@@ -107,7 +107,7 @@ func TestServerThatIgnoresItsOwnClientIsARisk(t *testing.T) {
 func TestTraceNamesHostWithTheSameMAC(t *testing.T) {
 	e := healthy()
 	e.Node.OtherHolder = &evidence.Reply{MAC: attachmentOf(now, *e).entry.MAC.String()}
-	if f := Trace(now, *e).Findings()[0]; causeNamesOf(f) != finding.MACInUse.Name {
+	if f := Trace(now, *e, nil).Findings()[0]; causeNamesOf(f) != finding.MACInUse.Name {
 		t.Errorf("got %s: %s", f.Message(), f.Advice())
 	}
 }
@@ -178,11 +178,13 @@ func TestProblemOfOlderDaemonHasCandidates(t *testing.T) {
 }
 
 func TestSilentGatewayExplainsAnUnconfirmedAddress(t *testing.T) {
-	for silence, want := range map[string]string{"": "advice AddressUnconfirmed", "silence": "outage SiteUnreachable"} {
+	for isSilent, want := range map[bool]string{false: "advice AddressUnconfirmed", true: "outage SiteUnreachable"} {
 		e := withNodeProblem(t, bound, entryproblem.Problem{Reason: podevent.AddressUnconfirmed, Message: "x", Advisory: true})
-		e.Node.Gateway = &evidence.Reply{Error: silence}
-		if got := impactsOf(Trace(now, *e).Findings()); got != want {
-			t.Errorf("with the gateway's error %q: got %q, want %q", silence, got, want)
+		if isSilent {
+			cutOff(e)
+		}
+		if got := impactsOf(Trace(now, *e, nil).Findings()); got != want {
+			t.Errorf("silent gateway: %t; got %q, want %q", isSilent, got, want)
 		}
 	}
 }

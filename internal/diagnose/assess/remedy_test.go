@@ -39,6 +39,7 @@ func TestRemediesForTypos(t *testing.T) {
 		},
 		"correct the network selection": func(e *evidence.Evidence) {
 			failing(e, "", `pod default/web: network selection of default/lan: unknown field "ip": did you mean "ips"?`)
+			e.Node.Add.InvalidSelection = true
 		},
 		"correct the annotation or the network": func(e *evidence.Evidence) {
 			failing(e, "", `pod default/web: annotation ovn-dhcp-ipam/trunks: NIC "lan": only a VM can have a trunk`)
@@ -69,7 +70,7 @@ func TestSelectionIsBlamedByData(t *testing.T) {
 	for message, invalid := range map[string]bool{"reworded": true, `unknown key "network selection"`: false} {
 		e := healthy()
 		failing(e, "", message)
-		e.Node.Add.InvalidSelection = &invalid
+		e.Node.Add.InvalidSelection = invalid
 		if stop := Stop(diagnose(now, *e)); stop == nil || strings.HasPrefix(stop.Remedy, "correct the network selection") != invalid {
 			t.Errorf("error %q: stopped at %+v", message, stop)
 		}
@@ -137,7 +138,7 @@ func withDropFrom(reason dropreason.Reason, source string) *evidence.Evidence {
 // wantRemedies checks the names of the remedies that can be applied, and a part of the printed findings.
 func wantRemedies(t *testing.T, e *evidence.Evidence, names, text string) {
 	t.Helper()
-	findings := Trace(now, *e).Findings()
+	findings := Trace(now, *e, nil).Findings()
 	var got []string
 	for _, f := range findings {
 		for _, r := range f.Remedies {

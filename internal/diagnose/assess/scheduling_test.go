@@ -113,7 +113,7 @@ func TestPendingPod(t *testing.T) {
 				e.Placement.Nodes = append(e.Placement.Nodes, nodeWithLAN(fmt.Sprint("bad", i), noderesource.CutOff))
 			}
 			test.change(e)
-			got := Trace(now, *e).Findings()
+			got := Trace(now, *e, nil).Findings()
 			if len(got) != 1 || got[0].Reason != test.reason || !strings.Contains(got[0].Message()+got[0].Advice(), test.text) || len(got[0].Observations) > 4 {
 				t.Errorf("got %+v, want one short %s with %q", got, test.reason, test.text)
 			}
@@ -151,7 +151,7 @@ func TestResourceOfRunningPod(t *testing.T) {
 		e.NADResource = test.named
 		e.Subject.Spec.Containers = requestingLAN(test.requested)
 		got := ""
-		for _, f := range Trace(now, *e).Findings() {
+		for _, f := range Trace(now, *e, nil).Findings() {
 			got += f.Reason
 			if f.Impact == finding.Outage {
 				t.Errorf("%+v: %s is an outage", test, f.Reason)
@@ -178,7 +178,7 @@ func TestRefusedMigrationNamesCancel(t *testing.T) {
 		makeMigrationTarget(e.Subject)
 		test.change(e)
 		record := Record{Pod: e.Subject, NADKey: e.NADKey, Events: []Event{{Reason: podevent.FailedCreatePodSandBox, origin: fromNode}}}
-		for command, findings := range map[string][]finding.Finding{"trace": Trace(now, *e).Findings(), "status": Recorded(record)} {
+		for command, findings := range map[string][]finding.Finding{"trace": Trace(now, *e, nil).Findings(), "status": Recorded(record)} {
 			if got := findings[0].Advice(); strings.Count(got, "virtctl migrate-cancel") != test.want {
 				t.Errorf("%s, %s: got %q", name, command, got)
 			}

@@ -23,7 +23,7 @@ func causeNamesOf(f finding.Finding) string {
 }
 
 func tracedAt(e *evidence.Evidence, place string) Result {
-	all := Trace(now, *e)
+	all := Trace(now, *e, nil)
 	return all[slices.IndexFunc(all, func(r Result) bool { return r.Place == place })]
 }
 

@@ -74,11 +74,7 @@ func (a *attachment) lastEventAboutMAC(reasons ...string) string {
 	if a.conf != nil {
 		network = a.conf.Name
 	}
-	for i, event := range slices.Backward(a.Events) {
-		p := podevent.ParseProblem(event)
-		if i < len(a.EventFacts) {
-			p.Facts = a.EventFacts[i]
-		}
+	for _, p := range slices.Backward(a.Events) {
 		isListed := func(s podnet.Station) bool { return p.IsAboutMAC(s.MAC) }
 		if slices.Contains(reasons, p.Reason) && p.IsAboutNIC(a.NADKey, network) && !slices.ContainsFunc(a.entry.Stations, isListed) {
 			return p.Message

@@ -20,10 +20,8 @@ import (
 )
 
 // Trace checks an attachment at every place. Where the daemons' answers say nothing newer, it has the same findings as Recorded.
-func Trace(now time.Time, e evidence.Evidence) Results { return TraceWithPods(now, e, nil) }
-
-// TraceWithPods is Trace with the state of the daemons' pods, which says why one doesn't answer. daemons may be nil.
-func TraceWithPods(now time.Time, e evidence.Evidence, daemons *Daemons) Results {
+// daemons has the state of the daemons' pods, which says why one doesn't answer. It may be nil.
+func Trace(now time.Time, e evidence.Evidence, daemons *Daemons) Results {
 	a := attachmentOf(now, e)
 	a.daemons = daemons
 	results := a.complete(a.checkPlaces())
@@ -170,8 +168,8 @@ func (a *attachment) addUnexplainedFailure(results Results) Results {
 
 // sandboxEvents returns the kubelet's newest report of a failed ADD, if the evidence has one.
 func sandboxEvents(e evidence.Evidence) []Event {
-	for _, line := range slices.Backward(e.Events) {
-		if p := podevent.ParseProblem(line); p.Reason == podevent.FailedCreatePodSandBox {
+	for _, p := range slices.Backward(e.Events) {
+		if p.Reason == podevent.FailedCreatePodSandBox {
 			return []Event{{Reason: p.Reason, Message: sandboxError(p.Message), origin: fromNode}}
 		}
 	}
@@ -215,8 +213,6 @@ func places(l layout) []place {
 	}
 	return slices.Concat(before, l.onNode(), toSwitch, l.toServer(), back)
 }
-
-var placesWithoutPod = []string{finding.PlaceDaemon, finding.PlaceVSwitch, finding.PlaceController, finding.PlaceNorthbound, finding.PlaceGateway, finding.PlaceMTU}
 
 // attachment is the evidence, with what is read from it more than once.
 type attachment struct {

@@ -55,17 +55,26 @@ func healthy() *evidence.Evidence {
 		NADConfig:  lan,
 		Node: &evidence.Node{
 			Name: "node1", Bridge: "br-ex", Attached: true, Check: &evidence.Check{}, Ports: &evidence.PortUsage{Count: 1}, Address: netip.MustParsePrefix("10.1.192.142/24"),
-			Add: &evidence.Add{UID: "u1", Began: now.Add(-time.Hour), Ended: now.Add(-time.Hour), Step: evidence.StepLast, Leased: time.Millisecond}, Gateway: &evidence.Reply{},
-			Servers: evidence.Servers{Servers: []evidence.Server{server("10.1.192.1", "10.1.192.150/24")}},
+			Add:          &evidence.Add{UID: "u1", Began: now.Add(-time.Hour), Ended: now.Add(-time.Hour), Step: evidence.StepLast, Leased: time.Millisecond},
+			Reachability: siterules.ReachabilityOf(siterules.Observation{Peer: gateway, PeerRole: siterules.RoleGateway, Reply: outcome.Passed, HasAnswered: true, MTU: 1500, Passes: 1500}, true),
+			Servers:      evidence.Servers{Servers: []evidence.Server{server("10.1.192.1", "10.1.192.150/24")}},
 		},
 		Controller: &evidence.Controller{Port: &evidence.Port{Name: "default.lan_default_web", Addresses: []string{"7e:c9:bb:84:00:55 10.1.192.142"}, Bound: true, Chassis: "node1"}},
 	}
 }
 
+// cutOffText is a part of the finding after cutOff.
+const cutOffText = "gateway 192.0.2.1 doesn't answer"
+
+// cutOff changes the evidence to that of a node to which the site has stopped answering.
+func cutOff(e *evidence.Evidence) {
+	e.Node.Reachability = siterules.ReachabilityOf(silentGateway(), true)
+}
+
 // failing changes the evidence to that of an ADD that has failed at a step and was undone.
 func failing(e *evidence.Evidence, step, text string) {
 	e.Subject.Annotations = nil
-	e.Node.Attached, e.Node.Gateway, e.Node.Address, e.Controller.Port = false, nil, netip.Prefix{}, nil
+	e.Node.Attached, e.Node.Reachability, e.Node.Address, e.Controller.Port = false, nil, netip.Prefix{}, nil
 	e.Node.Add = &evidence.Add{UID: "u1", Began: now.Add(-time.Minute), Ended: now.Add(-time.Second), Step: step, Error: text}
 }
 
@@ -86,7 +95,7 @@ func TestDiagnose(t *testing.T) {
 		"no pod":             {func(e *evidence.Evidence) { e.Subject = nil }, "pod", "does not exist"},
 		"completed":          {func(e *evidence.Evidence) { e.Subject.Status.Phase = corev1.PodSucceeded }, "pod", "completed"},
 		"not scheduled":      {func(e *evidence.Evidence) { e.Subject.Spec.NodeName = "" }, "pod", "not scheduled"},
-		"VLAN changed":       {func(e *evidence.Evidence) { e.Node.PhysicalNetwork = "physnet" }, "network", "untagged, but its network has moved"},
+		"VLAN changed":       {func(e *evidence.Evidence) { e.Node.PhysicalNetwork, e.Node.Reachability = "physnet", nil }, "network", "untagged, but its network has moved"},
 		"no NAD":             {func(e *evidence.Evidence) { e.NADError = errors.New("not found") }, "network", "not found"},
 		"NAD not to be read": {func(e *evidence.Evidence) { e.NADConfig, e.NADError = "", forbidden }, "", ""},
 		"another plugin's":   {func(e *evidence.Evidence) { e.PluginType = "ovn-dhcp" }, "network", "no plugin of ovn-dhcp-ipam"},
@@ -106,7 +115,7 @@ func TestDiagnose(t *testing.T) {
 		"shim missing, Event": {func(e *evidence.Evidence) {
 			failing(e, "", "")
 			e.Node.Add = nil
-			e.Events = []string{`X: failed to find plugin "ovn-k8s-cni-overlay" in path [/x]`}
+			e.Events = []podevent.Problem{podevent.ParseProblem(`X: failed to find plugin "ovn-k8s-cni-overlay" in path [/x]`)}
 		}, finding.PlaceCall, "/x"},
 		"old OVN-Kubernetes": {annotation(upstream), finding.PlaceCall, "doesn't know ipam.type dhcp"},
 		"broken annotation":  {annotation("{"), finding.PlaceCall, "not a JSON object"},
@@ -128,15 +137,13 @@ func TestDiagnose(t *testing.T) {
 		}, "logical port", "has not created default.lan_default_web"},
 		"refused during the ADD": {func(e *evidence.Evidence) {
 			failing(e, evidence.StepAwaitOVN, "any wording")
-			e.Node.Add.ReportedOnPod = new(true)
+			e.Node.Add.ReportedOnPod = true
 		}, "logical port", "any wording"},
 		"not refused during the ADD": {func(e *evidence.Evidence) {
 			failing(e, evidence.StepAwaitOVN, "nothing is reported on the pod")
-			e.Node.Add.ReportedOnPod = new(false)
 		}, "binding", "nothing"},
-		"refused, says an older daemon": {func(e *evidence.Evidence) { failing(e, evidence.StepAwaitOVN, "late; reported on the pod: web2") }, "logical port", "web2"},
-		"OVN doesn't install":           {func(e *evidence.Evidence) { failing(e, evidence.StepAwaitOVN, "not installed") }, "binding", "not installed"},
-		"server silent":                 {silent, "DHCP server", "no DHCP server answers on physical network physnet, VLAN 100"},
+		"OVN doesn't install": {func(e *evidence.Evidence) { failing(e, evidence.StepAwaitOVN, "not installed") }, "binding", "not installed"},
+		"server silent":       {silent, "DHCP server", "no DHCP server answers on physical network physnet, VLAN 100"},
 		"pool exhausted": {func(e *evidence.Evidence) {
 			silent(e)
 			e.Node.Servers.Servers = []evidence.Server{server("10.1.192.1", "")}
@@ -180,12 +187,12 @@ func TestDiagnose(t *testing.T) {
 		"policy restricts": {func(e *evidence.Evidence) {
 			e.Controller.Policies = []evidence.Policy{{Name: "default/deny", Isolates: []string{"Egress"}}, {Name: "default/dns", Isolates: []string{"Egress"}, Allows: []string{"Egress"}}}
 		}, "", ""},
-		"gateway silent": {func(e *evidence.Evidence) { e.Node.Gateway.Error = "no answer" }, "gateway", "no answer"},
+		"gateway silent": {cutOff, "gateway", cutOffText},
 		"gateway silent after an edit of the VLAN": {func(e *evidence.Evidence) {
 			e.Node.PhysicalNetwork = "physnet"
 			e.Node.FollowsEdit = true
-			e.Node.Gateway.Error = "no answer"
-		}, "gateway", "no answer"},
+			cutOff(e)
+		}, "gateway", cutOffText},
 	} {
 		t.Run(name, func(t *testing.T) {
 			e := healthy()
@@ -208,7 +215,7 @@ func TestDiagnose(t *testing.T) {
 func TestRunningADDIsStuckOnlyAfterDelay(t *testing.T) {
 	e := healthy()
 	e.Subject.Annotations[podnet.Annotation] = macOnly
-	e.Node.Attached, e.Node.Gateway = false, nil
+	e.Node.Attached, e.Node.Reachability = false, nil
 	for _, test := range []struct {
 		since time.Duration
 		step  string
@@ -255,11 +262,11 @@ func TestUnmeasuredWayIsNotInOrder(t *testing.T) {
 		"only silent neighbors":        measuring(siterules.Observation{Comparison: siterules.Comparison{OtherHosts: outcome.Failed}}),
 		"a gateway that never answers": measuring(siterules.Observation{Peer: gateway, PeerRole: siterules.RoleGateway, Reply: outcome.Failed}),
 		"an unfinished test":           func(n *evidence.Node) { n.SiteUntested = "context deadline exceeded" },
-		"an older daemon":              func(n *evidence.Node) { n.Gateway = nil },
+		"no test":                      func(n *evidence.Node) { n.Reachability = nil },
 	} {
 		e := healthy()
 		change(e.Node)
-		results := Trace(now, *e)
+		results := Trace(now, *e, nil)
 		text := textOf(results.Rows())
 		if !strings.HasSuffix(text, "could not confirm that the workload reaches the physical network\n") || !strings.Contains(text, "trace network default/lan --gateway") {
 			t.Errorf("%s: got:\n%s", name, text)
@@ -284,7 +291,7 @@ func TestARPAloneIsNotAllInOrder(t *testing.T) {
 	for _, isOwn := range []bool{false, true} {
 		e := healthy()
 		e.Node.Reachability = &evidence.Reachability{Verdict: "reachable", Peer: netip.MustParseAddr("192.0.2.1"), Passes: 1500, LosesPings: true, IsOwn: isOwn}
-		results := Trace(now, *e)
+		results := Trace(now, *e, nil)
 		if text := textOf(results.Rows()); !strings.Contains(text, "not its pings") || !strings.HasSuffix(text, "\nnothing has failed\n") {
 			t.Errorf("got:\n%s", text)
 		}
@@ -393,7 +400,7 @@ func TestTraceAgreesWithStatusOnTheSameFacts(t *testing.T) {
 		}
 		e.Subject.Annotations[podnet.Annotation] = annotation
 		inStatus := impactsOf(Recorded(attachmentOf(now, *e).record))
-		if inTrace := impactsOf(Trace(now, *e).Findings()); inTrace != inStatus {
+		if inTrace := impactsOf(Trace(now, *e, nil).Findings()); inTrace != inStatus {
 			t.Errorf("%s: trace has %q, but status has %q", reason, inTrace, inStatus)
 		}
 	}
@@ -420,7 +427,7 @@ func TestImpactFollowsTheWorkload(t *testing.T) {
 		for _, change := range changes {
 			change(e)
 		}
-		if got := impactsOf(Trace(now, *e).Findings()); got != want {
+		if got := impactsOf(Trace(now, *e, nil).Findings()); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
@@ -434,7 +441,7 @@ func TestMistypedFlagIsNoOutage(t *testing.T) {
 		e.NADError = errors.New("not found")
 		e.Node = &evidence.Node{Name: e.Node.Name}
 		e.Controller = &evidence.Controller{}
-		if got := impactsOf(Trace(now, *e).Findings()); got != want {
+		if got := impactsOf(Trace(now, *e, nil).Findings()); got != want {
 			t.Errorf("with the selection %s: got %q, want %q", selection, got, want)
 		}
 	}
@@ -446,8 +453,8 @@ func TestTraceShowsTheKubeletsError(t *testing.T) {
 		e := healthy()
 		failing(e, "", "")
 		change(e)
-		e.Events = []string{podevent.FailedCreatePodSandBox + `: error adding container to network "pods": no free block`}
-		findings := Trace(now, *e).Findings()
+		e.Events = []podevent.Problem{podevent.ParseProblem(podevent.FailedCreatePodSandBox + `: error adding container to network "pods": no free block`)}
+		findings := Trace(now, *e, nil).Findings()
 		isShown := slices.ContainsFunc(findings, func(f finding.Finding) bool {
 			return strings.Contains(f.Message(), "no free block") && !strings.Contains(f.Advice(), "Multus")
 		})
@@ -462,7 +469,8 @@ func TestMovedNetworkIsNoUnknownKey(t *testing.T) {
 	e.Node.PhysicalNetwork = "former"
 	e.Node.FollowsEdit = true
 	e.Node.Servers = evidence.Servers{}
-	if got := impactsOf(Trace(now, *e).Findings()); !strings.Contains(got, "advice NetworkMoved") {
+	e.Node.Reachability = nil
+	if got := impactsOf(Trace(now, *e, nil).Findings()); !strings.Contains(got, "advice NetworkMoved") {
 		t.Errorf("after an edit of the VLAN: got %q, want the advice NetworkMoved", got)
 	}
 }
@@ -470,7 +478,7 @@ func TestMovedNetworkIsNoUnknownKey(t *testing.T) {
 func TestGatewayThatAnswersOnlyARP(t *testing.T) {
 	e := healthy()
 	e.Node.Reachability = &evidence.Reachability{Verdict: "reachable", Peer: netip.MustParseAddr("192.0.2.1"), IsOwn: true, LosesPings: true}
-	results := Trace(now, *e)
+	results := Trace(now, *e, nil)
 	gateway := results[slices.IndexFunc(results, func(r Result) bool { return r.Place == finding.PlaceGateway })]
 	if gateway.Verdict != OK || !strings.Contains(gateway.Message(), "not its pings") {
 		t.Errorf("got %s %q, want a check that passes and names the lost pings", gateway.Verdict, gateway.Message())
@@ -505,10 +513,10 @@ func TestSlowAddSaysWhatItWaitsFor(t *testing.T) {
 			failing(e, "", "")
 		}
 		e.Node.Attached = false
-		e.Node.Gateway = nil
+		e.Node.Reachability = nil
 		e.Node.Add = &test.add
 		e.Node.Add.Began = now.Add(-time.Minute)
-		got := Trace(now, *e).Findings()
+		got := Trace(now, *e, nil).Findings()
 		if len(got) != 1 || !strings.Contains(got[0].Advice(), test.want) {
 			t.Errorf("%s: got %+v, want one finding with the advice %q", name, got, test.want)
 		}
@@ -522,7 +530,7 @@ func TestStartingPodIsNoOutage(t *testing.T) {
 	}{
 		"first ADD": {func(*evidence.Evidence) {}, finding.Advice},
 		"second ADD": {func(e *evidence.Evidence) {
-			e.Events = []string{podevent.NewProblem(podevent.FailedCreatePodSandBox, "no lease", nil).String()}
+			e.Events = []podevent.Problem{{Reason: podevent.FailedCreatePodSandBox, Message: "no lease"}}
 		}, finding.Outage},
 		"old pod":     {func(e *evidence.Evidence) { e.Subject.CreationTimestamp.Time = now.Add(-time.Hour) }, finding.Outage},
 		"running pod": {func(e *evidence.Evidence) { e.Subject.Status.Phase = corev1.PodRunning }, finding.Outage},
@@ -543,7 +551,7 @@ func TestStartingPodIsNoOutage(t *testing.T) {
 				e.ControllerError = e.NodeError
 			}
 			test.change(e)
-			got := Trace(now, *e)
+			got := Trace(now, *e, nil)
 			if Stop(got.Rows()) == nil || got.Findings()[0].Impact != test.want {
 				t.Errorf("%s, tenant %t: got %+v, want a failed check and %s", name, isTenant, got.Findings(), test.want)
 			}
@@ -551,7 +559,7 @@ func TestStartingPodIsNoOutage(t *testing.T) {
 	}
 }
 
-func diagnose(now time.Time, e evidence.Evidence) []Row { return Trace(now, e).Rows() }
+func diagnose(now time.Time, e evidence.Evidence) []Row { return Trace(now, e, nil).Rows() }
 
 // textOf returns the Relevant rows with their remedies, and the Summary. Unlike the command, it wraps no line.
 func textOf(rows []Row) (text string) {

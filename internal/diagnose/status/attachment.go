@@ -94,7 +94,7 @@ type Attachment struct {
 	Stations []Station `json:"stations,omitempty"`
 	Problems []Problem `json:"problems,omitempty"`
 	// Findings say more about each of the Problems.
-	Findings []Finding `json:"findings,omitempty"`
+	Findings []finding.Finding `json:"findings,omitempty"`
 }
 
 // At returns the attachment with what is known at a time about the end of its lease. Of returns what was known when
@@ -103,7 +103,7 @@ type Attachment struct {
 func (a Attachment) At(now time.Time) Attachment {
 	a.setEnd(leaseend.End{Kind: a.Expiry, Time: a.Expires, Renews: a.Renews}.At(now))
 	a.Problems = slices.DeleteFunc(slices.Clone(a.Problems), func(p Problem) bool { return p.Advisory && assess.IsStaleAdvice(now, p.Reason, p.Time) })
-	a.Findings = slices.DeleteFunc(slices.Clone(a.Findings), func(f Finding) bool {
+	a.Findings = slices.DeleteFunc(slices.Clone(a.Findings), func(f finding.Finding) bool {
 		return f.Impact == finding.Advice && len(f.Observations) > 0 && assess.IsStaleAdvice(now, f.Reason, f.Observations[0].Time)
 	})
 	return a
@@ -302,7 +302,7 @@ func (a Attachment) has(reason string) bool {
 
 // binding returns what the annotation and the problems of an attachment say about the binding of its port.
 func (a Attachment) binding() string {
-	i := slices.IndexFunc(a.Findings, func(f Finding) bool { return f.Reason == podevent.PortNotBound })
+	i := slices.IndexFunc(a.Findings, func(f finding.Finding) bool { return f.Reason == podevent.PortNotBound })
 	switch {
 	case i >= 0 && a.Findings[i].Subject.Network == a.Network:
 		return BindingFailed

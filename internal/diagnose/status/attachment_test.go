@@ -14,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -85,11 +86,11 @@ func TestAdoptionInAuditMode(t *testing.T) {
 		state   string
 		impacts []finding.Impact
 	}{
-		"refused":                 {waiting + fmt.Sprintf(problem, podevent.AddressNotAdopted, false, "10.1.192.30"), AuditNotReady, []finding.Impact{finding.AtRisk}},
-		"not granted yet":         {waiting + fmt.Sprintf(problem, podevent.AddressNotAdopted, false, "10.1.192.50"), AuditNotReady, nil},
-		"further address refused": {adopted + fmt.Sprintf(problem, podevent.AddressNotAdopted, true, "10.1.192.30"), AuditReady, []finding.Impact{finding.Advice}},
-		"adopted":                 {adopted, AuditReady, nil},
-		"cut off":                 {adopted + fmt.Sprintf(problem, podevent.SiteUnreachable, false, ""), AuditWatching, []finding.Impact{finding.Outage}},
+		"refused":                 {waiting + fmt.Sprintf(problem, podevent.AddressNotAdopted, false, "10.1.192.30"), assess.AuditNotReady, []finding.Impact{finding.AtRisk}},
+		"not granted yet":         {waiting + fmt.Sprintf(problem, podevent.AddressNotAdopted, false, "10.1.192.50"), assess.AuditNotReady, nil},
+		"further address refused": {adopted + fmt.Sprintf(problem, podevent.AddressNotAdopted, true, "10.1.192.30"), assess.AuditReady, []finding.Impact{finding.Advice}},
+		"adopted":                 {adopted, assess.AuditReady, nil},
+		"cut off":                 {adopted + fmt.Sprintf(problem, podevent.SiteUnreachable, false, ""), assess.AuditWatching, []finding.Impact{finding.Outage}},
 	} {
 		a := adoptingGuest(test.fields, nil)[0]
 		var impacts []finding.Impact
@@ -250,8 +251,8 @@ func TestVirtualIPOutlastsLease(t *testing.T) {
 
 func TestFaultOfNodeComesBeforeKubeletError(t *testing.T) {
 	var a Attachment
-	a.AddFindings([]Finding{{Reason: podevent.FailedCreatePodSandBox, Impact: finding.Outage}})
-	a.AddFindings([]Finding{{Reason: podevent.NodeDaemonNotReady, Impact: finding.Outage, Subject: finding.Subject{Kind: finding.Node}}})
+	a.AddFindings([]finding.Finding{{Reason: podevent.FailedCreatePodSandBox, Impact: finding.Outage}})
+	a.AddFindings([]finding.Finding{{Reason: podevent.NodeDaemonNotReady, Impact: finding.Outage, Subject: finding.Subject{Kind: finding.Node}}})
 	if a.Findings[0].Reason != podevent.NodeDaemonNotReady || a.Problems[0].Reason != podevent.NodeDaemonNotReady {
 		t.Errorf("got %+v and %+v", a.Findings, a.Problems)
 	}

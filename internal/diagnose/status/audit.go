@@ -9,11 +9,12 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/audit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 )
 
 // Audit describes an attachment that a NetworkGrant puts into audit mode.
 type Audit struct {
-	// State says whether the workload is ready for port security to be enforced.
+	// State says whether the workload is ready for port security to be enforced: see assess.AuditReadiness.
 	State string `json:"state"`
 	// WouldDrop has the reasons for which port security would have dropped frames since the mode began, unless a grant
 	// allows them now. The trace command explains them.
@@ -28,24 +29,13 @@ type Period struct {
 	Last  time.Time `json:"last"`
 }
 
-// Values of Audit.State.
-const (
-	// AuditPending means that port security is still enforced, because the node has not begun audit mode.
-	AuditPending = assess.AuditPending // "pending"
-	// AuditWatching means that the node has found nothing, but has just begun, can't watch now, or has not seen the guest use an address.
-	// A workload that is cut off from its network also has this state.
-	AuditWatching = assess.AuditWatching // "watching"
-	AuditReady    = assess.AuditReady    // "ready"
-	AuditNotReady = assess.AuditNotReady // "not-ready"
-)
-
 // setAudit describes an attachment's audit mode.
 func (a *Attachment) setAudit(record assess.Record) {
 	if record.Audit.Grant == nil {
 		return
 	}
 	a.Audit = &Audit{State: assess.AuditReadiness(record)}
-	if a.Audit.State != AuditNotReady {
+	if a.Audit.State != assess.AuditNotReady {
 		return
 	}
 	a.Audit.WouldDrop = record.Audit.Report.WouldDrop
@@ -56,7 +46,7 @@ func (a *Attachment) setAudit(record assess.Record) {
 }
 
 // reconsider lets further findings about the attachment change its state. a may be nil.
-func (a *Audit) reconsider(findings []Finding) {
+func (a *Audit) reconsider(findings []finding.Finding) {
 	if a != nil {
 		a.State = assess.CorrectAuditReadiness(a.State, findings)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/observer"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
 )
 
 func TestDisabledObservers(t *testing.T) {
@@ -45,7 +46,7 @@ func TestDisabledObservers(t *testing.T) {
 				t.Fatal(err)
 			}
 			a := Of(pod("web", "default/lan", annotation), served, Problems{})[0]
-			if a.Reachability != test.reachability || !a.Works() || test.isGranted && a.Audit.State != AuditPending {
+			if a.Reachability != test.reachability || !a.Works() || test.isGranted && a.Audit.State != assess.AuditPending {
 				t.Errorf("got %+v", a)
 			}
 			row := strings.Join((&table{wide: true, now: time.Now}).row(a), " ")

@@ -24,11 +24,8 @@ type Problem struct {
 	Advisory bool `json:"advisory,omitempty"`
 }
 
-// Finding is a Problem with its subject, impact, observations, causes and remedies. docs/reference/status.schema.json describes it.
-type Finding = finding.Finding
-
 // AddFindings adds findings to the attachment, and a Problem for each. Causes come before their consequences.
-func (a *Attachment) AddFindings(findings []Finding) {
+func (a *Attachment) AddFindings(findings []finding.Finding) {
 	a.Audit.reconsider(findings)
 	for _, f := range findings {
 		p := Problem{Reason: f.Reason, Message: f.Message(), Advisory: f.Impact == finding.Advice}
@@ -49,7 +46,7 @@ func (a *Attachment) AddFindings(findings []Finding) {
 func (a *Attachment) sortProblems() {
 	assess.SortFindings(a.Findings)
 	position := func(p Problem) int {
-		i := slices.IndexFunc(a.Findings, func(f Finding) bool { return f.Reason == p.Reason && f.Message() == p.Message })
+		i := slices.IndexFunc(a.Findings, func(f finding.Finding) bool { return f.Reason == p.Reason && f.Message() == p.Message })
 		if i < 0 {
 			return len(a.Findings)
 		}
@@ -99,5 +96,5 @@ func (all *Problems) Forget(pod types.UID) {
 }
 
 func (a Attachment) isOnlyAtRiskOf(reason string) bool {
-	return slices.ContainsFunc(a.Findings, func(f Finding) bool { return f.Reason == reason && f.Impact == finding.AtRisk })
+	return slices.ContainsFunc(a.Findings, func(f finding.Finding) bool { return f.Reason == reason && f.Impact == finding.AtRisk })
 }

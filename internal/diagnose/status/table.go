@@ -19,6 +19,8 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/leaseend"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/observer"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plaintext"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/addrspan"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -206,7 +208,7 @@ func (t *table) row(a Attachment) []string {
 	if a.MAC == "" && port == SecurityDHCP { // There is no port. The schema has no value for that.
 		port = ""
 	}
-	if a.Audit != nil && port != SecurityDisabled && (port != SecurityUnknown || a.Audit.State != AuditPending) { // Pending would claim enforcement.
+	if a.Audit != nil && port != SecurityDisabled && (port != SecurityUnknown || a.Audit.State != assess.AuditPending) { // Pending would claim enforcement.
 		port = "audit:" + a.auditCell()
 	}
 	if a.Standby {
@@ -257,7 +259,7 @@ func (a Attachment) mayHaveChosenAddress() bool {
 const turnedOff = "turned-off"
 
 func (a Attachment) auditCell() string {
-	if a.Audit.State == AuditPending && a.isOff(observer.Audit) {
+	if a.Audit.State == assess.AuditPending && a.isOff(observer.Audit) {
 		return turnedOff
 	}
 	return a.Audit.State
@@ -293,7 +295,7 @@ func (t *table) End(unread []string) error {
 
 // beginningOf returns when a problem that is reported repeatedly was first seen, or else the zero Time.
 func (a Attachment) beginningOf(p Problem) time.Time {
-	i := slices.IndexFunc(a.Findings, func(f Finding) bool { return f.Reason == p.Reason && len(f.Observations) > 0 })
+	i := slices.IndexFunc(a.Findings, func(f finding.Finding) bool { return f.Reason == p.Reason && len(f.Observations) > 0 })
 	if i < 0 || p.Time.IsZero() {
 		return time.Time{}
 	}

@@ -21,7 +21,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/backoff"
 )
 
-// NodeResources implements cniserver.NodeResources, with the optional methods for Leases.
+// NodeResources implements cniserver.NodeResources.
 type NodeResources struct {
 	client    *Client
 	namespace string
@@ -51,7 +51,7 @@ func (r NodeResources) FollowNADs(ctx context.Context, changed func(namespace, n
 	return nads.run(ctx)
 }
 
-// awaitNADs waits while the API lacks NADs or forbids their list, as the role of v0.6.0 does. An installation without
+// awaitNADs waits while the API lacks NADs or forbids their list. An installation without
 // scheduling works all the same, but a reflector would log an error at each attempt.
 func (r NodeResources) awaitNADs(ctx context.Context) error {
 	for attempt := 0; ; attempt++ {
@@ -68,12 +68,9 @@ func (r NodeResources) awaitNADs(ctx context.Context) error {
 	}
 }
 
-// FollowNodes reports the selected Nodes with their resources.
-func (r NodeResources) FollowNodes(ctx context.Context, selected metav1.ListOptions, changed func(*corev1.Node)) error {
-	from := cache.NewFilteredListWatchFromClient(r.client.typed.CoreV1().RESTClient(), "nodes", "", func(options *metav1.ListOptions) {
-		options.FieldSelector = selected.FieldSelector
-		options.LabelSelector = selected.LabelSelector
-	})
+// FollowNode reports a Node with its resources.
+func (r NodeResources) FollowNode(ctx context.Context, name string, changed func(*corev1.Node)) error {
+	from := cache.NewListWatchFromClient(r.client.typed.CoreV1().RESTClient(), "nodes", "", fields.OneTermEqualSelector("metadata.name", name))
 	nodes := r.client.follow("Node", &corev1.Node{}, from)
 	nodes.trim = func(object any) any { return object }
 	nodes.filled = func() {}

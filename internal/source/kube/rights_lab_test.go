@@ -37,6 +37,7 @@ import (
 	"k8s.io/klog/v2"
 	sigsyaml "sigs.k8s.io/yaml"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/cudn"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/networks"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/records/adopted"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/source/kubestatus"
@@ -717,8 +718,8 @@ func (w *rightsWorld) madeAndRemoved(ctx context.Context, name string) error {
 	controller := true
 	left := &unstructured.Unstructured{Object: map[string]any{"apiVersion": NADResource().GroupVersion().String(), "kind": kindNAD, "spec": map[string]any{}}}
 	left.SetName(name)
-	left.SetLabels(map[string]string{networks.Label: ""})
-	left.SetFinalizers([]string{networks.Finalizer})
+	left.SetLabels(map[string]string{cudn.Label: ""})
+	left.SetFinalizers([]string{cudn.Finalizer})
 	left.SetOwnerReferences([]metav1.OwnerReference{{
 		APIVersion: clusterNetworks.GroupVersion().String(), Kind: "ClusterUserDefinedNetwork", Name: name, UID: "gone", Controller: &controller,
 	}})

@@ -23,9 +23,8 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// ErrReportedOnPod marks the error of an ADD that quotes problems which the controller has reported. Older
-// versions of the trace command look for its text.
-var ErrReportedOnPod = errors.New(podevent.ReportedOnPod)
+// ErrReportedOnPod marks the error of an ADD that quotes problems which the controller has reported.
+var ErrReportedOnPod = errors.New("reported on the pod")
 
 // StepError is the error of a step, with the ADD as it was then.
 type StepError struct {
@@ -53,8 +52,8 @@ func DescribeFailure(a *state.Add, step string, err error) evidence.Add {
 	failure := cnierr.Convert(leases.WithoutConclusion(err))
 	return evidence.Add{
 		UID: a.UID, Began: now, Ended: now, Step: step, MAC: a.MAC, Error: failure.Msg, Reason: cnierr.ReasonOf(err),
-		ReportedOnPod:    new(errors.Is(err, ErrReportedOnPod)),
-		InvalidSelection: new(selection.IsBlamed(err)),
+		ReportedOnPod:    errors.Is(err, ErrReportedOnPod),
+		InvalidSelection: selection.IsBlamed(err),
 		InvalidConfig:    step == "" && failure.Code == types.ErrInvalidNetworkConfig,
 		NodeFull:         errors.Is(err, portlimit.ErrFull),
 		DHCP:             leases.ExchangeOf(a, err),

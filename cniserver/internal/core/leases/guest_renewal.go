@@ -33,7 +33,7 @@ type GuestRequest struct {
 	OnRefusal dhcpreply.OnRefusal
 }
 
-// In passes Decisive and OnRefusal on to package dhcp, whose released functions have no parameters for them.
+// In passes Decisive and OnRefusal on to package dhcp, whose public functions have no parameters for them.
 func (r GuestRequest) In(ctx context.Context) context.Context {
 	if r.Decisive {
 		ctx = framebudget.Persistent(ctx)

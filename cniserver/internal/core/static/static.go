@@ -65,9 +65,6 @@ func (s *Steps) AwaitGrant(ctx context.Context, a *state.Add) error {
 		}
 		answer, err := s.readControllerAnswer(ctx, a)
 		switch {
-		case answer.LacksApplianceAnswer():
-			// Remedy: [Upgrade](../operations/upgrade.md) the controller to the same version as the node daemon.
-			return errors.New("the controller has ignored the request for an appliance's privileges: it is older than the node daemon")
 		case answer.Granted():
 			a.Static = answer
 			return nil

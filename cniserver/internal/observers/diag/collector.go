@@ -137,7 +137,6 @@ func (c *Collector) Answer(ctx context.Context, q evidence.Question) (n evidence
 		n.Drops = c.drops.Trace(ctx, a)
 		n.DropsUnsettled = c.drops.IsUnsettled(a)
 		n.SamplingError = errorText(c.drops.SamplingFailure(a))
-		n.Forwarded = drops.ForOlderCommands(n.Drops)
 	}
 	if attached {
 		n.WouldDrop = c.drops.TraceFindings(a)
@@ -163,9 +162,6 @@ func (c *Collector) Answer(ctx context.Context, q evidence.Question) (n evidence
 		all.Go(func() { n.UserspaceOVSVersion, _ = c.vswitch.UserspaceVersion(connecting) }) // It only adds a note to a finding.
 		n.Lease = c.leaseOf(a)
 		n.RenewalError = errorText(c.leases.RenewalError(a))
-		if !c.hidesDrops {
-			n.Dropped = c.recentlyUsedUnassignedAddress(a)
-		}
 		n.StationsUnseen = a.MaxStations() < a.Static.Privileges().Stations
 		all.Go(func() { n.OtherHolder = c.findOtherHolder(ctx, a) })
 		all.Go(func() { c.checkDroppedAddresses(ctx, a, &n) })
@@ -322,10 +318,6 @@ func (c *Collector) probeGateway(ctx context.Context, a state.Attachment, lease 
 	return &evidence.Reply{From: []netip.Addr{hop}, MAC: mac.String()}
 }
 
-// droppedTTL is how long the trace command reports that a guest has used an address that isn't its own. It equals the
-// default lifetime of an Event.
-const droppedTTL = time.Hour
-
 // leaseOf returns what the node knows about an attachment's lease, or nil if there is none.
 func (c *Collector) leaseOf(a state.Attachment) *evidence.Lease {
 	lease, ok := c.leases.Get(a)
@@ -341,20 +333,6 @@ func (c *Collector) leaseOf(a state.Attachment) *evidence.Lease {
 		out.Renews = c.leases.WallClock(lease.Renew)
 	}
 	return out
-}
-
-// recentlyUsedUnassignedAddress returns the address that a guest has recently used although it isn't assigned to the guest,
-// or nil if there is none.
-func (c *Collector) recentlyUsedUnassignedAddress(a state.Attachment) *evidence.Dropped {
-	if a.Watched == nil {
-		return nil
-	}
-	port := a.Watched.State
-	addr := port.Claim.Reported
-	if !addr.IsValid() || addr == port.Lease.Addr.Addr() || c.leases.Now().Sub(port.Claim.At) > droppedTTL {
-		return nil
-	}
-	return &evidence.Dropped{Address: addr, Time: c.leases.WallClock(port.Claim.At)}
 }
 
 // bottleneckOf returns the device that is too small for an attachment's packets, or nil if none is known to be.

@@ -96,7 +96,7 @@ func TestReportedOnPod(t *testing.T) {
 		var r RecentAdds
 		r.Begin(t.Context(), nil, "", &podnet.NetConf{}, nil)
 		r.EndStep(a, evidence.StepAwaitOVN, time.Second, err)
-		if got := r.adds[0].ReportedOnPod; got == nil || *got != want {
+		if got := r.adds[0].ReportedOnPod; got != want {
 			t.Errorf("%v: ReportedOnPod is not %v", err, want)
 		}
 	}
@@ -146,7 +146,7 @@ func TestInvalidSelection(t *testing.T) {
 	} {
 		var r RecentAdds
 		r.Begin(t.Context(), nil, "net1", &podnet.NetConf{}, err)
-		if got := r.adds[0].InvalidSelection; got == nil || *got != want {
+		if got := r.adds[0].InvalidSelection; got != want {
 			t.Errorf("%v: InvalidSelection is not %v", err, want)
 		}
 	}

@@ -31,13 +31,8 @@ func (c *Collector) examineSite(ctx context.Context, r reachability.Request, n *
 		n.SiteUntested = err.Error()
 		return
 	}
-	j := siterules.Judge(o)
 	n.Reachability = siterules.ReachabilityOf(o, isOwn)
-	// Commands up to v0.5.0 read only Site.
-	switch {
-	case o.Reply == outcome.Passed:
-		n.Site = &evidence.Reply{From: []netip.Addr{o.Peer}}
-	case j.Verdict == sitereport.Unreachable:
+	if j := siterules.Judge(o); o.Reply != outcome.Passed && j.Verdict == sitereport.Unreachable {
 		n.Site = &evidence.Reply{Error: j.Message()}
 	}
 }

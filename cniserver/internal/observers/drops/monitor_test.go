@@ -252,9 +252,6 @@ func TestEventForReceivedPackets(t *testing.T) {
 		n.want("after single bursts and a new flow", 0, 0, "")
 		read(5, 6, 7)
 		n.want("after lasting drops", 0, 1, "ForwardedTrafficDropped")
-		if ForOlderCommands(n.Trace(n.t.Context(), n.a)) == nil {
-			n.t.Error("an older trace command learns nothing")
-		}
 	})
 }
 

@@ -22,7 +22,7 @@ func packetTo(source, destination, protocol string) sampler.Sample {
 	return sampler.Sample{SourceMAC: ownMAC, Protocol: protocol, Source: netip.MustParseAddr(source), Destination: netip.MustParseAddr(destination)}
 }
 
-// remedyIfFree returns the remedy that an older command gets if no other host answers.
+// remedyIfFree returns the remedy in the node's answer if no other host answers.
 func remedyIfFree(d evidence.Drop) string {
 	holders := map[netip.Addr]string{}
 	for _, addr := range droprules.AddressesToCheck([]evidence.Drop{d}) {

@@ -142,20 +142,6 @@ func (m *Monitor) IsUnsettled(a state.Attachment) (is bool) {
 	return is
 }
 
-// ForOlderCommands returns the part of the result of Trace that the trace command of v0.4.0 understands, or nil.
-func ForOlderCommands(drops []evidence.Drop) *evidence.Forwarded {
-	for _, d := range drops {
-		switch {
-		case d.Ended:
-		case dropreason.Reason(d.Reason) == dropreason.Forwarded:
-			return &evidence.Forwarded{Source: d.Samples[len(d.Samples)-1].Source, Time: d.Last}
-		case dropreason.Reason(d.Reason) == dropreason.OtherDestination:
-			return &evidence.Forwarded{Time: d.Last}
-		}
-	}
-	return nil
-}
-
 func newFrameCounter() *prometheus.CounterVec {
 	return prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "ovn_dhcp_ipam_node_dropped_frames_total",

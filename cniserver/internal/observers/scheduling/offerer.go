@@ -19,7 +19,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/portlimit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/offering"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/noderesource"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/outcome"
 )
@@ -35,7 +34,7 @@ type Config struct {
 	Node, ClusterID, PluginType string
 	// NoProbes leaves the decision to the bridge mappings and the port limit.
 	NoProbes bool
-	API      offering.API
+	API      API
 	// ClusterSize is podapi.Writer.ClusterSize.
 	ClusterSize func(context.Context) int
 	// Rooms is portlimit.Gate.Rooms.
@@ -66,14 +65,10 @@ type Offerer struct {
 // New returns an Offerer. The caller must call Run.
 func New(cfg Config) *Offerer {
 	changed := make(signal, 1)
-	leases, hasLeases := cfg.API.(offering.Leases)
-	if !hasLeases {
-		leases = nodesAsLeases{cfg.API}
-	}
 	pace := newPace(cfg.ClusterSize)
 	return &Offerer{
-		cfg: cfg, nads: newNADSet(cfg, changed), site: newSite(cfg), referenceNodes: &referenceNodes{cfg: cfg, api: leases},
-		pace: pace, lease: newLeaseWriter(cfg, leases, pace), changed: changed,
+		cfg: cfg, nads: newNADSet(cfg, changed), site: newSite(cfg), referenceNodes: &referenceNodes{cfg: cfg},
+		pace: pace, lease: newLeaseWriter(cfg, pace), changed: changed,
 	}
 }
 
@@ -82,7 +77,7 @@ func (o *Offerer) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return o.nads.follow(ctx) })
 	g.Go(func() error {
-		return o.cfg.API.FollowNodes(ctx, named(o.cfg.Node), func(node *corev1.Node) {
+		return o.cfg.API.FollowNode(ctx, o.cfg.Node, func(node *corev1.Node) {
 			o.node.Store(node)
 			o.changed.send()
 		})
@@ -94,7 +89,7 @@ func (o *Offerer) Run(ctx context.Context) error {
 
 // followLeases passes the node's own Lease to its writer, and the challenges of other nodes to the testers, until ctx ends.
 func (o *Offerer) followLeases(ctx context.Context) error {
-	return o.lease.api.FollowLeases(ctx, noderesource.AsksLabel(o.cfg.Node), func(leaseName string, lease *coordinationv1.Lease) {
+	return o.cfg.API.FollowLeases(ctx, noderesource.AsksLabel(o.cfg.Node), func(leaseName string, lease *coordinationv1.Lease) {
 		if leaseName == o.lease.name {
 			o.lease.present.Store(lease)
 		}

@@ -16,7 +16,6 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/portlimit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/offering"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/noderesource"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/panics"
@@ -124,16 +123,13 @@ func (p *publisher) publish(ctx context.Context) error {
 	p.reports = reports
 	p.site.adjustPace(reports)
 	p.lease.want(reports.Lease(node))
-	if _, hasLeases := p.cfg.API.(offering.Leases); hasLeases {
-		reports = reports.ForNode(node)
-	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	quantities, err := p.demand.quantities(ctx, node, capacities, full)
 	if err != nil {
 		return err
 	}
-	patch := patchFor(node, quantities, reports)
+	patch := patchFor(node, quantities, reports.ForNode(node))
 	if patch == nil {
 		return nil
 	}
@@ -248,8 +244,7 @@ func patchFor(node *corev1.Node, quantities amounts, reports noderesource.Report
 		wanted[noderesource.Annotation] = reports.Format()
 	}
 	annotations := changes(node.Annotations, wanted, func(key string) bool { return key == noderesource.Annotation })
-	// Only nodesAsLeases needs labels. Otherwise the reports have none, and this removes those of v0.7.0.
-	labels := changes(node.Labels, reports.Labels(), noderesource.IsOurLabel)
+	labels := changes(node.Labels, nil, noderesource.IsOurLabel) // This removes those of v0.7.0.
 	capacity := changes(amountsOf(node.Status.Capacity), quantities, noderesource.IsOurs[corev1.ResourceName])
 	allocatable := changes(amountsOf(node.Status.Allocatable), quantities, noderesource.IsOurs[corev1.ResourceName])
 	if len(annotations)+len(labels)+len(capacity)+len(allocatable) == 0 {

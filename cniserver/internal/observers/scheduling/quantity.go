@@ -14,7 +14,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/version"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/offering"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/noderesource"
 )
 
@@ -73,7 +72,7 @@ func indispensableOn(node *corev1.Node, pods []corev1.Pod) []corev1.ResourceName
 
 // demand is what the node's pods request. It is read only when a quantity depends on it.
 type demand struct {
-	api       offering.API
+	api       API
 	requested amounts
 	// indispensable are the resources that stay on the Node even if they are withheld.
 	indispensable []corev1.ResourceName

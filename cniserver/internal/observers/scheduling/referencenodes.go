@@ -16,7 +16,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/offering"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/noderesource"
 )
 
@@ -47,7 +46,6 @@ func isConnected(r noderesource.Report) bool {
 // referenceNodes reads the Leases and Nodes of other nodes for all testers.
 type referenceNodes struct {
 	cfg    Config
-	api    offering.Leases
 	leases readings[*coordinationv1.LeaseList]
 	nodes  readings[*corev1.NodeList]
 }
@@ -58,7 +56,7 @@ func (all *referenceNodes) find(ctx context.Context, name corev1.ResourceName, i
 	defer cancel()
 	options := metav1.ListOptions{LabelSelector: noderesource.AnsweredLabel(name), Limit: pageSize}
 	for {
-		page, err := all.api.ListLeases(ctx, options)
+		page, err := all.cfg.API.ListLeases(ctx, options)
 		if err != nil {
 			return nil, fmt.Errorf("list Leases: %w", err)
 		}
@@ -84,7 +82,7 @@ func (all *referenceNodes) find(ctx context.Context, name corev1.ResourceName, i
 
 // read returns what a node's Lease said less than maxAge ago.
 func (all *referenceNodes) read(ctx context.Context, node string, name corev1.ResourceName, maxAge time.Duration) (referenceNode, error) {
-	list, err := all.leases.get(ctx, all.api.ListLeases, noderesource.LeasePrefix+node, maxAge)
+	list, err := all.leases.get(ctx, all.cfg.API.ListLeases, noderesource.LeasePrefix+node, maxAge)
 	if err != nil || len(list.Items) == 0 {
 		return referenceNode{}, err
 	}

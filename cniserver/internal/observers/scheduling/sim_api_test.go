@@ -30,7 +30,7 @@ const watchDelay = 500 * time.Millisecond
 
 var (
 	errAPIDown = errors.New("the API is down")
-	errOldRole = apierrors.NewForbidden(coordinationv1.Resource("leases"), "", errors.New("the role is that of v0.7.0"))
+	errNoRight = apierrors.NewForbidden(coordinationv1.Resource("leases"), "", errors.New("the role has no Leases"))
 )
 
 // simAPI is an API in memory. A stored object is never changed, only replaced.
@@ -103,14 +103,12 @@ func isSelected(object metav1.Object, by metav1.ListOptions) bool {
 	return byLabel.Matches(labels.Set(object.GetLabels())) && fields.ParseSelectorOrDie(by.FieldSelector).Matches(fields.Set{"metadata.name": object.GetName()})
 }
 
-func (a *simAPI) FollowNodes(ctx context.Context, selected metav1.ListOptions, changed func(*corev1.Node)) error {
-	seen := map[string]*corev1.Node{}
+func (a *simAPI) FollowNode(ctx context.Context, name string, changed func(*corev1.Node)) error {
+	var seen *corev1.Node
 	return a.watch(ctx, func() {
-		for name, node := range a.nodes {
-			if seen[name] != node && isSelected(node, selected) {
-				changed(node)
-			}
-			seen[name] = node
+		if node := a.nodes[name]; node != nil && node != seen {
+			seen = node
+			changed(node)
 		}
 	})
 }

@@ -13,16 +13,26 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/noderesource"
 )
 
-// replaceDaemons rolls the nodes back or forward, one by one and slowly.
-func replaceDaemons(hasNoLeases bool, nodes ...*simNode) {
+// replaceDaemons restarts the nodes' daemons, one by one and slowly.
+func replaceDaemons(nodes ...*simNode) {
 	for _, n := range nodes {
-		n.hasNoLeases = hasNoLeases
 		n.restart()
 		time.Sleep(5 * time.Minute)
 	}
 }
 
-func TestRollbackAndUpgradeWithdrawNothing(t *testing.T) {
+// putTestsOnNode leaves a stopped daemon's objects as v0.7.0 has them: its tests and their labels on the Node, and no Lease.
+func (n *simNode) putTestsOnNode() {
+	n.stop()
+	reports := noderesource.Restore(n.object(), n.lease())
+	n.edit(func(node *corev1.Node) {
+		node.Labels = reports.Labels()
+		node.Annotations[noderesource.Annotation] = reports.Format()
+	})
+	n.cluster.api.locked(func() { delete(n.cluster.api.leases, noderesource.LeasePrefix+n.name) })
+}
+
+func TestUpgradeWithdrawsNothing(t *testing.T) {
 	for _, isSiteDown := range []bool{false, true} {
 		simulate(t, 3, func(c *simCluster) {
 			a, b := c.healthyPair()
@@ -30,28 +40,32 @@ func TestRollbackAndUpgradeWithdrawNothing(t *testing.T) {
 			far.moveToOtherRack(c.NewAddr())
 			far.await(offered, time.Minute+2*toOfferAgain)
 			c.api.takeUsage()
-			for _, hasNoLeases := range []bool{true, false} {
-				c.setSiteDown(isSiteDown)
-				replaceDaemons(hasNoLeases, a, far, b)
-				c.setSiteDown(false)
-				time.Sleep(5 * time.Minute)
-				if labels := a.object().Labels; (len(labels) > 0) != hasNoLeases {
-					t.Errorf("without Leases: %t; the Node has the labels %v", hasNoLeases, labels)
-				}
+			for _, n := range []*simNode{a, far, b} {
+				n.putTestsOnNode()
+			}
+			if len(a.object().Labels) == 0 {
+				t.Fatal("the Node has no labels before the upgrade")
+			}
+			c.setSiteDown(isSiteDown)
+			replaceDaemons(a, far, b)
+			c.setSiteDown(false)
+			time.Sleep(5 * time.Minute)
+			if labels := a.object().Labels; len(labels) > 0 {
+				t.Errorf("the Node has the labels %v", labels)
 			}
 			c.checkNeverWithheld()
 		})
 	}
 }
 
-func TestCutOffOutlastsUpgradeAndRollback(t *testing.T) {
+func TestCutOffOutlastsUpgrade(t *testing.T) {
 	simulate(t, 3, func(c *simCluster) {
 		a, b := c.healthyPair()
-		replaceDaemons(true, a, b)
 		b.cut()
 		before := b.await(noderesource.CutOff, toWithhold)
-		replaceDaemons(false, b, a)
-		replaceDaemons(true, b, a)
+		a.putTestsOnNode()
+		b.putTestsOnNode()
+		replaceDaemons(b, a)
 		if got := b.await(noderesource.CutOff, 0); !got.Since.Equal(before.Since) {
 			t.Errorf("the report has changed from %+v to %+v", before, got)
 		}
@@ -60,7 +74,7 @@ func TestCutOffOutlastsUpgradeAndRollback(t *testing.T) {
 
 func TestForbiddenLeasesStopOnlyTheComparison(t *testing.T) {
 	simulate(t, 1, func(c *simCluster) {
-		c.api.leaseError = errOldRole
+		c.api.leaseError = errNoRight
 		a, b := c.healthyPair()
 		b.cut()
 		time.Sleep(time.Hour)

@@ -21,7 +21,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/portlimit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/offering"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/testonly/simnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/noderesource"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/outcome"
@@ -48,9 +47,7 @@ type simNode struct {
 	cluster  *simCluster
 	name     string
 	noProbes bool
-	// hasNoLeases makes the daemon use its Node as v0.7.0 does.
-	hasNoLeases bool
-	stop        func()
+	stop     func()
 
 	// The API's lock guards these. room is zero without a bridge mapping.
 	room        portlimit.Room
@@ -136,13 +133,9 @@ func (c *simCluster) checkNeverWithheld() {
 
 func (n *simNode) restart() {
 	n.stop()
-	var api offering.API = n.cluster.api
-	if n.hasNoLeases {
-		api = struct{ offering.API }{api}
-	}
 	o := New(Config{
 		Node: n.name, ClusterID: "cluster", PluginType: "ovn-dhcp", NoProbes: n.noProbes, ClusterSize: n.cluster.api.size,
-		API: api, Rooms: n.rooms, FaultSince: n.fault, Prober: probe.New(n.Links()), Workloads: n, Log: slog.New(slog.DiscardHandler),
+		API: n.cluster.api, Rooms: n.rooms, FaultSince: n.fault, Prober: probe.New(n.Links()), Workloads: n, Log: slog.New(slog.DiscardHandler),
 	})
 	budget, err := framebudget.New(0, nil)
 	if err != nil {

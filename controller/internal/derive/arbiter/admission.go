@@ -181,7 +181,7 @@ func (arb *Arbiter) rejectionProblems(e input.Entry, network string, ip netip.Ad
 	case errors.As(err, &inUse) && arb.sharesLease(e, inUse.Holder, ip) && !arb.hasExpiredLease(inUse.Holder, ip):
 		return []problem.Problem{clientIDInUse(e, network, inUse.Holder)}
 	case errors.As(err, &inUse):
-		// Older node daemons parse this message: see podevent's text.go.
+		// Node daemons parse this message if its Event has no facts: see podevent's text.go.
 		out.Message = fmt.Sprintf("address %s on network %q is in use by pod %s (attachment %s): OVN doesn't let this pod use it",
 			ip, network, inUse.Holder.PodName(), inUse.Holder.NADKey())
 		out.Fact.Holder = AsHolder(inUse.Holder)

@@ -41,7 +41,7 @@ func ExplainedBy(cause, step string, others ...finding.Remedy) Explanation {
 	return Explanation{cause, append([]finding.Remedy{propose.Step(step)}, others...)}
 }
 
-// HasFacts is false for the Drop of an older daemon, and for a reason that only a newer one knows.
+// HasFacts is false for a reason that only a newer daemon knows.
 func HasFacts(d evidence.Drop) bool { return d.Facts != nil && dropreason.Reason(d.Reason).IsKnown() }
 
 // NewCase gathers what is known about a Drop, which must have Facts.
@@ -122,8 +122,8 @@ func AddressesToCheck(drops []evidence.Drop) (addrs []netip.Addr) {
 	return append(addrs, further...) // The node may not get to the last ones.
 }
 
-// DescribeDrop returns a node's Drop with the fields that follow from its Facts. holders is as in Node. Older commands print
-// these texts, and withdraw the remedy themselves if the controller refuses the request.
+// DescribeDrop returns a node's Drop with the fields that follow from its Facts. holders is as in Node. A command prints
+// these texts if it doesn't know the Drop's reason.
 func DescribeDrop(d evidence.Drop, holders map[netip.Addr]string) evidence.Drop {
 	c := NewCase(d, evidence.Evidence{Node: &evidence.Node{Holders: holders}})
 	c.Review.Refusal = new("")

@@ -152,7 +152,7 @@ func JudgeOffers(offers []evidence.Server) (j Judgement) {
 	return j
 }
 
-// describeServer names a server with its MAC address and what it offers. An older node daemon doesn't report the MAC address.
+// describeServer names a server with its MAC address and what it offers. It leaves out a MAC address that is not known.
 func describeServer(s evidence.Server) string {
 	gateway := "gateway " + s.Gateway.String()
 	switch {

@@ -86,13 +86,13 @@ func serveOnSocket(t *testing.T, handler http.Handler) (socket string) {
 	return "node.sock"
 }
 
-func TestCaptureWithOlderDaemonKeepsFile(t *testing.T) {
+func TestAnswerThatIsNoCaptureKeepsFile(t *testing.T) {
 	socket := serveOnSocket(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		_ = wire.WriteError(w, types.NewError(types.ErrDecodingFailure, "POST /capture is not a CNI call: want POST /", ""))
 	}))
 	out := &Output{Path: filepath.Join(t.TempDir(), "web.pcapng"), Stdout: io.Discard, Stderr: io.Discard}
 	nodes := Nodes{First: []string{"n1"}, Open: func(string) Stream { return AtSocket(socket, captureOfWeb()) }}
-	if err := Run(t.Context(), captureOfWeb(), nodes, out); err == nil || !strings.Contains(err.Error(), "n1: the node daemon is too old") {
+	if err := Run(t.Context(), captureOfWeb(), nodes, out); err == nil || !strings.Contains(err.Error(), "instead of a capture") {
 		t.Errorf("got %v", err)
 	}
 	if _, err := os.Stat(out.Path); err == nil {

@@ -11,8 +11,6 @@ import (
 	"io"
 	"time"
 
-	utilexec "k8s.io/client-go/util/exec"
-
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/capture"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/tracesocket"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/commands/kubeuser"
@@ -56,13 +54,7 @@ func InPod(api *kubeuser.User, namespace, pluginType, node string, r capture.Req
 			return fmt.Errorf("namespace %s has no running pod of %s on this node", namespace, kubeuser.NodeApp)
 		}
 		container := kubeuser.DaemonContainer(&pods[0]).Name
-		answer := &usedWriter{Writer: out}
-		err = api.Stream(ctx, namespace, pods[0].Name, container, heartbeats{stop}, answer, "ovn-dhcp-ipam", "ask", "--plugin-type", pluginType, "capture", string(request))
-		// A program that knows the command reports even its errors as records.
-		if exit, ok := errors.AsType[utilexec.CodeExitError](err); ok && exit.Code == 1 && !answer.isUsed {
-			return fmt.Errorf("%w (%w)", tracesocket.ErrNoCapture, err)
-		}
-		return err
+		return api.Stream(ctx, namespace, pods[0].Name, container, heartbeats{stop}, out, "ovn-dhcp-ipam", "ask", "--plugin-type", pluginType, "capture", string(request))
 	}
 }
 

@@ -195,7 +195,7 @@ func (c *auditCollector) workingZone() string {
 const (
 	// auditedNodesAtOnce is how many nodes probe for addresses at the same time.
 	auditedNodesAtOnce = 8
-	// addressesPerQuestion is small, because older daemons probe for all of them at once, and give up after five seconds.
+	// addressesPerQuestion is small, because a daemon has only auditrules.AuditAnswerTime to probe for them.
 	addressesPerQuestion = 3
 	// requestsPerQuestion keeps a question below the controller's limit even with the longest names, and doesn't hold it up.
 	requestsPerQuestion = 64
@@ -204,7 +204,7 @@ const (
 )
 
 var (
-	errTooOldForAudit = errors.New("its release is too old for this command")
+	errNoAuditAnswer  = errors.New("its answer leaves out the question about audit mode")
 	errAuditTurnedOff = errors.New(assess.ObserverIsOff(observer.Audit))
 	errOtherNode      = errors.New("only the daemons of other nodes have answered")
 )
@@ -244,7 +244,7 @@ func forbiddenIn(err error) error {
 
 // isFinal reports whether it is useless to ask again.
 func isFinal(err error) bool {
-	return apierrors.IsForbidden(err) || errors.Is(err, errTooOldForAudit) || errors.Is(err, errAuditTurnedOff) || errors.Is(err, errOtherNode)
+	return apierrors.IsForbidden(err) || errors.Is(err, errNoAuditAnswer) || errors.Is(err, errAuditTurnedOff) || errors.Is(err, errOtherNode)
 }
 
 // persist repeats the rounds, which return how many addresses are worth another try. It returns the errors of the last ones.
@@ -326,7 +326,7 @@ func (in *auditInquiry) askInTurn(ctx context.Context, node string, questions []
 			return errAuditTurnedOff
 		}
 		if err != nil || answer.Audit == nil {
-			return cmp.Or(err, errTooOldForAudit)
+			return cmp.Or(err, errNoAuditAnswer)
 		}
 		in.mu.Lock()
 		in.facts.AddAnswer(*answer)
@@ -365,7 +365,7 @@ func (in *auditInquiry) addReviews(ctx context.Context, requests []evidence.Gran
 	case answer.Busy:
 		return errors.New("it is busy; try again")
 	case len(answer.Audit) != len(requests):
-		return errTooOldForAudit
+		return errNoAuditAnswer
 	}
 	in.facts.Reviews = append(in.facts.Reviews, answer.Audit...)
 	return nil

@@ -89,7 +89,7 @@ func checkAttachments(ctx context.Context, from cluster, d daemons, o traceOptio
 		collectForRemedies(ctx, from, d, &e)
 		e.Compared = compareServers(ctx, d, e)
 		now := time.Now()
-		checks := assess.TraceWithPods(now, e, d.podsIfNeeded(e, readPods))
+		checks := assess.Trace(now, e, d.podsIfNeeded(e, readPods))
 		var packets assess.Results
 		if o.packet {
 			packets = assess.Complete(now, e, append(o.tools.follow(ctx, assess.Packets(e)), assess.CheckInbound(e)...))

@@ -99,9 +99,7 @@ func collect(ctx context.Context, from cluster, d daemons, pod *corev1.Pod, key 
 		// A user who may not read Events does without.
 		_ = from.EachWarning(ctx, pod.Namespace, pod.Name, func(event *corev1.Event) {
 			if event.InvolvedObject.UID == "" || event.InvolvedObject.UID == podnet.UID(pod) || event.InvolvedObject.UID == pod.UID {
-				p := podevent.NewProblem(event.Reason, event.Message, event.Annotations)
-				e.Events = append(e.Events, p.String())
-				e.EventFacts = append(e.EventFacts, p.Facts)
+				e.Events = append(e.Events, podevent.NewProblem(event.Reason, event.Message, event.Annotations))
 			}
 		})
 	})

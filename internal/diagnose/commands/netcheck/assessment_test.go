@@ -30,7 +30,7 @@ func TestAssessment(t *testing.T) {
 	}
 	cutOff := func(a *evidence.Node) {
 		a.Servers.Servers = nil
-		a.Reachability = &evidence.Reachability{Verdict: "unreachable", Reason: podevent.SiteUnreachable, Peer: gateway, Silent: true, Causes: []finding.Candidate{finding.SwitchPort, finding.GatewayDown}}
+		a.Reachability = &evidence.Reachability{Verdict: "unreachable", Harmful: true, Reason: podevent.SiteUnreachable, Peer: gateway, Silent: true, Causes: []finding.Candidate{finding.SwitchPort, finding.GatewayDown}}
 	}
 	for name, test := range map[string]struct {
 		config  string

@@ -25,7 +25,7 @@ func TestConclusion(t *testing.T) {
 	}
 	holder := func(r evidence.Reply) change { return on(1, func(a *evidence.Node) { a.LeaseHolder = &r }) }
 	cutOff := on(1, func(a *evidence.Node) {
-		a.Reachability = &evidence.Reachability{Verdict: "unreachable", Reason: podevent.SiteUnreachable}
+		a.Reachability = &evidence.Reachability{Verdict: "unreachable", Harmful: true, Reason: podevent.SiteUnreachable}
 	})
 	podWaits := on(1, func(a *evidence.Node) { a.Network.Unleased = 1 })
 	noOffer := func(a *evidence.Node) { a.Servers.Servers = []evidence.Server{{Address: gateway}} }

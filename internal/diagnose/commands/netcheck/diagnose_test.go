@@ -167,8 +167,7 @@ func TestDiagnose(t *testing.T) {
 		{"no daemon anywhere", localnetConfig, []change{func(_ *Network, nodes []Node) { clear(nodes) }}, "skipped skipped skipped", "3 skipped", true},
 		{"unreachable", localnetConfig, []change{second(func(n *Node) { n.Answer, n.Err = nil, errors.New("timed out") })}, "ok failed ok", "does not answer: timed out", true},
 		{"no Open vSwitch", localnetConfig, []change{on(2, func(a *evidence.Node) { *a = evidence.Node{Name: a.Name, VSwitchError: "no session"} })}, "ok failed ok", "ovsdb-server", true},
-		{"older daemon", localnetConfig, []change{on(2, func(a *evidence.Node) { a.Network = nil })}, "ok unknown ok", "older than this command", false},
-		{"older daemon without the VLAN", localnetConfig, []change{on(2, noServer), on(2, func(a *evidence.Node) { a.Network = nil })}, "ok failed ok", "add VLAN 310", true},
+		{"incomplete answer", localnetConfig, []change{on(2, func(a *evidence.Node) { a.Network = nil })}, "ok unknown ok", "not checked", false},
 		{"no controller", localnetConfig, []change{func(n *Network, _ []Node) { n.Controller = nil }}, "ok ok ok", "unknown: controller", false},
 		{"no northbound database", localnetConfig, []change{func(n *Network, _ []Node) { n.Controller.NorthboundError = "down" }}, "ok ok ok", "FAILED: controller", true},
 

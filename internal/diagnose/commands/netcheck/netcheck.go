@@ -4,7 +4,7 @@
 // Package netcheck checks a network on every node, for "trace network".
 //
 // It asks the node daemons the same question as "trace pod" does, but about no pod. So it needs no other route and no
-// other right, and daemons of previous releases answer most of it. [Ask] collects the answers, package assess draws
+// other right. [Ask] collects the answers, package assess draws
 // the conclusions, and [Report] prints them.
 //
 // The check takes no lease, and avoids loading the server:

@@ -186,7 +186,7 @@ func (t Attachment) recordedLine(width int) string {
 	recorded := fmt.Sprintf("MAC address %s, reachability: %s", a.MAC, reachability)
 	switch {
 	case a.Audit == nil:
-	case a.Audit.State == status.AuditPending && disabled.Has(observer.Audit):
+	case a.Audit.State == assess.AuditPending && disabled.Has(observer.Audit):
 		recorded += ", audit mode: " + turnedOff
 	default:
 		recorded += ", audit mode: " + a.Audit.State

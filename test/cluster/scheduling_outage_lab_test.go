@@ -17,25 +17,14 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
-const (
-	// releaseWithNodeLabels is the commit of v0.7.0, whose nodes compare their tests through their Nodes.
-	releaseWithNodeLabels = "14b56ea7"
-	lanResource           = "ovn-dhcp-ipam.io/physnet.untagged"
-)
+const lanResource = "ovn-dhcp-ipam.io/physnet.untagged"
 
-// TestSchedulingThroughUpgrade keeps pods from a node without the network before and after an upgrade, and after the rollback.
-// In between, the whole site fails, which must change no Node.
-func TestSchedulingThroughUpgrade(t *testing.T) {
+// TestSchedulingThroughOutage keeps pods from a node without the network. Then the whole site fails, which must change no Node.
+func TestSchedulingThroughOutage(t *testing.T) {
 	testenv.Declare(t, testenv.Long)
-	released := olderVersion(t, releaseWithNodeLabels)
-	if released == "" {
-		t.Skipf(`NOT TESTED: the repository lacks revision %s to upgrade from; "git fetch --unshallow" gets it`, releaseWithNodeLabels)
-	}
 	const (
-		answered   = " -o name -l answered." + lanResource
-		leases     = "kubectl -n ovn-dhcp-ipam get leases"
+		answered   = "kubectl -n ovn-dhcp-ipam get leases -o name -l answered." + lanResource
 		nodeWrites = `grep -F '"resource":"nodes"' "$CLUSTER/log/audit.log"`
-		upgrade    = helmUpgrade + "deploy/chart --reuse-values" + awaitRollout
 	)
 	remove(t)
 	t.Cleanup(func() {
@@ -44,44 +33,25 @@ func TestSchedulingThroughUpgrade(t *testing.T) {
 		remove(t)
 	})
 	logs(t)
-	shell(t, "test/cluster/install.sh chart "+released)
+	shell(t, "test/cluster/install.sh chart")
 	cutOnly(t, "n2")
 	shell(t, "kubectl apply -f test/cluster/scheduled.yaml")
-	verdicts := awaitVerdicts(t, noderesource.CutOff)
-	checkUnchanged := func() {
-		t.Helper()
-		checkPlacement(t, "n1")
-		if now := awaitVerdicts(t, noderesource.CutOff); now != verdicts {
-			t.Errorf("the nodes' verdicts have changed from %s to %s", verdicts, now)
-		}
-	}
-	awaitLines(t, "kubectl get nodes"+answered, 1)
-	checkUnchanged()
-
-	shell(t, upgrade)
-	awaitLines(t, "kubectl get nodes"+answered, 0)
-	awaitLines(t, leases+answered, 1)
-	checkUnchanged()
+	awaitVerdicts(t, noderesource.CutOff)
+	awaitLines(t, answered, 1)
+	checkPlacement(t, "n1")
 	cutOnly(t)
 	awaitVerdicts(t, "")
 	checkPlacement(t, "n1\nn2")
 
 	before := shell(t, nodeWrites)
 	cutOnly(t, "n1", "n2")
-	awaitLines(t, leases+answered, 0)
+	awaitLines(t, answered, 0)
 	cutOnly(t)
-	awaitLines(t, leases+answered, 2)
+	awaitLines(t, answered, 2)
 	if added := strings.TrimPrefix(shell(t, nodeWrites), before); added != "" {
 		t.Errorf("the site's outage has changed Nodes:%s", added)
 	}
 
-	cutOnly(t, "n2")
-	verdicts = awaitVerdicts(t, noderesource.CutOff)
-	shell(t, "helm rollback --namespace ovn-dhcp-ipam ovn-dhcp-ipam"+awaitRollout)
-	awaitLines(t, "kubectl get nodes"+answered, 1)
-	checkUnchanged()
-
-	shell(t, upgrade)
 	shell(t, "kubectl delete -f test/cluster/scheduled.yaml")
 	awaitLines(t, "kubectl -n ovn-dhcp-ipam get nodes,leases -o yaml | { grep -F -e ovn-dhcp-ipam.io/ -e "+noderesource.LeasePrefix+" || true; }", 0)
 }
@@ -107,25 +77,22 @@ func awaitLines(t *testing.T, script string, want int) {
 	})
 }
 
-// awaitVerdicts waits until n1 offers the resource, and n2 has a reason. It returns the times at which these began.
-func awaitVerdicts(t *testing.T, ofSecond noderesource.Reason) (times string) {
+// awaitVerdicts waits until n1 offers the resource, and n2 has a reason.
+func awaitVerdicts(t *testing.T, ofSecond noderesource.Reason) {
 	t.Helper()
 	eventually(t, func() string {
 		var nodes corev1.NodeList
 		if err := json.Unmarshal([]byte(shell(t, "sleep 2; kubectl get -o json nodes n1 n2")), &nodes); err != nil {
 			t.Fatal(err)
 		}
-		times = ""
 		for i, want := range []noderesource.Reason{"", ofSecond} {
 			offer := noderesource.OfferOf(&nodes.Items[i], lanResource)
 			if offer.Withheld != want || (offer.Quantity > 0) != (want == "") {
 				return fmt.Sprintf("%s shows %+v, want the reason %q", nodes.Items[i].Name, offer, want)
 			}
-			times += fmt.Sprintln(offer.Since)
 		}
 		return ""
 	})
-	return times
 }
 
 // checkPlacement runs a few pods for a moment. want has a line for each node that must get some.
