@@ -301,12 +301,12 @@ bench-cluster:
 	@test/cluster/ovn-kubernetes.sh check "$(OVN_KUBERNETES)"
 	@$(MAKE) --no-print-directory root packages-ovn-kubernetes ovn26 tools image IMAGE= ARCHES=$$(go env GOARCH) IMAGE_ARGS='--out "$(abspath $(BIN))/image"'
 
-# The commands of another revision, which are built in a worktree of their own.
+# The commands of another revision, which are built in a worktree of their own, with the Go that this revision names.
 .PHONY: bench-base
 bench-base:
 	@echo "building the commands of $(BASE) ..."
 	@tree=$$(mktemp -d) && trap 'git worktree remove --force '"$$tree" EXIT && git worktree add --quiet --detach "$$tree" $(BASE) && \
-	$(MAKE) --no-print-directory -C "$$tree" build BIN="$(abspath $(BIN))/base"
+	$(MAKE) --no-print-directory -C "$$tree" build BIN="$(abspath $(BIN))/base" GOTOOLCHAIN=go$$(cat "$$tree/.go-version")
 
 bench-leases: root packages-lab cni-tools bench-programs ## measure the DHCP engine beside the CNI dhcp plugin's daemon
 	@$(BIN)/bench/leases -logs $(BIN)/bench/logs $(BIN)

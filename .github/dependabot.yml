@@ -4,6 +4,9 @@ updates:
 - package-ecosystem: gomod
   directories: [/, /deploy/image, /nbdb/hostclient/ovnkube, /test/embed]
   schedule: {interval: weekly}
+  # CONTRIBUTING.md says why these libraries follow the minor version of OVN-Kubernetes.
+  ignore:
+  - {dependency-name: k8s.io/*, update-types: [version-update:semver-minor]}
   groups:
     kubernetes:
       patterns: [k8s.io/*, sigs.k8s.io/*]

@@ -5,11 +5,11 @@ package ovsdb
 
 import (
 	"bytes"
+	"encoding/json/jsontext"
 	"fmt"
 	"hash/maphash"
 	"strconv"
 
-	"github.com/go-json-experiment/json/jsontext"
 	libovsdb "github.com/ovn-org/libovsdb/ovsdb"
 )
 

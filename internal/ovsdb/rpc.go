@@ -7,14 +7,13 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"io"
 	"math"
 	"sync"
 	"sync/atomic"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // rpc speaks JSON-RPC 1.0 over one stream, as OVSDB servers do (RFC 7047, 4). The first error ends it.

@@ -1,6 +1,6 @@
 module github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb/hostclient/ovnkube
 
-go 1.26.0
+go 1.27.0
 
 require github.com/ovn-kubernetes/libovsdb v0.8.2-0.20260302130604-c07ce22366ac
 

@@ -10,11 +10,10 @@ package jsonobject
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"io"
 	"slices"
 	"strings"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // Value is a JSON value and all values within it. The zero Value stands for none.
