@@ -49,13 +49,14 @@ type Relay struct {
 // RelayServer is the value of ipam.relay.server.
 type RelayServer string
 
-// UnmarshalJSON also reads a list, so that validation can say why there must be only one server.
+// UnmarshalJSON accepts any value, so that validation can name the field, and say for a list why there must be only one server.
 func (s *RelayServer) UnmarshalJSON(text []byte) error {
 	var list []string
-	if json.Unmarshal(text, &list) != nil {
-		return json.Unmarshal(text, (*string)(s))
+	if json.Unmarshal(text, &list) == nil {
+		*s = RelayServer(strings.Join(list, ","))
+	} else if json.Unmarshal(text, (*string)(s)) != nil {
+		*s = RelayServer(text)
 	}
-	*s = RelayServer(strings.Join(list, ","))
 	return nil
 }
 

@@ -41,7 +41,7 @@ func TestParseLayer2Refuses(t *testing.T) {
 		{`"10.2.0.2"`, `"10.50.0.2"`, `must be outside the network's own subnet`},
 		{`"10.2.0.2"`, `"10.1.0.50"`, `must not be the relay's own address`},
 		{`"10.2.0.2"`, `"10.1.0.255"`, `ipam.relay.server: Invalid value: "10.1.0.255"`},
-		{`"10.2.0.2"`, `7`, `ipam.relay.server`},
+		{`"10.2.0.2"`, `7`, `ipam.relay.server: Invalid value: "7": must be the IPv4 address`},
 		{`10.1.0.50/24`, `10.1.0.50`, `ipam.relay.address: Invalid value: "10.1.0.50"`},
 		{`10.1.0.50/24`, `10.1.0.0/24`, `ipam.relay.address: Invalid value: "10.1.0.0/24"`},
 		{`10.1.0.50/24`, `10.1.0.50/8`, `must not overlap`},

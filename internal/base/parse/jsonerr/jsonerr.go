@@ -7,12 +7,12 @@ package jsonerr
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"reflect"
-	"slices"
+	"strconv"
 	"strings"
-	"unicode"
 	"unicode/utf8"
 )
 
@@ -31,7 +31,7 @@ func Explain(data []byte, err error) error {
 	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
 		read := data[:min(int(syntax.Offset), len(data))]
 		line := read[bytes.LastIndexByte(read, '\n')+1:]
-		return fmt.Errorf("invalid JSON at line %d, column %d: %w", bytes.Count(read, []byte("\n"))+1, utf8.RuneCount(line), showWholeCharacter(data[max(len(read)-1, 0):], err))
+		return fmt.Errorf("invalid JSON at line %d, column %d: %w", bytes.Count(read, []byte("\n"))+1, utf8.RuneCount(line), showCodePoint(read, err))
 	}
 	wrong, ok := errors.AsType[*json.UnmarshalTypeError](err)
 	if !ok {
@@ -44,25 +44,29 @@ func Explain(data []byte, err error) error {
 	return rewordedError{message: message, cause: err}
 }
 
-// showWholeCharacter corrects a syntax error about the first character of rest. encoding/json shows only that character's
-// first byte, so that a typographic quote appears as 'â'.
-func showWholeCharacter(rest []byte, err error) error {
-	character, size := utf8.DecodeRune(rest)
+// showCodePoint adds the code point to a syntax error about the last character that was read, unless that is ASCII. A typographic
+// quote is otherwise hard to tell from a plain one.
+func showCodePoint(read []byte, err error) error {
+	character, size := utf8.DecodeLastRune(read)
 	if size <= 1 {
 		return err
 	}
-	message := strings.Replace(err.Error(), fmt.Sprintf("%q", rest[0]), fmt.Sprintf("%#U", character), 1)
+	message := strings.Replace(err.Error(), strconv.QuoteRune(character), fmt.Sprintf("%#U", character), 1)
 	return rewordedError{message: message, cause: err}
 }
 
-// fieldPath returns the JSON path of a field. It removes the Go names of embedded structs, which encoding/json includes.
+// fieldPath writes a path as Kubernetes does, such as "routes[1].dst". encoding/json gives a JSON pointer with dots for
+// slashes. Its keys come from the input, so the result is cut short.
 func fieldPath(field string) string {
-	names := strings.Split(field, ".")
-	last := names[len(names)-1]
-	parents := slices.DeleteFunc(names[:len(names)-1], func(name string) bool {
-		return strings.IndexFunc(name, unicode.IsUpper) == 0
-	})
-	return strings.Join(append(parents, last), ".")
+	var path strings.Builder
+	for token := range jsontext.Pointer("/" + strings.ReplaceAll(field, ".", "/")).Tokens() {
+		if _, err := strconv.Atoi(token); err == nil {
+			path.WriteString("[" + token + "]")
+		} else {
+			path.WriteString("." + token)
+		}
+	}
+	return fmt.Sprintf("%.120s", strings.TrimPrefix(path.String(), "."))
 }
 
 // formatValueAt formats, for a message, the JSON value whose first token ends at an offset.
