@@ -49,15 +49,15 @@ func (c *containers) counters() (_ counters, stop func(), err error) {
 		return nil, nil, errors.Join(err, wire.Close(), records.Close())
 	}
 	return counters{
-			{"DHCP frames", of(&dhcpFrames)},
-			{"ARP frames", of(&arpFrames)},
-			{"writes of the pod's object", of(&writes)},
-			{"writes of record files", of(&files)},
-			{"transactions in Open vSwitch's database", func() (int, error) { return transactionsOf(c.Lab.Nodes[0].OVSDB) }},
-			{"transactions in the northbound database", func() (int, error) { return transactionsOf(c.Lab.NB) }},
-		}, func() {
-			_ = errors.Join(wire.Close(), records.Close(), objects.Close()) // nobody reads them any more
-		}, nil
+		{"DHCP frames", of(&dhcpFrames)},
+		{"ARP frames", of(&arpFrames)},
+		{"writes of the pod's object", of(&writes)},
+		{"writes of record files", of(&files)},
+		{"transactions in Open vSwitch's database", func() (int, error) { return transactionsOf(c.Lab.Nodes[0].OVSDB) }},
+		{"transactions in the northbound database", func() (int, error) { return transactionsOf(c.Lab.NB) }},
+	}, func() {
+		_ = errors.Join(wire.Close(), records.Close(), objects.Close()) // nobody reads them any more
+	}, nil
 }
 
 // listen counts the frames that the physical network's gateway and DHCP server send and receive.
