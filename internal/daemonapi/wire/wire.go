@@ -125,8 +125,8 @@ func Call(ctx context.Context, socket string, request Request) (json.RawMessage,
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	result, err := post(ctx, socket, request)
-	var unanswered *noAnswerError
-	if !errors.As(err, &unanswered) {
+	unanswered, ok := errors.AsType[noAnswerError](err)
+	if !ok {
 		return result, err
 	}
 	code := uint(types.ErrTryAgainLater)
@@ -165,12 +165,12 @@ func post(ctx context.Context, socket string, request Request) (json.RawMessage,
 	post.Header.Set("Content-Type", "application/json")
 	answer, err := client.Do(post)
 	if err != nil {
-		return nil, &noAnswerError{err}
+		return nil, noAnswerError{err}
 	}
 	defer answer.Body.Close()
 	data, err := io.ReadAll(io.LimitReader(answer.Body, maxResponse))
 	if err != nil {
-		return nil, &noAnswerError{err}
+		return nil, noAnswerError{err}
 	}
 	return parseResponse(answer.StatusCode, data)
 }
