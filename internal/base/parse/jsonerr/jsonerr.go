@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -37,9 +38,10 @@ func Explain(data []byte, err error) error {
 	if !ok {
 		return err
 	}
-	message := fmt.Sprintf("Invalid value: %s: must be %s", formatValueAt(data, wrong.Offset), describeType(wrong.Type))
-	if wrong.Field != "" {
-		message = fieldPath(wrong.Field) + ": " + message
+	path, value := valueAt(data, wrong.Offset)
+	message := fmt.Sprintf("Invalid value: %s: must be %s", value, describeType(wrong.Type))
+	if path != "" {
+		message = path + ": " + message
 	}
 	return rewordedError{message: message, cause: err}
 }
@@ -55,38 +57,39 @@ func showCodePoint(read []byte, err error) error {
 	return rewordedError{message: message, cause: err}
 }
 
-// fieldPath writes a path as Kubernetes does, such as "routes[1].dst". encoding/json gives a JSON pointer with dots for
-// slashes. Its keys come from the input, so the result is cut short.
-func fieldPath(field string) string {
+// valueAt returns, for a message, the path and the text of the JSON value whose first token ends at an offset.
+// UnmarshalTypeError.Field can't give the path, because it doesn't tell a key such as "10.0.0.1" from list indexes.
+func valueAt(data []byte, offset int64) (path, value string) {
+	decoder := jsontext.NewDecoder(bytes.NewReader(data), jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
+	token, err := decoder.ReadToken()
+	for err == nil && decoder.InputOffset() < offset {
+		token, err = decoder.ReadToken()
+	}
+	switch token.Kind() {
+	case '{':
+		value = "{...}"
+	case '[':
+		value = "[...]"
+	case '"':
+		value = fmt.Sprintf("%.60q", token.String())
+	default:
+		value = fmt.Sprintf("%.60s", token.String())
+	}
+	return pathOf(decoder), value
+}
+
+// pathOf writes a decoder's position as Kubernetes does, such as "routes[1].dst". Its keys come from the input, so the result is
+// cut short.
+func pathOf(decoder *jsontext.Decoder) string {
 	var path strings.Builder
-	for token := range jsontext.Pointer("/" + strings.ReplaceAll(field, ".", "/")).Tokens() {
-		if _, err := strconv.Atoi(token); err == nil {
-			path.WriteString("[" + token + "]")
+	for i, name := range slices.Collect(decoder.StackPointer().Tokens()) {
+		if parent, _ := decoder.StackIndex(i + 1); parent == '[' {
+			path.WriteString("[" + name + "]")
 		} else {
-			path.WriteString("." + token)
+			path.WriteString("." + name)
 		}
 	}
 	return fmt.Sprintf("%.120s", strings.TrimPrefix(path.String(), "."))
-}
-
-// formatValueAt formats, for a message, the JSON value whose first token ends at an offset.
-func formatValueAt(data []byte, offset int64) string {
-	decoder := json.NewDecoder(bytes.NewReader(data))
-	decoder.UseNumber()
-	token, err := decoder.Token()
-	for err == nil && decoder.InputOffset() < offset {
-		token, err = decoder.Token()
-	}
-	switch token {
-	case json.Delim('{'):
-		return "{...}"
-	case json.Delim('['):
-		return "[...]"
-	}
-	if text, ok := token.(string); ok {
-		return fmt.Sprintf("%.60q", text)
-	}
-	return fmt.Sprintf("%.60v", token)
 }
 
 // describeType describes the JSON values that a Go type accepts.
