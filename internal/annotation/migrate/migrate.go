@@ -18,8 +18,6 @@
 //   - Format 6 has no uplink after an edit of the network. Package portrows finds the edit by comparing nic with the NAD.
 //   - Format 7 has no dhcp.renewal.refusal in the copy for a migration's target. Package podapi then takes the lease's server
 //     for the one that has refused (entry.go).
-//   - Format 9 keeps the list of disabled observers after a rollback, without knowing it. observer.DisabledIn notices that by the
-//     results of the site's probes.
 package migrate
 
 import (
