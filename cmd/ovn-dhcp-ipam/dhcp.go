@@ -55,7 +55,7 @@ func parseDHCPFlags(args []string) (*dhcpOptions, error) {
 	o.metrics = flags.addMetrics()
 	o.Metrics = o.metrics.registry
 	if isStock {
-		args = withTwoDashes(flags.set, args[1:])
+		args = args[1:]
 	}
 	var err error
 	if o.Log, err = flags.parse(args); err != nil {

@@ -8,9 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -43,19 +41,6 @@ func (o *dhcpOptions) addStockFlags(set *pflag.FlagSet) {
 				"remove the flag, and use --resendtimeout to limit how long a pod waits for its lease")
 		})
 	}
-}
-
-// withTwoDashes returns args with a second dash before each flag of set that has only one. The stock daemon's command lines
-// have flags such as -socketpath, which pflag would read as a row of one-letter flags.
-func withTwoDashes(set *pflag.FlagSet, args []string) []string {
-	args = slices.Clone(args)
-	for i, arg := range args {
-		flag, _, _ := strings.Cut(arg, "=")
-		if name, hasDash := strings.CutPrefix(flag, "-"); hasDash && set.Lookup(name) != nil {
-			args[i] = "-" + arg
-		}
-	}
-	return args
 }
 
 // writePIDFile writes the process ID to a file, in the stock daemon's format.

@@ -10,7 +10,9 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/go-logr/logr"
 	"github.com/spf13/pflag"
@@ -48,7 +50,7 @@ type common struct {
 
 func newFlags(name, about string) *common {
 	c := &common{set: pflag.NewFlagSet(name, pflag.ContinueOnError), about: about}
-	// Without this flag, pflag would take a mistake such as -host-prefix for -h, and the daemon would exit with status 0.
+	// Without this flag, pflag would take a mistake such as -hostprefx for -h, and the daemon would exit with status 0.
 	c.set.BoolVarP(&c.wantsHelp, "help", "h", false, "")
 	c.set.Lookup("help").Hidden = true
 	c.set.TextVar(&c.level, "log-level", &slog.LevelVar{}, "minimum `level` to log: debug, info, warn or error")
@@ -79,7 +81,7 @@ func (c *common) addPluginType() {
 
 // parse parses and checks the flags, and starts the log. If it has printed the help instead, the error is pflag.ErrHelp.
 func (c *common) parse(args []string) (*slog.Logger, error) {
-	if err := c.set.Parse(args); err != nil {
+	if err := c.set.Parse(withTwoDashes(c.set, args)); err != nil {
 		return nil, fmt.Errorf("%w; see \"%s %s --help\"", err, cli.Program, c.set.Name())
 	}
 	if c.wantsHelp {
@@ -90,7 +92,7 @@ func (c *common) parse(args []string) (*slog.Logger, error) {
 		return nil, fmt.Errorf("flag --plugin-type: %q is not a file name", c.pluginType)
 	}
 	if c.set.NArg() > 0 {
-		return nil, fmt.Errorf("unexpected argument %q", c.set.Arg(0))
+		return nil, fmt.Errorf("unexpected argument %q; to give a flag a value, write --FLAG=VALUE", c.set.Arg(0))
 	}
 	if c.learn != "" && !podnet.ValidLearn(c.learn) {
 		return nil, fmt.Errorf("flag --learn: %q is not off, auto or all", c.learn)
@@ -116,6 +118,19 @@ func (c *common) parse(args []string) (*slog.Logger, error) {
 	log := slog.New(handler)
 	log.Info("starting", "command", c.set.Name(), "version", cli.Version())
 	return log, nil
+}
+
+// withTwoDashes returns args with a second dash before each flag of set that has only one. The command lines of the CNI dhcp
+// plugin's daemon have flags such as -socketpath, which pflag would read as a row of one-letter flags.
+func withTwoDashes(set *pflag.FlagSet, args []string) []string {
+	args = slices.Clone(args)
+	for i, arg := range args {
+		flag, _, _ := strings.Cut(arg, "=")
+		if name, hasDash := strings.CutPrefix(flag, "-"); hasDash && set.Lookup(name) != nil {
+			args[i] = "-" + arg
+		}
+	}
+	return args
 }
 
 // source gives a daemon access to the objects.

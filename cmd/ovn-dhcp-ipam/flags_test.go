@@ -73,7 +73,8 @@ func TestFlagErrorsNameTheFlag(t *testing.T) {
 		"--log-level":      "flag needs an argument: --log-level;",
 		"--log-level=loud": `invalid argument "loud" for "--log-level" flag:`,
 		"--pprof=maybe":    `invalid argument "maybe" for "--pprof" flag:`,
-		"-log-level=debug": "unknown shorthand flag: 'l' in -log-level=debug;",
+		"-log-level=loud":  `invalid argument "loud" for "--log-level" flag:`,
+		"-colour":          "unknown shorthand flag: 'c' in -colour;",
 	} {
 		flags := newFlags("node", "")
 		flags.addMetrics()
@@ -85,7 +86,7 @@ func TestFlagErrorsNameTheFlag(t *testing.T) {
 }
 
 func TestHelpIsNoError(t *testing.T) {
-	for line, usage := range map[string]string{"node -h": "node", "node --probe --help": "node", "dhcp daemon -help": "dhcp daemon"} {
+	for line, usage := range map[string]string{"node -h": "node", "node -help": "node", "node --probe --help": "node", "dhcp daemon -help": "dhcp daemon"} {
 		help, err := printed(t, func() error { return cli.Run(t.Context(), cli.Program, strings.Fields(line), daemons()...) })
 		if err != nil || strings.Count(help, "\nUsage: ovn-dhcp-ipam "+usage+" [FLAGS]\n") != 1 {
 			t.Errorf("%s: error %v, and the output is:\n%s", line, err, help)
