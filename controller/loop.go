@@ -22,7 +22,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/ownership"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/dependency"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/metrics"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/packed"
@@ -254,7 +253,7 @@ func (l *loop) alarm() <-chan time.Time {
 	if len(waits) == 0 {
 		return nil
 	}
-	return backoff.After(slices.Min(waits))
+	return time.After(slices.Min(waits))
 }
 
 // reconcile looks at what is pending or due, and writes the changes.

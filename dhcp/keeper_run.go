@@ -12,7 +12,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/panics"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
@@ -47,7 +46,7 @@ func (k *Keeper) Run(ctx context.Context) error {
 	k.running.Go(func() { k.reportInterfacesGoneAtStart(ctx) })
 	for {
 		select {
-		case <-backoff.After(k.startDueJobs(ctx)):
+		case <-time.After(k.startDueJobs(ctx)):
 		case <-k.wake:
 		case <-ctx.Done():
 			return ctx.Err()

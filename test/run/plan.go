@@ -148,11 +148,6 @@ func (r request) labJob(p pass, pkg *testPackage) job {
 	if p.race {
 		j.flags = append(j.flags, "-short") // The race detector makes the daemons too slow for the largest cases.
 	}
-	// All timers of a synctest bubble share one context of the race detector, which crashes if two threads fire timers at the
-	// same time (https://go.dev/issue/78156). The detector finds races on one thread too.
-	if p.race && pkg.usesSynctest {
-		j.flags = append(j.flags, "-cpu=1")
-	}
 	var skipped []string
 	for _, t := range pkg.tests {
 		switch {

@@ -22,7 +22,6 @@ const labFile = "//go:build lab\n\npackage p\n"
 var someSource = fstest.MapFS{
 	"dhcp/a.go": {Data: []byte("package p\nfunc f() { go f() }")},
 	"dhcp/a_test.go": {Data: []byte(`package p
-		import "testing/synctest"
 		func FuzzReply(f *testing.F) {}
 		func TestSeeds(t *testing.T) { for range seed.Count(10) {} }
 		func TestProperty(t *testing.T) { testenv.Declare(t, testenv.SlowWithRace) }`)},
@@ -133,21 +132,6 @@ func TestLongestJobsStartFirst(t *testing.T) {
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("the jobs start in the order %q, want %q", got, want)
-	}
-}
-
-func TestRaceDetectorRunsSynctestOnOneThread(t *testing.T) {
-	for _, s := range suites {
-		jobs, err := plan(request{suite: s}, somePackages(t))
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, j := range jobs {
-			want := j.pass.race && j.packages[0].folder == "./dhcp"
-			if slices.Contains(j.flags, "-cpu=1") != want {
-				t.Errorf("the pass %s of %s runs %s with the flags %q", j.pass.name, s.target, j.packages[0].folder, j.flags)
-			}
-		}
 	}
 }
 

@@ -24,7 +24,6 @@ type testPackage struct {
 	module, folder string // relative to the repository, such as "./dhcp"
 	dependencies   int    // the number of packages that it imports, directly or not
 	concurrent     bool   // it or one of its tests has goroutines or locks
-	usesSynctest   bool   // one of its tests runs in virtual time
 	tests          []test
 }
 
@@ -57,7 +56,6 @@ func (p *testPackage) read(repository fs.FS, files []string) error {
 			return err
 		}
 		p.concurrent = p.concurrent || isConcurrent(file)
-		p.usesSynctest = p.usesSynctest || slices.ContainsFunc(file.Imports, isSynctest)
 		if !strings.HasSuffix(name, "_test.go") {
 			continue
 		}
@@ -204,5 +202,3 @@ func isConcurrent(file *ast.File) bool {
 	}
 	return false
 }
-
-func isSynctest(spec *ast.ImportSpec) bool { return spec.Path.Value == `"testing/synctest"` }

@@ -22,20 +22,9 @@ func Delay(first, longest time.Duration, n int) time.Duration {
 // Sleep waits for d. If ctx ends first, it returns ctx's error.
 func Sleep(ctx context.Context, d time.Duration) error {
 	select {
-	case <-After(d):
+	case <-time.After(d):
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-}
-
-// After is time.After for a delay that may have passed, and then needs no timer. In virtual time, the race detector of Go 1.26
-// crashes if two goroutines wait for such timers at once, because all timers of a test share one of its contexts.
-func After(d time.Duration) <-chan time.Time {
-	if d > 0 {
-		return time.After(d)
-	}
-	due := make(chan time.Time, 1)
-	due <- time.Now()
-	return due
 }

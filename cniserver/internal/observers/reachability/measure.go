@@ -51,7 +51,7 @@ func (m *Monitor) awaitRound(ctx context.Context, s *subnet) bool {
 		case <-ctx.Done():
 			return false
 		case <-s.wake:
-		case <-backoff.After(time.Until(due)):
+		case <-time.After(time.Until(due)):
 			return !m.forgetIfUnused(s)
 		}
 	}
