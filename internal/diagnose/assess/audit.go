@@ -74,7 +74,7 @@ func (a *attachment) auditFindings() (findings []Result) {
 		findings = append(findings, unknown("granted, but port security stays enforced, because %s", ObserverIsOff(observer.Audit)).forLackOf(observer.Audit))
 	case state.Report == nil:
 		findings = append(findings, warning(podevent.AuditPending, "granted, but port security is enforced until the node is ready").
-			advise("if this lasts, see the node daemon's log; the mode needs v0.6.0 there, all of the node's filters, and no virtual function"))
+			advise("if this lasts, see the node daemon's log; the mode needs all of the node's filters, and no virtual function"))
 	case a.daemonAnswer() == nil:
 		findings = append(findings, a.withoutNode())
 	case a.Node == nil && len(state.Report.WouldDrop) > 0:
