@@ -19,7 +19,7 @@ fail() {
 }
 
 one_of() { # VARIABLE VALUE FOLDER
-	[ -f "$deploy/$3/$2/kustomization.yaml" ] || fail "$1 \"$2\" is not one of: $(ls "$deploy/$3" | xargs)"
+	[ -f "$deploy/$3/$2/kustomization.yaml" ] || fail "$1 \"$2\" is not one of: $(cd "$deploy/$3" && echo *)"
 }
 
 # relative_path FROM TO prints the path from one folder to another. Only GNU's realpath could do that.
