@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package migrate is the home of the migrations of a pod's annotation. An entry has no format number, so a step goes by what the
-// entry lacks. Each step names the last format that needs it. The formats are listed in docs/development/architecture.md.
+// entry lacks. Each step names the last format that needs it. The formats are listed in docs/development/compatibility.md.
 //
 // Both daemons keep the fields that they don't own, and write only what differs from what they have read. So a step is for the
 // code that decides by a value, and not for the code that writes it.

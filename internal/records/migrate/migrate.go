@@ -3,7 +3,7 @@
 
 // Package migrate is the home of the migrations of Kubernetes objects, apart from the annotation of pods: Leases, Nodes,
 // NetworkGrants, CRDs and conditions. An object has no format number, so a step goes by what the object lacks or has left over.
-// Each step names the last format that needs it. The formats are listed in docs/development/architecture.md.
+// Each step names the last format that needs it. The formats are listed in docs/development/compatibility.md.
 //
 // These take a request to the API, so they are part of the code that writes the object:
 //

@@ -5,7 +5,7 @@ package state
 
 // This file is the home of the migrations of the state directory, and of the records' copies in Open vSwitch. A record has no
 // format number, so a step goes by what the record lacks. Each step names the last format that needs it. The formats are
-// listed in docs/development/architecture.md.
+// listed in docs/development/compatibility.md.
 //
 // These differences can't be made up from the record alone, so they are handled elsewhere:
 //

@@ -13,7 +13,7 @@ import (
 // This file is the home of the migrations of northbound rows. Most changes need none, because the controller replaces whatever
 // differs from the wanted rows. A step is needed only where it decides by the existing rows. It says what an old row means, and
 // leaves the row as it is, so that nbdb.Diff sees what the database has. Each step names the last format that needs it. The formats
-// are listed in docs/development/architecture.md.
+// are listed in docs/development/compatibility.md.
 //
 // These are handled elsewhere:
 //
