@@ -38,6 +38,7 @@ func TestBridgeComparison(t *testing.T) {
 // TestBridgeComparisonInAuditMode is TestBridgeComparison for guests that use MAC addresses, IP addresses and protocols
 // without a grant.
 func TestBridgeComparisonInAuditMode(t *testing.T) {
+	testenv.Declare(t, testenv.StartsFirst)
 	t.Parallel()
 	compareSeeds(t, seedCount(t), behavior.NewAudited)
 }

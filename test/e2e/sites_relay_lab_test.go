@@ -18,6 +18,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // relayWorld is a world whose DHCP servers are behind a relay, and in which OVN answers guests.
@@ -112,6 +113,7 @@ func TestSiteRelayRoute(t *testing.T) {
 
 // TestSiteKeaStandby: the primary dies. A guest gets its address when the primary's lease would be nearly over.
 func TestSiteKeaStandby(t *testing.T) {
+	testenv.Declare(t, testenv.StartsFirst)
 	t.Parallel()
 	w := newRelayWorld(t)
 	pair := w.startPair(lab.PairConfig{Kind: lab.ServerKea, LeaseTime: 600 * time.Second})

@@ -44,11 +44,13 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // TestRights checks that each right in the manifest's roles is needed. The use that usesOf names for a right must
 // work with all rights of the role, and fail without that one.
 func TestRights(t *testing.T) {
+	testenv.Declare(t, testenv.SlowWithRace)
 	cluster := kube.New(t, kube.Options{})
 	if err := cluster.InstallCRDs(t.Context()); err != nil {
 		t.Fatal(err)

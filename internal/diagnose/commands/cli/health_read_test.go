@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/healthrules"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // The reasons and messages in this file are those of Kubernetes' kubelet and controllers.
@@ -90,6 +91,7 @@ func serveDaemonObjects(t *testing.T, objects []string, forbidden ...string) (fl
 
 // TestCommandsQuoteKubernetes checks that each command names the cause once, and blames none of its consequences.
 func TestCommandsQuoteKubernetes(t *testing.T) {
+	testenv.Declare(t, testenv.SlowWithRace)
 	controller := daemonPodText("controller", "ReplicaSet", "node2", readyStatus)
 	onNodes := func(daemon string, statuses ...string) (pods []string) {
 		for i, status := range statuses {

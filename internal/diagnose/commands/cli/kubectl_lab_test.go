@@ -18,6 +18,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // TestMain lets the test binary act as the plugin, which saves a build.
@@ -30,6 +31,7 @@ func TestMain(m *testing.M) {
 
 // TestKubectl runs the plugin through kubectl, with an API server.
 func TestKubectl(t *testing.T) {
+	testenv.Declare(t, testenv.SlowWithRace)
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
