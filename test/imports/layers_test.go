@@ -45,7 +45,7 @@ var layers = []layer{
 	{core + "hostaddr", core + "podif", core + "portlimit"},
 	{core + "links"},
 	{core + "filter", core + "probe"},
-	{core + "dhcpservers", core + "portsync"},
+	{core + "dhcpservers", core + "newaddress", core + "portsync"},
 	{core + "leases"},
 	{guests + "guestlease", core + "addplan", core + "conflicts"},
 	{guests + "stations", core + "problems"},

@@ -92,9 +92,10 @@ func (s *Attacher) attemptAdd(ctx context.Context, c cnicall.Call, config nadcon
 	defer netns.Close()
 	defer func() { cnicall.NotesOf(ctx).SetAttachment(a.Attachment, a.Lease) }()
 	if last != nil {
-		a.Started = last.Started // keep the first attempt's start: an older controller may not report a conflict twice
+		a.HasDeclined = true
+		a.Started = last.Started // A controller that reports only in Events may not report a conflict twice.
 	}
-	stopWatching := s.ovn.watchEntry(a, last != nil)
+	stopWatching := s.entries.watch(a, s.pods.ProblemsIn(a.ReadPod, a.NADKey))
 	defer stopWatching()
 	defer func() {
 		if left, ok := s.attachments.Get(a.Key()); ok && left.State != state.Live {

@@ -6,6 +6,7 @@ package attach
 import (
 	"context"
 	"log/slog"
+	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -95,6 +96,8 @@ type Attacher struct {
 	ports       *portlimit.Gate
 	syncer      *portsync.Syncer
 	leases      *leases.Manager
+	declines    *conflicts.History
+	waits       *conflicts.Waits
 	macChecker  *leases.MACChecker
 	static      *static.Steps
 	guests      *guest.Tracker
@@ -110,6 +113,8 @@ type Attacher struct {
 	adds     *addqueue.Queues
 	removals *removalBarrier
 	ovn      *ovnWaiter
+	entries  entryWatches
+	closing  sync.WaitGroup // sockets that are being closed
 	comparer *attachmentChecker
 	retries  *backgroundRetrier
 	// hiddenNetns holds the attachments whose network namespace was hidden when the daemon started.
@@ -123,16 +128,15 @@ func New(cfg Config) *Attacher {
 		preparer: cfg.Preparer, attachments: cfg.Attachments, pods: cfg.Pods, interfaces: cfg.Interfaces, filters: cfg.Filters,
 		vswitch: cfg.Switch, ports: cfg.Ports, syncer: cfg.Syncer, leases: cfg.Leases, macChecker: cfg.MACChecker, static: cfg.Static,
 		guests: cfg.Guests, ipv6: cfg.IPv6, announcer: cfg.Announcer, reconciler: cfg.Reconciler, hooks: cfg.Hooks, times: cfg.StepTimes, log: cfg.Log,
-		adds: addqueue.New(), onConfirmation: cfg.OnConfirmation,
+		adds: addqueue.New(), declines: cfg.Declines, waits: cfg.Waits, onConfirmation: cfg.OnConfirmation,
 	}
 	s.removals = &removalBarrier{
 		ovnVersion: s.ports.OVNVersion, removals: s.vswitch.Removals, ping: s.ports.PingOVNController,
 		timeout: cfg.InstallTimeout / 4, turn: semaphore.NewWeighted(1),
 	}
 	s.ovn = &ovnWaiter{
-		vswitch: s.vswitch, pods: s.pods.Reader, leases: s.leases, attachments: s.attachments, timeout: cfg.InstallTimeout, log: s.log,
-		polls: state.Pacer{AtOnce: pollsAtOnce, LongestTurn: longestPollTurn}, isNodeBusy: s.adds.IsBusy, announcer: s.announcer,
-		declines: cfg.Declines, waits: cfg.Waits, readFlows: s.vswitch.FlowsOfAddress, event: s.pods.Event,
+		vswitch: s.vswitch, pods: s.pods.Reader, timeout: cfg.InstallTimeout, readFlows: s.vswitch.FlowsOfAddress,
+		polls: state.Pacer{AtOnce: pollsAtOnce, LongestTurn: longestPollTurn}, isNodeBusy: s.adds.IsBusy,
 	}
 	s.comparer = &attachmentChecker{leases: s.leases, interfaces: s.interfaces, vswitch: s.vswitch, pods: s.pods, syncer: s.syncer, log: s.log}
 	s.retries = &backgroundRetrier{
@@ -161,11 +165,11 @@ func (s *Attacher) OnInterfaceGone(ctx context.Context, key string) {
 
 // OnPodUpdate tells the running ADDs of a pod about the controller's rejections.
 func (s *Attacher) OnPodUpdate(pod *corev1.Pod) {
-	s.ovn.rejections.onPodUpdate(pod, s.pods.Annotation())
+	s.entries.onPodUpdate(pod, s.pods.Annotation())
 }
 
 // WaitingAdds returns how many ADDs wait for their turn.
 func (s *Attacher) WaitingAdds() int { return s.adds.WaitingCount() }
 
 // Close waits until the sockets of all ADDs are closed.
-func (s *Attacher) Close() { s.ovn.closing.Wait() }
+func (s *Attacher) Close() { s.closing.Wait() }

@@ -7,6 +7,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/newaddress"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/reconcile"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 )
@@ -56,9 +57,9 @@ func (s *Attacher) Checks() []reconcile.Check {
 		},
 		{
 			Name: checkRejectedLease, Run: s.checkRejectedLease,
-			DueOnUpdate: s.hasRejectedLease, UpdateDelay: handoverTime,
+			DueOnUpdate: s.hasRejectedLease, UpdateDelay: newaddress.HandoverTime,
 			Unlocked:   true, // It takes the lock in a way that a DEL can interrupt.
-			FirstRetry: handoverTime,
+			FirstRetry: newaddress.HandoverTime,
 			Failure:    "can't decline the lease of an address that a node or another pod has; will retry", LogOnce: true,
 		},
 		{

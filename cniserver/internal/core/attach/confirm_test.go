@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/newaddress"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/vswitch"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
@@ -31,24 +32,23 @@ func TestAwaitFlows(t *testing.T) {
 		spent                             time.Duration
 		isBusy, lacksOVNController, hangs bool
 
-		want   outcome.Result
-		fails  bool
+		want   newaddress.Outcome
 		endsAt time.Duration
 	}{
-		"allowed at once":               {want: outcome.Passed},
-		"allowed late":                  {before: outcome.Failed, allowedAt: 15 * time.Second, want: outcome.Passed, endsAt: 15 * time.Second},
-		"never allowed":                 {before: outcome.Failed, allowedAt: never, fails: true, endsAt: installTimeout},
-		"only others are served":        {before: outcome.Failed, allowedAt: never, othersUntil: never, fails: true, endsAt: installTimeout},
-		"busy":                          {before: outcome.Failed, allowedAt: never, othersUntil: never, isBusy: true, want: outcome.Failed, endsAt: installTimeout},
-		"busy, with a long pause":       {before: outcome.Failed, allowedAt: never, othersFrom: 35 * time.Second, othersUntil: never, isBusy: true, want: outcome.Failed, endsAt: 35 * time.Second},
-		"busy, and OVN stops":           {before: outcome.Failed, allowedAt: never, othersUntil: 3 * time.Second, isBusy: true, fails: true, endsAt: addTimeout},
-		"busy, late in the ADD":         {before: outcome.Failed, allowedAt: never, othersUntil: never, isBusy: true, spent: 30 * time.Second, want: outcome.Failed, endsAt: 10 * time.Second},
-		"idle, late in the ADD":         {before: outcome.Failed, allowedAt: never, othersUntil: never, spent: 30 * time.Second, fails: true, endsAt: 15 * time.Second},
-		"a slow read, late in a burst":  {hangs: true, isBusy: true, spent: 41 * time.Second, want: outcome.Untested, endsAt: 2 * time.Second},
-		"no flows":                      {allowedAt: never, want: outcome.Untested},
-		"no flows, no ovn-controller":   {allowedAt: never, lacksOVNController: true, fails: true, endsAt: installTimeout},
-		"ovs-vswitchd is down":          {readErr: errors.New("refused"), allowedAt: never, fails: true, endsAt: installTimeout},
-		"ovs-vswitchd is slow, a burst": {readErr: errors.New("timed out"), allowedAt: never, isBusy: true, want: outcome.Untested},
+		"allowed at once":               {want: newaddress.Use},
+		"allowed late":                  {before: outcome.Failed, allowedAt: 15 * time.Second, want: newaddress.Use, endsAt: 15 * time.Second},
+		"never allowed":                 {before: outcome.Failed, allowedAt: never, want: newaddress.Fail, endsAt: installTimeout},
+		"only others are served":        {before: outcome.Failed, allowedAt: never, othersUntil: never, want: newaddress.Fail, endsAt: installTimeout},
+		"busy":                          {before: outcome.Failed, allowedAt: never, othersUntil: never, isBusy: true, want: newaddress.StartUnconfirmed, endsAt: installTimeout},
+		"busy, with a long pause":       {before: outcome.Failed, allowedAt: never, othersFrom: 35 * time.Second, othersUntil: never, isBusy: true, want: newaddress.StartUnconfirmed, endsAt: 35 * time.Second},
+		"busy, and OVN stops":           {before: outcome.Failed, allowedAt: never, othersUntil: 3 * time.Second, isBusy: true, want: newaddress.Fail, endsAt: addTimeout},
+		"busy, late in the ADD":         {before: outcome.Failed, allowedAt: never, othersUntil: never, isBusy: true, spent: 30 * time.Second, want: newaddress.StartUnconfirmed, endsAt: 10 * time.Second},
+		"idle, late in the ADD":         {before: outcome.Failed, allowedAt: never, othersUntil: never, spent: 30 * time.Second, want: newaddress.Fail, endsAt: 15 * time.Second},
+		"a slow read, late in a burst":  {hangs: true, isBusy: true, spent: 41 * time.Second, want: newaddress.Use, endsAt: 2 * time.Second},
+		"no flows":                      {allowedAt: never, want: newaddress.Use},
+		"no flows, no ovn-controller":   {allowedAt: never, lacksOVNController: true, want: newaddress.Fail, endsAt: installTimeout},
+		"ovs-vswitchd is down":          {readErr: errors.New("refused"), allowedAt: never, want: newaddress.Fail, endsAt: installTimeout},
+		"ovs-vswitchd is slow, a burst": {readErr: errors.New("timed out"), allowedAt: never, isBusy: true, want: newaddress.Use},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -73,11 +73,12 @@ func TestAwaitFlows(t *testing.T) {
 				}
 				ctx, cancel := context.WithTimeout(dependency.NewContext(t.Context(), dependencies), addTimeout-test.spent)
 				defer cancel()
-				got, err := o.awaitFlows(ctx, state.Attachment{}, o.newAddressWait(ownAddr, began.Add(installTimeout)))
-				if errors.Is(err, context.DeadlineExceeded) != test.fails || !test.fails && (err != nil || got != test.want) {
-					t.Errorf("got %v, %v; want %v, or a timeout: %v", got, err, test.want, test.fails)
+				q := (&Attacher{ovn: o}).newInquiry(newaddress.Published, state.Attachment{}, dhcp.Lease{Addr: netip.PrefixFrom(ownAddr, 24)})
+				q.facts.IsVM, q.facts.NeedsFlows = true, true
+				if got := q.decide(ctx); got.Outcome != test.want {
+					t.Errorf("got %+v, want the outcome %v", got, test.want)
 				}
-				if took := time.Since(began); took < test.endsAt || took > test.endsAt+longestFlowPause {
+				if took := time.Since(began); took < test.endsAt || took > test.endsAt+newaddress.LongestFlowPause {
 					t.Errorf("the wait took %v, want %v", took, test.endsAt)
 				}
 			})
@@ -85,26 +86,19 @@ func TestAwaitFlows(t *testing.T) {
 	}
 }
 
-func TestWhoStartsUnconfirmed(t *testing.T) {
+func TestWhichNextHopHasToAnswer(t *testing.T) {
 	addr := netip.PrefixFrom(ownAddr, 24)
 	for name, test := range map[string]struct {
-		lease   dhcp.Lease
-		allowed outcome.Result
-		want    state.Unconfirmed
+		lease dhcp.Lease
+		want  netip.Addr
 	}{
-		"a silent gateway":           {dhcp.Lease{Addr: addr, Gateway: ownGateway}, outcome.Passed, state.Unconfirmed{Addr: ownAddr, NextHop: ownGateway}},
-		"a gateway that serves DHCP": {dhcp.Lease{Addr: addr, Gateway: ownGateway, Server: ownGateway}, outcome.Untested, state.Unconfirmed{Addr: ownAddr, NextHop: ownGateway}},
-		"no gateway":                 {dhcp.Lease{Addr: addr}, outcome.Passed, state.Unconfirmed{}},
-		"only a DHCP server":         {dhcp.Lease{Addr: addr, Server: ownGateway}, outcome.Untested, state.Unconfirmed{}},
-		"no gateway, and OVN lags":   {dhcp.Lease{Addr: addr}, outcome.Failed, state.Unconfirmed{Addr: ownAddr, IsDropped: true}},
+		"a gateway":                  {dhcp.Lease{Addr: addr, Gateway: ownGateway}, ownGateway},
+		"a gateway that serves DHCP": {dhcp.Lease{Addr: addr, Gateway: ownGateway, Server: ownGateway}, ownGateway},
+		"no gateway":                 {lease: dhcp.Lease{Addr: addr}},
+		"only a DHCP server":         {lease: dhcp.Lease{Addr: addr, Server: ownGateway}},
 	} {
-		hasEvent := false
-		o := &ovnWaiter{event: func(context.Context, state.Attachment, string, string, string) { hasEvent = true }}
-		a := new(state.Add)
-		o.startUnconfirmed(t.Context(), a, ownAddr, hopOnRoutedSubnet(test.lease), test.allowed)
-		a.Unconfirmed.Since = time.Time{}
-		if a.Unconfirmed != test.want || hasEvent != test.want.Addr.IsValid() {
-			t.Errorf("%s: got %#v, with an Event: %v; want %#v", name, a.Unconfirmed, hasEvent, test.want)
+		if got := hopOnRoutedSubnet(test.lease); got != test.want {
+			t.Errorf("%s: got %v, want %v", name, got, test.want)
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/newaddress"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/reconcile"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
@@ -66,7 +67,7 @@ func (s *Attacher) checkGuestAddress(ctx context.Context, a state.Attachment) (n
 	})
 	if doubt.IsDropped {
 		s.onConfirmation(a.Key())
-		s.ovn.event(ctx, a, corev1.EventTypeWarning, podevent.AddressUnconfirmed, fmt.Sprintf("network %s: the pod has started, although %s", a.Network, doubt))
+		s.pods.Event(ctx, a, corev1.EventTypeWarning, podevent.AddressUnconfirmed, fmt.Sprintf("network %s: the pod has started, although %s", a.Network, doubt))
 	}
 	return reconcile.Done, err
 }
@@ -85,7 +86,7 @@ func (o *ovnWaiter) lastingDrop(ctx context.Context, patience time.Duration, cur
 		if isOverdue && flows.Allowed == outcome.Failed {
 			return addr
 		}
-		if isOverdue || err == nil && flows.Allowed != outcome.Failed || backoff.Sleep(ctx, longestFlowPause) != nil {
+		if isOverdue || err == nil && flows.Allowed != outcome.Failed || backoff.Sleep(ctx, newaddress.LongestFlowPause) != nil {
 			return netip.Addr{}
 		}
 	}

@@ -16,9 +16,11 @@
 //
 // steps.go writes the record and runs the steps, each of which is listed there with its undo. The controller acts twice
 // in between: it creates the logical port when the annotation has the MAC address, and restricts the port to the leased
-// address when the annotation has that. ovn.go waits for both: first for ovn-installed, then for an answer to ARP from
-// that address. It writes a rejection of either address into the entry, which ends the wait (rejection.go). An ADD whose
-// leased address is rejected declines the lease, and starts again (decline.go).
+// address when the annotation has that. The ADD waits for both: first for ovn-installed (ovn.go), then for an answer to ARP from
+// that address.
+//
+// Package newaddress decides whether the workload may use an address. The loop in inquiry.go answers its questions, during the ADD
+// (address_add.go) and after it (address_running.go). An ADD that declines its lease is rolled back, and starts again.
 //
 // The result is appended to prevResult. A repeated ADD whose interface is still there returns it again, with the
 // current lease.

@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/dhcpservers"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/newaddress"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/testonly/cnitest"
@@ -18,8 +19,8 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// TestCheckHolder checks that a pod which is about to release an address doesn't count as keeping it.
-func TestCheckHolder(t *testing.T) {
+// TestReadHolder checks that a pod which is about to release an address doesn't count as keeping it.
+func TestReadHolder(t *testing.T) {
 	const (
 		entry   = `{"ns/lan":{"ip_addresses":["192.0.2.1/24"],"mac_address":"02:00:00:00:00:07"}}`
 		adopted = `{"ns/lan":{"ip_addresses":["192.0.2.1/24"],"mac_address":"02:00:00:00:00:07","ipam_mode":"dhcp","adoption":{"granted":[{"address":"192.0.2.1/24"}]}}}`
@@ -37,25 +38,25 @@ func TestCheckHolder(t *testing.T) {
 	for name, test := range map[string]struct {
 		pod   *corev1.Pod
 		phase string
-		want  holderState
+		want  newaddress.HolderState
 	}{
-		"runs":                 {holder, state.Live, holderKeeps},
-		"is being deleted":     {deleted, state.Live, holderLeaving},
-		"is in its DEL":        {holder, state.Leaving, holderLeaving},
-		"has adopted it":       {cnitest.Launcher("db", 0, adopted), state.Live, holderKeeps},
-		"has completed":        {cnitest.Completed(holder.DeepCopy()), state.Live, holderGone},
-		"has it for a station": {cnitest.Launcher("db", 0, station), state.Live, holderKeeps},
-		"has no entry":         {cnitest.Launcher("db", 0, "{}"), state.Live, holderGone},
-		"does not exist":       {cnitest.Launcher("other", 0, entry), state.Live, holderGone},
+		"runs":                 {holder, state.Live, newaddress.Present},
+		"is being deleted":     {deleted, state.Live, newaddress.Leaving},
+		"is in its DEL":        {holder, state.Leaving, newaddress.Leaving},
+		"has adopted it":       {cnitest.Launcher("db", 0, adopted), state.Live, newaddress.Present},
+		"has completed":        {cnitest.Completed(holder.DeepCopy()), state.Live, newaddress.Gone},
+		"has it for a station": {cnitest.Launcher("db", 0, station), state.Live, newaddress.Present},
+		"has no entry":         {cnitest.Launcher("db", 0, "{}"), state.Live, newaddress.Gone},
+		"does not exist":       {cnitest.Launcher("other", 0, entry), state.Live, newaddress.Gone},
 	} {
 		t.Run(name, func(t *testing.T) {
-			o := &ovnWaiter{pods: podapi.NewReader(cnitest.Pods{test.pod}, podnet.Annotation, ""), attachments: cnitest.NewStore(t)}
+			s := &Attacher{pods: &podapi.Writer{Reader: podapi.NewReader(cnitest.Pods{test.pod}, podnet.Annotation, "")}, attachments: cnitest.NewStore(t)}
 			a := state.Attachment{State: test.phase, ContainerID: "c1", IfName: "net1", Namespace: "ns", Pod: "db", UID: holder.UID, OnNetwork: state.OnNetwork{NADKey: "ns/lan"}}
-			if err := o.attachments.Put(a.Key(), a); err != nil {
+			if err := s.attachments.Put(a.Key(), a); err != nil {
 				t.Fatal(err)
 			}
 			for _, rejected := range rejections {
-				if got := o.checkHolder(t.Context(), rejected, dhcpservers.Server{}); got != test.want {
+				if got := s.readHolder(t.Context(), rejected, dhcpservers.Server{}).State; got != test.want {
 					t.Errorf("%+v: got %d, want %d", rejected, got, test.want)
 				}
 			}

@@ -14,6 +14,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/newaddress"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/testonly/cnitest"
@@ -64,13 +65,16 @@ func TestWaitForPortEndsOnLastingRejection(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				pod := cnitest.Launcher("new", 0, `{"ns/lan":{"port_problems":{"problems":[{"facts":{`+test.facts+`}}]}}}`)
 				pods := &changingPods{Pods: cnitest.Pods{pod, test.holder}}
-				o := &ovnWaiter{pods: podapi.NewReader(pods, podnet.Annotation, ""), attachments: attachments}
+				s := &Attacher{
+					pods: &podapi.Writer{Reader: podapi.NewReader(pods, podnet.Annotation, "")}, attachments: attachments,
+					ovn: &ovnWaiter{timeout: 20 * time.Second, isNodeBusy: func() bool { return false }},
+				}
 				a := &state.Add{ReadPod: pod}
 				a.Namespace, a.Pod, a.UID, a.NADKey, a.MAC = pod.Namespace, pod.Name, pod.UID, "ns/lan", mac
-				stop := o.watchEntry(a, false)
+				stop := s.entries.watch(a, s.pods.ProblemsIn(pod, a.NADKey))
 				defer stop()
-				err := o.unlessPortRejected(func(ctx context.Context, _ *state.Add) error {
-					time.Sleep(handoverTime / 2)
+				err := s.unlessPortRejected(func(ctx context.Context, _ *state.Add) error {
+					time.Sleep(newaddress.HandoverTime / 2)
 					if test.withdrawn {
 						pods.replace(cnitest.Launcher("new", 0, `{"ns/lan":{}}`), test.holder)
 					}

@@ -38,12 +38,12 @@ func (s *Attacher) steps(netns *podif.Netns) []addStep {
 		// ADD fails before it acquires a lease.
 		{"open record", s.CreateRecord, s.leases.ReleaseUnlessRetrying},
 		{"announce MAC", s.pods.PublishMAC, s.withdrawMAC},
-		{evidence.StepAwaitGrant, s.ovn.unlessPortRejected(s.static.AwaitGrant), nil},
+		{evidence.StepAwaitGrant, s.unlessPortRejected(s.static.AwaitGrant), nil},
 		{"plug", inPod(s.plug), s.unplug},
 		{"install guard", inPod(s.filters.Install), s.filters.Remove},
 		{"join trunk", func(_ context.Context, a *state.Add) error { return podif.JoinTrunk(a.Attachment) }, nil},
 		{"join OVS", s.vswitch.AddPort, s.vswitch.RemovePort},
-		{evidence.StepAwaitOVN, s.ovn.unlessPortRejected(s.ovn.awaitPort), nil},
+		{evidence.StepAwaitOVN, s.unlessPortRejected(s.ovn.awaitPort), nil},
 		{evidence.StepCheckSite, s.hooks.CheckMigration, nil},
 		{evidence.StepClaimStatic, s.static.Claim, nil},
 		{evidence.StepAcquireLease, s.acquireLease, s.leases.Release},
@@ -54,7 +54,7 @@ func (s *Attacher) steps(netns *podif.Netns) []addStep {
 		{"configure", inPod(s.applyLease), nil},
 		{evidence.StepAcquireIPv6, inPod(s.acquireIPv6), nil}, // the undo of "acquire lease" releases it
 		{"publish address", s.publishAddress, nil},
-		{evidence.StepAwaitAddress, inPod(s.ovn.awaitAddressUsable), s.announcer.Forget},
+		{evidence.StepAwaitAddress, inPod(s.awaitAddressUsable), s.announcer.Forget},
 		{"follow IPv6 addresses", inPod(s.ipv6.Track), s.ipv6.Forget},
 		{evidence.StepLast, s.markRecordLive, s.hooks.Leaving},
 	}
@@ -104,7 +104,7 @@ func (s *Attacher) unplug(ctx context.Context, a state.Attachment) error {
 // acquireLease gets the ADD's lease. Repeating messages that are only queued would use up the frame budget, and so delay
 // the ADDs whose messages are lost.
 func (s *Attacher) acquireLease(ctx context.Context, a *state.Add) error {
-	return s.ovn.declines.Explain(a, s.leases.Acquire(s.ovn.allowForLag(ctx), a))
+	return s.declines.Explain(a, s.leases.Acquire(s.ovn.allowForLag(ctx), a))
 }
 
 // applyLease applies the lease to the pod's interface, unless the lease belongs to a guest, and writes the address to

@@ -9,6 +9,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/containernetworking/cni/pkg/types"
 	corev1 "k8s.io/api/core/v1"
@@ -29,7 +30,7 @@ type Rejection struct {
 	Text string
 	// Reserved says that no pod can have the address, for example because it is a node's.
 	Reserved bool
-	// MayBeOver says that the answer is an older controller's Event, which remains after the conflict has ended.
+	// MayBeOver says that the answer is an Event, which remains after the conflict has ended.
 	MayBeOver bool
 	// MayShareLease says that a guest has leased the address with the holder's client identifier.
 	MayShareLease bool
@@ -50,9 +51,9 @@ func WithoutAdvice(report entryproblem.Report) []entryproblem.Problem {
 
 // RejectionOf reads an ADD's pod, and returns the controller's rejection of the address, the MAC address or the client
 // identifier in wanted. It returns nil if there is none. A problem about anything else doesn't count, since it may be
-// about an earlier sandbox or attempt.
-func (r *Reader) RejectionOf(ctx context.Context, a *state.Add, wanted podevent.Fact) (*Rejection, error) {
-	pod, err := r.PodOf(ctx, a.Attachment)
+// about an earlier sandbox or attempt. started is when the ADD began.
+func (r *Reader) RejectionOf(ctx context.Context, a state.Attachment, started time.Time, wanted podevent.Fact) (*Rejection, error) {
+	pod, err := r.PodOf(ctx, a)
 	if err != nil {
 		return nil, err
 	}
@@ -60,7 +61,7 @@ func (r *Reader) RejectionOf(ctx context.Context, a *state.Add, wanted podevent.
 	if rejection := rejectionAmong(problems, wanted); rejection != nil {
 		return rejection, nil
 	}
-	return r.rejectionByOlderController(ctx, a, problems, wanted.Address), nil
+	return r.rejectionInMessages(ctx, a, started, problems, wanted.Address), nil
 }
 
 // RejectionInEntry is RejectionOf for a lease after the ADD. It reads no Events, which outlast their conflicts.
@@ -93,7 +94,7 @@ func rejectionAmong(problems []entryproblem.Problem, wanted podevent.Fact) *Reje
 }
 
 // Problems returns the controller's problems with an ADD's attachment, for an error to quote. If the entry has none, it
-// returns the Events since the ADD began: older controllers write nothing else, and no entry has a problem of the whole pod.
+// returns the Events since the ADD began: a controller inside another program may write nothing else, and no entry has a problem of the whole pod.
 // reason is that of the entry's first problem. It is "" for Events, because the pod's owner can write those.
 func (r *Reader) Problems(ctx context.Context, a *state.Add) (texts []string, reason string, err error) {
 	pod, err := r.PodOf(ctx, a.Attachment)

@@ -71,7 +71,7 @@ func TestRejectionOf(t *testing.T) {
 			pod := cnitest.Launcher("new", 0, `{"ns/lan":{"port_problems":{"problems":[`+test.problem+`]}}}`)
 			a := &state.Add{}
 			a.Namespace, a.Pod, a.UID, a.NADKey = pod.Namespace, pod.Name, pod.UID, "ns/lan"
-			got, err := NewReader(podsWithEvents{cnitest.Pods{pod}, test.events}, podnet.Annotation, "").RejectionOf(t.Context(), a, wanted)
+			got, err := NewReader(podsWithEvents{cnitest.Pods{pod}, test.events}, podnet.Annotation, "").RejectionOf(t.Context(), a.Attachment, a.Started, wanted)
 			if err != nil || (got == nil) != (test.wantHolder == "") || got != nil && got.Holder.Pod != test.wantHolder {
 				t.Errorf("got %+v and error %v, want the holder %q", got, err, test.wantHolder)
 			}

@@ -64,6 +64,8 @@ type Add struct {
 	AskedSince time.Time
 	// FirstLease says that a server has given Lease to this ADD, and that the VM is not known to have had it before.
 	FirstLease bool
+	// HasDeclined says that an earlier attempt of the ADD has declined an address.
+	HasDeclined bool
 	// GuestAddressInUse says that the ADD has probed for the address that was leased for a VM, and another host has answered.
 	GuestAddressInUse bool
 	// NextHopAnswered says that the ADD has got a reply to ARP or neighbor discovery.

@@ -7,18 +7,19 @@ import (
 	"context"
 	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
-// This file is the only place where an ADD decides by an Event or by the words of a message. It serves controllers that
-// write no facts into the entry.
+// This file is the only place where an ADD decides by an Event or by the words of a message. It serves a controller inside another
+// program, which writes no facts into the entry unless that program lets it.
 
-// rejectionByOlderController returns such a controller's rejection of an IP address, or nil. inEntry are the problems in
+// rejectionInMessages returns such a controller's rejection of an IP address, or nil. inEntry are the problems in
 // the attachment's entry.
-func (r *Reader) rejectionByOlderController(ctx context.Context, a *state.Add, inEntry []entryproblem.Problem, addr netip.Addr) *Rejection {
+func (r *Reader) rejectionInMessages(ctx context.Context, a state.Attachment, started time.Time, inEntry []entryproblem.Problem, addr netip.Addr) *Rejection {
 	if !addr.IsValid() {
 		return nil
 	}
@@ -26,10 +27,9 @@ func (r *Reader) rejectionByOlderController(ctx context.Context, a *state.Add, i
 		return rejection
 	}
 	if slices.ContainsFunc(inEntry, func(p entryproblem.Problem) bool { return p.Fact != podevent.Fact{} }) {
-		return nil // the controller isn't an older one
+		return nil // This controller writes facts.
 	}
-	// v0.4.0 writes all reports through one worker, so the entry can be minutes behind the Event.
-	events, _ := r.api.readProblems(ctx, a.Namespace, a.Pod, a.Started) // Events may be missing in any case
+	events, _ := r.api.readProblems(ctx, a.Namespace, a.Pod, started) // Events may be missing in any case
 	for _, event := range events {
 		rejection := rejectionIn(event, addr)
 		if rejection != nil {
