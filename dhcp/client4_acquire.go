@@ -101,6 +101,9 @@ func (x *exchange) acquireOnce(ctx context.Context) (Lease, error) {
 	if err == nil && x.cfg.Probe {
 		err = x.declineIfInUse(ctx, lease)
 	}
+	if err == nil && lease.Addr.Addr() != x.cfg.RequestedAddr {
+		err = x.declineIfCallerObjects(ctx, lease)
+	}
 	return lease, err
 }
 
@@ -384,7 +387,9 @@ type conflictError struct {
 	host net.HardwareAddr
 }
 
-func (c *conflictError) Error() string { return fmt.Sprintf("%s is in use by %s", c.addr, c.host) }
+func (c *conflictError) Error() string {
+	return fmt.Sprintf("%s is in use by %s", c.addr, cmp.Or(c.host.String(), "another host"))
+}
 
 // declineIfInUse checks whether another host uses the leased address. If so, it declines the lease and returns a
 // *conflictError.
@@ -394,6 +399,14 @@ func (x *exchange) declineIfInUse(ctx context.Context, lease Lease) error {
 		return err
 	}
 	return errors.Join(&conflictError{lease.Addr.Addr(), host}, x.decline(ctx, lease))
+}
+
+// declineIfCallerObjects is like declineIfInUse, but asks KeeperConfig.IsInUse.
+func (x *exchange) declineIfCallerObjects(ctx context.Context, lease Lease) error {
+	if x.keeper.isInUse == nil || !x.keeper.isInUse(ctx, lease) {
+		return nil
+	}
+	return errors.Join(&conflictError{addr: lease.Addr.Addr()}, x.decline(ctx, lease))
 }
 
 // decline sends a DECLINE, which tells the server that the address is in use.

@@ -54,6 +54,8 @@ type keeperOptions struct {
 	// onDenied, if set, is called when the client may neither use nor release the address that it requested
 	// last, because the server has sent a NAK or another host uses the address.
 	onDenied func()
+	// isInUse, if set, is KeeperConfig.IsInUse for the client.
+	isInUse func(context.Context, Lease) bool
 	// now is the clock for the lease's times. nil stands for the wall clock.
 	now func() time.Time
 	// metrics may be nil.

@@ -240,7 +240,7 @@ func (k *Keeper) acquireLocked(lock *keyLock, c Client, netnsID string, target r
 		// The client has lost its lease. If this Acquire fails, the Keeper goes on looking for one.
 		r.State, r.Notified, r.Attempted = lost, old.Notified, old.Attempted
 	}
-	cfg, opts := k.requestingPreviousAddr(c.Config, r.Lease, old.Lease)
+	cfg, opts := k.requestingPreviousAddr(lock.key, c.Config, r.Lease, old.Lease)
 	cfg.Selected = func(offer Lease) error {
 		if c.Config.Selected != nil {
 			if err := c.Config.Selected(offer); err != nil {
@@ -290,8 +290,8 @@ func (k *Keeper) acquireLocked(lock *keyLock, c Client, netnsID string, target r
 // requestingPreviousAddr returns the settings of an exchange that asks for the client's previous address. If there is an
 // unexpired lease, the exchange starts in INIT-REBOOT. Otherwise its DISCOVER requests the address of the last lease.
 // After a refusal it requests the offered one. Both leases may be nil.
-func (k *Keeper) requestingPreviousAddr(cfg Config, unexpired, last *Lease) (Config, keeperOptions) {
-	opts := k.exchangeOptions()
+func (k *Keeper) requestingPreviousAddr(key string, cfg Config, unexpired, last *Lease) (Config, keeperOptions) {
+	opts := k.optionsForNewAddress(key)
 	switch {
 	case last != nil && last.IsRefused():
 		cfg.RequestedAddr = last.Refusal.Offered

@@ -257,6 +257,15 @@ func (k *Keeper) exchangeOptions() keeperOptions {
 	return keeperOptions{now: k.Now, metrics: k.metrics}
 }
 
+// optionsForNewAddress is exchangeOptions for an exchange that may give a key another address.
+func (k *Keeper) optionsForNewAddress(key string) keeperOptions {
+	opts := k.exchangeOptions()
+	if k.cfg.IsInUse != nil {
+		opts.isInUse = func(ctx context.Context, lease Lease) bool { return k.cfg.IsInUse(ctx, key, lease) }
+	}
+	return opts
+}
+
 // exchangeContext returns the context for an exchange. After a failed exchange, the node's limit on sent frames counts
 // the next one as a retransmission. Otherwise all clients of a dead server would retry at once.
 func (lock *keyLock) exchangeContext() context.Context {
@@ -283,14 +292,24 @@ func (k *Keeper) renew(lock *keyLock, r leaseRecord, rebinding bool) error {
 		ctx, cancel = context.WithTimeout(ctx, r.Lease.Expires.Sub(started))
 		defer cancel()
 	}
-	lease, err := k.withConn(lock, r, r.Lease.Addr.Addr(), func(p conn) (Lease, error) {
+	lease, err := k.withConn(lock, r, r.Lease.Addr.Addr(), func(p conn) (lease Lease, err error) {
 		if !r.Lease.Server.IsValid() {
 			p = &lateAnswerConn{conn: p, exchange: lock.ctx}
 		}
+		cfg, opts := r.Client.config(), k.optionsForNewAddress(lock.key)
 		if r.Client.Guest {
-			return renewByBroadcast(ctx, p, r.Client.config(), k.exchangeOptions(), *r.Lease, rebinding)
+			lease, err = renewByBroadcast(ctx, p, cfg, opts, *r.Lease, rebinding)
+		} else {
+			lease, err = renewLease(ctx, p, cfg, opts, *r.Lease, rebinding, timeout)
 		}
-		return renewLease(ctx, p, r.Client.config(), k.exchangeOptions(), *r.Lease, rebinding, timeout)
+		if err != nil || cfg.IPv6 || lease.Addr.Addr() == r.Lease.Addr.Addr() {
+			return lease, err
+		}
+		err = opts.newExchange(p, cfg).declineIfCallerObjects(ctx, lease)
+		if taken, ok := errors.AsType[*conflictError](err); ok { // The server has ended the previous lease all the same.
+			return Lease{}, &rejectionError{server: lease.Server, text: "granted another address, but " + taken.Error()}
+		}
+		return lease, err
 	})
 	result := resultOfRenewal(err)
 	if err == nil || lock.ctx.Err() == nil {
@@ -391,7 +410,7 @@ func (k *Keeper) rediscover(lock *keyLock, r leaseRecord) error {
 	started := k.Now()
 	ctx, cancel := context.WithTimeout(lock.exchangeContext(), rediscoverTimeout)
 	defer cancel()
-	cfg, opts := k.requestingPreviousAddr(r.Client.config(), r.unexpiredLease(started), r.Lease)
+	cfg, opts := k.requestingPreviousAddr(lock.key, r.Client.config(), r.unexpiredLease(started), r.Lease)
 	opts.stopOnNAK = true
 	// A client that needs an address gets one, even if the offer can't be written to disk.
 	cfg.Selected = func(offer Lease) error {

@@ -195,11 +195,13 @@ type Exchange struct {
 const (
 	StepAwaitTurn    = "await turn"
 	StepCheckSite    = "check site"
+	StepProbeMAC     = "probe MAC"
 	StepAwaitGrant   = "await grant"
 	StepClaimStatic  = "claim static addresses"
 	StepAwaitOVN     = "await OVN"
 	StepAcquireLease = "acquire lease"
 	StepCheckMAC     = "check MAC"
+	StepProbeAddress = "probe address"
 	StepAcquireIPv6  = "acquire IPv6 address"
 	StepAwaitAddress = "await address"
 	StepLast         = "close record"

@@ -25,7 +25,7 @@ func checkAddress(a *attachment) Result {
 		return failed(a.worstReason(contested), "%s", list(contested)).advise(remedy)
 	}
 	switch {
-	case a.stuckAt(evidence.StepAwaitAddress) && !a.awaitsPortSecurity(), a.stuckAt(evidence.StepCheckMAC):
+	case a.stuckAt(evidence.StepAwaitAddress) && !a.awaitsPortSecurity(), a.stuckAt(evidence.StepProbeMAC), a.stuckAt(evidence.StepCheckMAC), a.stuckAt(evidence.StepProbeAddress):
 		return a.addFailure()
 	case a.guestIsElsewhere():
 		return skipped(guestElsewhere)

@@ -26,6 +26,9 @@ type Probe struct {
 	Owner net.HardwareAddr
 	// NextHop is a neighbor that is expected to reply. Only Policy.WaitAfterNextHop needs it.
 	NextHop netip.Addr
+	// Replier has replied to an earlier broadcast, and is asked by unicast at once. That spares it a second broadcast, after which
+	// dhcpcd would give its address up. Optional.
+	Replier net.HardwareAddr
 	// LookUp finds a host behind a fabric that drops probes. Optional.
 	LookUp Lookup
 }
@@ -66,11 +69,15 @@ type probeRound struct {
 
 // findHost runs the round, and counts only a host that answers by unicast too.
 func (r *probeRound) findHost(ctx context.Context) error {
-	listed, err := r.probe.lookUpOthers().beside(ctx, r.probe.Addr, r.run)
-	if listed != nil {
-		r.otherHost = listed
+	var err error
+	named := r.probe.Replier
+	if named == nil {
+		named, err = r.probe.lookUpOthers().beside(ctx, r.probe.Addr, r.run)
 	}
-	if r.otherHost == nil || r.isTentative || r.policy.AcceptsProxy {
+	if named != nil {
+		r.otherHost = named
+	}
+	if r.otherHost == nil || r.isTentative {
 		return err
 	}
 	r.otherHost, err = pollRepliers(ctx, r.conn, r.otherHost, r.conn.query.SenderIP, r.probe.Owner)

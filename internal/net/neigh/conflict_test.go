@@ -68,11 +68,11 @@ func arpReply(mac net.HardwareAddr, addr netip.Addr) []byte {
 // TestGuestCheckHearsASlowHolder has the address's holder reply a tenth of a second after the next hop, which QuickCheck misses.
 func TestGuestCheckHearsASlowHolder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newConn(replies{2: arpReply(otherMAC, gateway)})
+		c := newConn(replies{2: arpReply(otherMAC, gateway), 3: arpReply(otherMAC, addr4)})
 		time.AfterFunc(100*time.Millisecond, func() { c.rx <- arpReply(otherMAC, addr4) })
 		got, err := DetectConflict(t.Context(), c, Probe{Addr: addr4, Sender: senderMAC, Owner: ownerMAC, NextHop: gateway}, GuestCheck)
-		if err != nil || !bytes.Equal(got, otherMAC) || c.sent != 2 {
-			t.Errorf("got %q, %v after %d frames, want %q after 2", got, err, c.sent, otherMAC)
+		if err != nil || !bytes.Equal(got, otherMAC) || c.sent != 3 {
+			t.Errorf("got %q, %v after %d frames, want %q after 3", got, err, c.sent, otherMAC)
 		}
 	})
 }
@@ -103,7 +103,7 @@ func TestPolicies(t *testing.T) {
 		"IPv6, only a leaf replies":  {NewLease6, addr6, replies{1: advertisement}, nil, 6, 721 * ms},
 		"quick, silence":             {QuickCheck, addr4, nil, nil, 6, 450 * ms},
 		"quick, next hop replies":    {QuickCheck, addr4, replies{1: owner, 2: arpReply(otherMAC, gateway)}, nil, 2, 21 * ms},
-		"quick, in use":              {QuickCheck, addr4, replies{1: other}, otherMAC, 2, ms},
+		"quick, in use":              {QuickCheck, addr4, replies{1: other, 3: other}, otherMAC, 3, 22 * ms},
 		"static, free":               {StaticAddress, addr4, nil, nil, 3, 450 * ms},
 		"static, previous pod":       {StaticAddress, addr4, replies{1: other, 2: other}, nil, 5, 1472 * ms},
 		"static, in use":             {StaticAddress, addr4, replies{1: other, 2: other, 3: other, 4: other, 5: other, 6: other}, otherMAC, 6, 2066 * ms},

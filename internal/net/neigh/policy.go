@@ -23,8 +23,6 @@ type Policy struct {
 
 	// OwnerEndsRound makes a reply from Probe.Owner end the round without a conflict. Otherwise that reply is ignored.
 	OwnerEndsRound bool
-	// AcceptsProxy counts a reply that may be from OVN or a switch. Otherwise the host must also answer by unicast.
-	AcceptsProxy bool
 	// CountDAD also counts a host that runs duplicate address detection for the same IPv6 address (RFC 4862, 5.4.3).
 	// Port security lets any port send such solicitations, for any address.
 	CountDAD bool
@@ -56,13 +54,12 @@ var (
 	// NewLease6 is for a DHCPv6 client that has just received a REPLY.
 	NewLease6 = Policy{Tries: 1, NDWait: time.Second, Rounds: 1, CountDAD: true}
 
-	// QuickCheck is for the new lease of a CNI ADD, which must not be delayed. It can miss a slow host. OVN's replies
-	// for its own ports come in time, because OVN sends them before the probe leaves the node.
-	QuickCheck = Policy{Tries: 3, ARPWait: 150 * time.Millisecond, Rounds: 1, WaitAfterNextHop: 20 * time.Millisecond, AcceptsProxy: true}
+	// QuickCheck is for a new lease, which must not be delayed. It can miss a slow host.
+	QuickCheck = Policy{Tries: 3, ARPWait: 150 * time.Millisecond, Rounds: 1, WaitAfterNextHop: 20 * time.Millisecond}
 
 	// GuestCheck is QuickCheck for the new lease of a VM, where nothing else would notice a conflict. A pod in another zone
 	// answers through the physical network, and on a busy node long after the next hop.
-	GuestCheck = Policy{Tries: 3, ARPWait: 150 * time.Millisecond, Rounds: 1, WaitAfterNextHop: 150 * time.Millisecond, AcceptsProxy: true}
+	GuestCheck = Policy{Tries: 3, ARPWait: 150 * time.Millisecond, Rounds: 1, WaitAfterNextHop: 150 * time.Millisecond}
 
 	// SingleRound is for the public function dhcp.Probe. It repeats IPv6 probes too, because a new port may not
 	// forward at once.
@@ -95,6 +92,9 @@ var (
 
 	// Standby is for a host that has answered a moment ago. Its silence only leads to further questions.
 	Standby = Policy{Tries: 3, ARPWait: 150 * time.Millisecond, NDWait: 150 * time.Millisecond, SkipsNoTry: true}
+
+	// Proxy is for asking a host that has just answered whether it answers for another address too.
+	Proxy = Policy{Tries: 2, ARPWait: ReplyWait, SkipsNoTry: true}
 
 	// Holder is for a host that loses an address or a station if it is silent, so a failover takes at least this long.
 	// Many addresses may move at once. On a switch port the guest would send as many announcements.

@@ -5,6 +5,7 @@ package attach
 
 import (
 	"context"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -13,11 +14,13 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/conflicts"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/leases"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/newaddress"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/panics"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
@@ -27,7 +30,11 @@ import (
 func (s *Attacher) inquiryOfAdd(stage newaddress.Stage, a *state.Add, lease dhcp.Lease) *inquiry {
 	q := s.newInquiry(stage, a.Attachment, lease)
 	q.add, q.started = a, a.Started
-	q.facts.MayDecline = s.leases.MayDecline(a)
+	q.facts.MayDecline = leases.MayDecline(a)
+	q.facts.Host.HasReply, q.facts.Host.MAC = a.Probe.Replier != nil, a.Probe.Host
+	if router, ok := topology.RouterOf(a.Conf, a.Node); ok {
+		q.facts.Router = router.Gateway
+	}
 	q.facts.HasDeclined = a.HasDeclined
 	q.facts.Node.InstallTime = a.Installed.Sub(a.Started)
 	return q
@@ -115,7 +122,9 @@ func (s *Attacher) awaitAddressOfGuest(ctx context.Context, a *state.Add) error 
 	}
 	q := s.inquiryOfAdd(newaddress.Published, a, lease)
 	q.facts.NeedsFlows = lease.Addr.IsValid() && !a.GuestSetsIPv4() && !a.IsMigrationTarget() && !a.Guest.Absent
-	q.facts.Host.HasReply = a.GuestAddressInUse
+	q.facts.MayDeclineLater = mayDeclineLater(a)
+	hasOwnClientID := len(lease.ClientID) == 0 || hex.EncodeToString(lease.ClientID) == clientIDOf(a.ClientID, a.HardwareAddr())
+	q.facts.IsChosenByClientID = q.facts.MayDeclineLater && !hasOwnClientID
 	return s.carryOut(ctx, q, q.decide(ctx))
 }
 
@@ -127,14 +136,18 @@ func (s *Attacher) carryOut(ctx context.Context, q *inquiry, d newaddress.Decisi
 		return q.refusal(ctx, d)
 	case newaddress.Decline:
 		conflict := q.conflict()
-		if err := s.leases.Decline(ctx, a); err != nil {
+		withLink := s.withOwnPort
+		if a.IsPassthrough() || a.OVNAnswersGuest() { // OVN doesn't forward the DHCP messages of a guest that it answers.
+			withLink = s.withNodePort
+		}
+		if err := withLink(ctx, a.Attachment, func(link *dhcp.Link) error { return s.leases.Decline(ctx, a, link) }); err != nil {
 			return errors.Join(inUseError(conflict), err)
 		}
 		conflict.Declined = true
 		s.noteDecline(a.Attachment, a.Lease, conflict)
 		return inUseError(conflict)
 	case newaddress.StartUnconfirmed:
-		a.Unconfirmed = state.Unconfirmed{Addr: q.facts.Addr, Since: time.Now(), NextHop: q.facts.Gateway, IsDropped: d.Reason == newaddress.Dropped}
+		a.Unconfirmed = state.Unconfirmed{Addr: q.facts.Addr.Addr(), Since: time.Now(), NextHop: q.facts.Gateway, IsDropped: d.Reason == newaddress.Dropped}
 		s.pods.Event(ctx, a.Attachment, corev1.EventTypeWarning, podevent.AddressUnconfirmed,
 			fmt.Sprintf("network %s: the pod starts, although %s", a.Network, a.Unconfirmed))
 	}
@@ -142,7 +155,10 @@ func (s *Attacher) carryOut(ctx context.Context, q *inquiry, d newaddress.Decisi
 }
 
 func (s *Attacher) noteDecline(a state.Attachment, lease dhcp.Lease, conflict *conflicts.Error) {
-	s.log.Warn("the DHCP server has leased an address that a node or another pod has; declining it",
+	s.log.Warn("the DHCP server has leased an address that another host has; declining it",
 		"pod", a.Namespace+"/"+a.Pod, "address", conflict.Addr, "server", conflict.Server)
 	s.declines.Add(a, lease, conflict)
+	if conflict.Host != nil {
+		s.hosts.AddDecline(a.Segment(), conflict.Host, conflict.Addr)
+	}
 }

@@ -22,7 +22,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
-// A VM's ADD doesn't wait for the controller, and no probe would find a holder that is paused. So the node declines the lease
+// No probe finds a holder that is paused, and a VM's ADD doesn't wait for the controller then. So the node declines the lease
 // when the entry has a rejection, and gets the next one, usually before the guest has booted. It does the same for a running
 // guest or pod to which a server gives another address.
 
@@ -46,8 +46,8 @@ func (s *Attacher) checkRejectedLease(ctx context.Context, a state.Attachment) (
 	ctx, cancel := context.WithCancel(a.WithFrameBudget(ctx))
 	defer cancel()
 	unlock, err := s.attachments.Lock(ctx, a.Key(), func(error) { cancel() })
-	if err != nil {
-		return reconcile.Done, err
+	if err != nil { // An ADD may hold the lock for longer than a check may take.
+		return reconcile.Done, reconcile.ErrNotYet
 	}
 	defer unlock()
 	a, _ = s.attachments.Get(a.Key())
@@ -61,7 +61,7 @@ func (s *Attacher) checkRejectedLease(ctx context.Context, a state.Attachment) (
 	q := s.newInquiry(newaddress.Running, a, lease)
 	q.facts.MayDecline = (ok || isUnanswered) && s.declines.Allows(a, lease)
 	q.facts.IsRenewalUnanswered = isUnanswered
-	q.facts.IsChosenByClientID = a.Watched != nil && a.Watched.ByClientID == q.facts.Addr
+	q.facts.IsChosenByClientID = a.Watched != nil && a.Watched.ByClientID == lease.Addr.Addr()
 	q.facts.LeavingSince = a.HandoverSince
 	d := q.decide(ctx)
 	switch {

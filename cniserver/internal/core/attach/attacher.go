@@ -21,6 +21,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/hooks"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/ipv6"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/leases"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/links"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/portlimit"
@@ -64,6 +65,7 @@ type Config struct {
 	Guests      *guest.Tracker
 	IPv6        *ipv6.Tracker
 	Announcer   *announce.Announcer
+	Links       links.Opener
 	// Reconciler must have the Attacher's Checks.
 	Reconciler *reconcile.Reconciler
 	// The background work uses InterfaceFinder and RecordCopies in place of Interfaces and Switch, so that it can be simulated.
@@ -103,6 +105,7 @@ type Attacher struct {
 	guests      *guest.Tracker
 	ipv6        *ipv6.Tracker
 	announcer   *announce.Announcer
+	links       links.Opener
 	reconciler  *reconcile.Reconciler
 	hooks       *hooks.Add
 	times       *prometheus.HistogramVec // of the steps
@@ -110,13 +113,15 @@ type Attacher struct {
 
 	onConfirmation func(key string)
 
-	adds     *addqueue.Queues
-	removals *removalBarrier
-	ovn      *ovnWaiter
-	entries  entryWatches
-	closing  sync.WaitGroup // sockets that are being closed
-	comparer *attachmentChecker
-	retries  *backgroundRetrier
+	adds      *addqueue.Queues
+	removals  *removalBarrier
+	ovn       *ovnWaiter
+	entries   entryWatches
+	hosts     conflicts.Hosts
+	nodePorts state.Pacer
+	closing   sync.WaitGroup // sockets that are being closed
+	comparer  *attachmentChecker
+	retries   *backgroundRetrier
 	// hiddenNetns holds the attachments whose network namespace was hidden when the daemon started.
 	hiddenNetns []state.Attachment
 }
@@ -128,7 +133,8 @@ func New(cfg Config) *Attacher {
 		preparer: cfg.Preparer, attachments: cfg.Attachments, pods: cfg.Pods, interfaces: cfg.Interfaces, filters: cfg.Filters,
 		vswitch: cfg.Switch, ports: cfg.Ports, syncer: cfg.Syncer, leases: cfg.Leases, macChecker: cfg.MACChecker, static: cfg.Static,
 		guests: cfg.Guests, ipv6: cfg.IPv6, announcer: cfg.Announcer, reconciler: cfg.Reconciler, hooks: cfg.Hooks, times: cfg.StepTimes, log: cfg.Log,
-		adds: addqueue.New(), declines: cfg.Declines, waits: cfg.Waits, onConfirmation: cfg.OnConfirmation,
+		adds: addqueue.New(), declines: cfg.Declines, waits: cfg.Waits, links: cfg.Links,
+		nodePorts: state.Pacer{AtOnce: nodePortsAtOnce, LongestTurn: longestNodePortTurn}, onConfirmation: cfg.OnConfirmation,
 	}
 	s.removals = &removalBarrier{
 		ovnVersion: s.ports.OVNVersion, removals: s.vswitch.Removals, ping: s.ports.PingOVNController,

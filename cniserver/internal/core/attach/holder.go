@@ -82,7 +82,6 @@ func clientWithAddr(e podnet.Entry, addr netip.Addr) podnet.Entry {
 
 // entryHas reports whether an attachment or one of its stations has what a rejection is about.
 func entryHas(e podnet.Entry, isVM bool, rejected podevent.Fact) bool {
-	isHeld := func(a portaddr.Address) bool { return a.IsUsed() || a.HasGrant() }
 	stationHas := func(s podnet.Station) bool {
 		mac, _ := net.ParseMAC(s.MAC) // a malformed one matches nothing
 		return rejected.Rejects(podevent.Fact{MAC: s.MAC, ClientID: clientIDOf(s.ClientID, mac)})
@@ -91,6 +90,8 @@ func entryHas(e podnet.Entry, isVM bool, rejected podevent.Fact) bool {
 		rejected.Rejects(podevent.Fact{MAC: e.MAC.String(), ClientID: clientIDOf(e.DHCP.ClientID, e.MAC)}) ||
 		slices.ContainsFunc(e.Stations, stationHas)
 }
+
+func isHeld(a portaddr.Address) bool { return a.IsUsed() || a.HasGrant() }
 
 // isBeingRemoved reports whether this node is removing an attachment of a pod, and has no newer one.
 func (s *Attacher) isBeingRemoved(pod *corev1.Pod, nadKey string) bool {

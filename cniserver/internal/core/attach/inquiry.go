@@ -20,6 +20,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/panics"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/neigh"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
@@ -37,8 +38,15 @@ type inquiry struct {
 	// wasBusy says that the node was busy when the wait for OVN began.
 	wasBusy bool
 
-	// link is the pod's interface, on which the next hop is asked while the inquiry goes on. That ends with a value in hopEnded.
-	link     *dhcp.Link
+	// link is where the questions are sent.
+	link *dhcp.Link
+	// policy says how to probe for the address, and replier is the MAC address in the last reply, or nil.
+	policy  neigh.Policy
+	replier net.HardwareAddr
+	// listErr is why the pods can't be listed.
+	listErr error
+
+	// polling asks the next hop while the inquiry goes on. That ends with a value in hopEnded.
 	polling  panics.Group
 	hopEnded chan probe.Neighbor
 	// hop is the next hop, with a MAC address if it has answered.
@@ -49,10 +57,10 @@ type inquiry struct {
 func (s *Attacher) newInquiry(stage newaddress.Stage, a state.Attachment, lease dhcp.Lease) *inquiry {
 	now, addr := time.Now(), lease.Addr.Addr()
 	return &inquiry{
-		s: s, a: a, lease: lease, wanted: podevent.Fact{Address: addr}, wasBusy: s.ovn.isNodeBusy(),
+		s: s, a: a, lease: lease, wanted: podevent.Fact{Address: addr}, wasBusy: s.ovn.isNodeBusy(), policy: neigh.QuickCheck,
 		facts: newaddress.Facts{
-			Stage: stage, Since: now, Deadline: now.Add(s.ovn.timeout), Addr: addr, Server: lease.Server,
-			Workload: newaddress.Workload{IsVM: a.IsVM(), HasLease: a.LeasesIPv4()},
+			Stage: stage, Since: now, Deadline: now.Add(s.ovn.timeout), Addr: lease.Addr, Server: lease.Server, HasOutsideHosts: a.Segment().HasOutsideHosts(),
+			Workload: newaddress.Workload{MAC: a.HardwareAddr(), IsVM: a.IsVM(), HasLease: a.LeasesIPv4()},
 		},
 	}
 }
@@ -100,19 +108,31 @@ func (q *inquiry) refresh(ctx context.Context) (entryChanged <-chan struct{}) {
 func (q *inquiry) ask(ctx context.Context, question newaddress.Question) {
 	f := &q.facts
 	switch question {
+	case newaddress.AskOffer:
+		q.askOffer(ctx)
 	case newaddress.AskHost:
-		f.Host = newaddress.Host{HasReply: q.s.leases.IsAddressInUse(framebudget.Repeated(ctx), q.add), At: time.Now()}
+		q.askHost(ctx)
+	case newaddress.AskProxy:
+		q.askProxy(ctx)
+	case newaddress.AskKind:
+		q.askKind(ctx)
 	case newaddress.AskNextHop:
 		q.beginAskingNextHop(ctx)
 	case newaddress.AskReport:
 		f.Report = q.readReport(ctx)
 	case newaddress.AskWaitedSince: // All new clients share the wait for the end of one lease.
 		holder := &f.Report.Holder
-		holder.WaitedSince = q.s.waits.Began(fmt.Sprintf("%s_%s_%d", holder.UID, f.Addr, holder.Guest.DHCP.Expires.Unix()))
+		key := fmt.Sprintf("%s_%s_%d", holder.UID, f.Addr.Addr(), holder.Guest.DHCP.Expires.Unix())
+		if holder.HasReachedServer() {
+			key += "_answered"
+		}
+		holder.WaitedSince = q.s.waits.Began(key)
+	case newaddress.AskPool:
+		f.HasPool = newaddress.Answer{IsAsked: true, Answer: q.askPool(ctx)}
 	case newaddress.AskLeasedByMAC:
 		f.LeasedByMAC = newaddress.Answer{IsAsked: true, Answer: q.s.guests.AskIfLeasedByMAC(ctx, q.a, q.lease)}
 	case newaddress.AskFlows:
-		flows, err := q.s.ovn.readFlows.withTimeout(ctx, q.a, f.Addr)
+		flows, err := q.s.ovn.readFlows.withTimeout(ctx, q.a, f.Addr.Addr())
 		if flows.Allowed == outcome.Passed {
 			q.s.ovn.noteProgress()
 		}

@@ -4,8 +4,11 @@
 package attach
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"net"
+	"net/netip"
 
 	"github.com/containernetworking/cni/pkg/types"
 
@@ -25,20 +28,52 @@ func (q *inquiry) refusal(ctx context.Context, d newaddress.Decision) error {
 			return ctx.Err()
 		}
 		return notAllowedError(f, ctx.Err())
+	case newaddress.OutsideSubnet, newaddress.AddressOfRouter, newaddress.WrongMask:
+		return scopeError(f, d.Reason, q.add.Node, q.a.Segment().IsLayer3)
+	case newaddress.HostHasMAC:
+		// Remedy: Give the pod or VM another MAC address. If the other host is the original of a copied VM, stop that.
+		err := cnierr.WithCode(types.ErrTryAgainLater, fmt.Errorf("MAC address %s is in use on %s by a running host, which has the address %s", f.MAC, q.a.Segment(), f.Addr.Addr()))
+		return cnierr.Taken(cnierr.WithReason(podevent.MACAddressInUse, err))
+	case newaddress.Unprobed:
+		// Remedy: Check Open vSwitch on the pod's node, and that the node can reach the API server.
+		return cnierr.WithCode(types.ErrTryAgainLater, fmt.Errorf("can't check whether another host has address %s: %w", f.Addr.Addr(), cmp.Or(f.Host.Err, q.listErr)))
 	case newaddress.Dropped:
 		return q.s.ovn.explain(ctx, q.add, notAllowedError(f, context.DeadlineExceeded))
 	case newaddress.Unreadable:
 		// Remedy: Check that the node can reach the API server.
-		return cnierr.WithCode(types.ErrTryAgainLater, fmt.Errorf("can't read whether the controller lets the pod use address %s: %w", f.Addr, f.Report.Err))
+		return cnierr.WithCode(types.ErrTryAgainLater, fmt.Errorf("can't read whether the controller lets the pod use address %s: %w", f.Addr.Addr(), f.Report.Err))
 	}
 	return inUseError(q.conflict())
 }
 
 // conflict describes who has the address.
 func (q *inquiry) conflict() *conflicts.Error {
-	rejection := q.facts.Report.Rejection
-	return &conflicts.Error{Addr: q.facts.Addr, Server: q.facts.Server, Problem: rejection.Text, Reserved: rejection.Reserved, Started: q.started}
+	conflict := &conflicts.Error{Addr: q.facts.Addr.Addr(), Server: q.facts.Server, Started: q.started}
+	if rejection := q.facts.Report.Rejection; rejection != nil {
+		conflict.Problem, conflict.Reserved = rejection.Text, rejection.Reserved
+	} else {
+		conflict.Host = q.facts.Host.MAC
+	}
+	return conflict
 }
+
+// scopeError is the error for an address that doesn't fit an overlay.
+func scopeError(f newaddress.Facts, why newaddress.Reason, node string, isLayer3 bool) error {
+	subnet := f.Router.Masked()
+	switch {
+	case why == newaddress.AddressOfRouter:
+		return fmt.Errorf("DHCP server %s offers %s, which is the address of the network's router: remove it from the server's pool", f.Server, f.Router.Addr())
+	case why == newaddress.WrongMask:
+		// Remedy: Give the DHCP server's scope the netmask of the network's subnet. dnsmasq needs it in `dhcp-range`.
+		return fmt.Errorf("DHCP server %s offers the netmask %s (%s), but subnet %s has %s: correct the netmask of the server's scope", f.Server, netmask(f.Addr), f.Addr, subnet, netmask(subnet))
+	case isLayer3:
+		// Remedy: Give the DHCP server [a scope for each node's subnet](../guides/layer3.md#create-the-scopes).
+		return fmt.Errorf("DHCP server %s offers %s, which is outside the subnet of node %s, %s: give the server a separate scope for that subnet", f.Server, f.Addr.Addr(), node, subnet)
+	}
+	return fmt.Errorf("DHCP server %s offers %s, which is outside the network's subnet %s: give the server a separate scope for that subnet", f.Server, f.Addr.Addr(), subnet)
+}
+
+func netmask(p netip.Prefix) net.IP { return net.IP(net.CIDRMask(p.Bits(), 32)) }
 
 func inUseError(conflict *conflicts.Error) error {
 	return cnierr.WithReason(podevent.AddressInUse, conflict)
@@ -48,10 +83,10 @@ func inUseError(conflict *conflicts.Error) error {
 func notAllowedError(f newaddress.Facts, ended error) error {
 	if f.Flows.Err != nil {
 		// Remedy: Check ovs-vswitchd and ovn-controller on the pod's node.
-		return fmt.Errorf("can't see that OVN lets the pod use address %s: %v: %w", f.Addr, f.Flows.Err, ended)
+		return fmt.Errorf("can't see that OVN lets the pod use address %s: %v: %w", f.Addr.Addr(), f.Flows.Err, ended)
 	}
 	// Remedy: Run `kubectl ovn-dhcp trace` for the pod, to see whether the controller or a part of OVN has failed.
-	return cnierr.WithReason(podevent.PortOutOfDate, fmt.Errorf("OVN does not let the pod use address %s yet: %w", f.Addr, ended))
+	return cnierr.WithReason(podevent.PortOutOfDate, fmt.Errorf("OVN does not let the pod use address %s yet: %w", f.Addr.Addr(), ended))
 }
 
 // portRejectionError is the error of an ADD whose MAC address or DHCP client identifier the controller rejects.

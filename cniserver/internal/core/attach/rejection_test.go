@@ -69,7 +69,7 @@ func TestWaitForPortEndsOnLastingRejection(t *testing.T) {
 					pods: &podapi.Writer{Reader: podapi.NewReader(pods, podnet.Annotation, "")}, attachments: attachments,
 					ovn: &ovnWaiter{timeout: 20 * time.Second, isNodeBusy: func() bool { return false }},
 				}
-				a := &state.Add{ReadPod: pod}
+				a := &state.Add{ReadPod: pod, Conf: new(podnet.NetConf)}
 				a.Namespace, a.Pod, a.UID, a.NADKey, a.MAC = pod.Namespace, pod.Name, pod.UID, "ns/lan", mac
 				stop := s.entries.watch(a, s.pods.ProblemsIn(pod, a.NADKey))
 				defer stop()

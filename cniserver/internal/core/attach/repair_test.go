@@ -8,6 +8,7 @@ import (
 	"errors"
 	"log/slog"
 	"os"
+	"slices"
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -21,6 +22,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/testonly/cnitest"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -74,7 +76,7 @@ func (n *repairNode) beginAdd(sandbox string) (*state.Add, []addStep) {
 		State: state.Adding, ContainerID: sandbox, IfName: "net1", Namespace: n.pod.Namespace, Pod: n.pod.Name, UID: n.pod.UID,
 		OnNetwork: state.OnNetwork{NADKey: "ns/lan", Network: "lan", MAC: "02:00:00:00:00:07"},
 	}}
-	done := n.steps(nil)[:2]
+	done := slices.DeleteFunc(n.steps(nil)[:3], func(step addStep) bool { return step.name == evidence.StepProbeMAC })
 	for _, step := range done {
 		n.must(step.do(n.t.Context(), a))
 	}

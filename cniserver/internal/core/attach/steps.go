@@ -37,6 +37,7 @@ func (s *Attacher) steps(netns *podif.Netns) []addStep {
 		// The ADD may take over a lease from an older sandbox. That has to be released even if the
 		// ADD fails before it acquires a lease.
 		{"open record", s.CreateRecord, s.leases.ReleaseUnlessRetrying},
+		{evidence.StepProbeMAC, s.CheckChosenMAC, nil},
 		{"announce MAC", s.pods.PublishMAC, s.withdrawMAC},
 		{evidence.StepAwaitGrant, s.unlessPortRejected(s.static.AwaitGrant), nil},
 		{"plug", inPod(s.plug), s.unplug},
@@ -49,7 +50,7 @@ func (s *Attacher) steps(netns *podif.Netns) []addStep {
 		{evidence.StepAcquireLease, s.acquireLease, s.leases.Release},
 		{"check virtual IPs", s.static.CheckVirtualIPs, nil},
 		{evidence.StepCheckMAC, s.macChecker.Check, nil}, // now that the lease names the gateway and the servers
-		{"probe guest address", s.leases.ProbeGuestAddress, nil},
+		{evidence.StepProbeAddress, s.ProbeAddress, nil},
 		{"watch guest", s.guests.Track, s.guests.Forget},
 		{"configure", inPod(s.applyLease), nil},
 		{evidence.StepAcquireIPv6, inPod(s.acquireIPv6), nil}, // the undo of "acquire lease" releases it
@@ -99,12 +100,6 @@ func (s *Attacher) acquireIPv6(ctx context.Context, a *state.Add, netns *podif.N
 func (s *Attacher) unplug(ctx context.Context, a state.Attachment) error {
 	s.hooks.Unplugging(a)
 	return s.interfaces.Unplug(ctx, a)
-}
-
-// acquireLease gets the ADD's lease. Repeating messages that are only queued would use up the frame budget, and so delay
-// the ADDs whose messages are lost.
-func (s *Attacher) acquireLease(ctx context.Context, a *state.Add) error {
-	return s.declines.Explain(a, s.leases.Acquire(s.ovn.allowForLag(ctx), a))
 }
 
 // applyLease applies the lease to the pod's interface, unless the lease belongs to a guest, and writes the address to

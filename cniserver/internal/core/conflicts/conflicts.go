@@ -1,7 +1,7 @@
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package conflicts keeps track of the leases that the node has declined because a node or another pod has their address. It limits
+// Package conflicts keeps track of the leases that the node has declined because another host has their address. It limits
 // the DECLINEs and the waits before them, and explains the silence of a DHCP server that may follow them.
 package conflicts
 
@@ -9,6 +9,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/netip"
 	"time"
 )
@@ -16,13 +17,14 @@ import (
 // maxDeclines is how many times the node declines the same address for one ADD. The first DECLINE may have been lost.
 const maxDeclines = 2
 
-// Error reports that the controller has rejected a pod's address, because a node or another pod has it.
+// Error reports that a pod can't use its address, because a node, another pod or a host outside the cluster has it.
 type Error struct {
 	Addr netip.Addr
 	// Server is the DHCP server that leased the address. It is the zero Addr if the pod has no IPv4 lease.
 	Server netip.Addr
-	// Problem is what the controller has reported.
+	// Problem is what the controller has reported. Host is instead the MAC address of a host that has answered the node's probe.
 	Problem string
+	Host    net.HardwareAddr
 	// Reserved says that the address is a node's.
 	Reserved bool
 	// Started is when the ADD began.
@@ -32,6 +34,10 @@ type Error struct {
 }
 
 func (e *Error) Error() string {
+	if e.Host != nil {
+		// Remedy: Remove the address from the DHCP server's pool or reservations, or give the other host another address.
+		return fmt.Sprintf("the leased address %s is in use by the host with MAC address %s", e.Addr, e.Host)
+	}
 	if e.Reserved {
 		// Remedy: Keep [the nodes' addresses](grants.md#addresses-of-nodes) out of the DHCP server's pool, and out of the pod's
 		// `ips`.

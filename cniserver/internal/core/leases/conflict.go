@@ -7,74 +7,25 @@ import (
 	"context"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/podif"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/neigh"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
 )
 
-// This file handles a lease whose address another port already has. A DHCP server grants such leases after it has lost
-// its database.
+// This file handles a lease whose address another host already has. Package newaddress decides about such a lease.
 
-// hasNewLease reports whether a server has just granted the ADD an IPv4 lease that no running guest depends on.
-func hasNewLease(a *state.Add) bool {
+// HasNewLease reports whether a server has just granted the ADD an IPv4 lease that no running guest depends on.
+func HasNewLease(a *state.Add) bool {
 	return a.LeasesIPv4() && !a.Offline && !a.IsMigrationTarget()
 }
 
-// conflictProbe returns how an ADD probes for its leased address, or false if it doesn't. A VM needs no probe if the node can
-// still replace the lease when the controller rejects it.
-func conflictProbe(a *state.Add) (policy neigh.Policy, ok bool) {
-	switch {
-	case !hasNewLease(a):
-		return policy, false
-	case !a.IsVM():
-		return neigh.QuickCheck, true
-	case a.WatchesPort() && MayDeclineAfterAdd(a.Attachment):
-		return policy, false
-	}
-	return neigh.GuestCheck, true
-}
-
-// ProbeGuestAddress sets a.GuestAddressInUse for a VM. It must run before the node starts to watch the
-// guest's port, because the watcher would mistake the probe for one of the guest's frames.
-func (m *Manager) ProbeGuestAddress(ctx context.Context, a *state.Add) error {
-	a.GuestAddressInUse = a.IsVM() && m.IsAddressInUse(ctx, a)
-	return nil
-}
-
-// IsAddressInUse reports whether another host answers an ARP probe for the ADD's leased address. That doesn't prove a
-// conflict, because OVN also answers for a port that is about to lose the address. Only the controller can decide.
-func (m *Manager) IsAddressInUse(ctx context.Context, a *state.Add) (inUse bool) {
-	policy, ok := conflictProbe(a)
-	if !ok {
-		return false
-	}
-	err := m.interfaces.WithLink(ctx, a, func(link *dhcp.Link) error {
-		about := neigh.Probe{Addr: a.Lease.Addr.Addr(), Owner: a.Lease.HardwareAddr, NextHop: a.Lease.NextHop()}
-		host, err := probe.DetectConflict(ctx, (*rawlink.Link)(link), about, policy)
-		inUse = host != nil
-		return err
-	})
-	if err != nil {
-		m.log.Debug("can't probe a leased address", "pod", a.Namespace+"/"+a.Pod, "address", a.Lease.Addr, "err", err)
-	}
-	return inUse
-}
-
 // MayDecline reports whether the ADD can decline its lease and take another address.
-func (m *Manager) MayDecline(a *state.Add) bool {
-	return hasNewLease(a) && a.AddressKind() != state.PodExternalDHCP && !a.RequiredAddr.IsValid()
+func MayDecline(a *state.Add) bool {
+	return HasNewLease(a) && a.AddressKind() != state.PodExternalDHCP && !a.RequiredAddr.IsValid()
 }
 
-// Decline tells the server that the address of the ADD's lease is in use. The lease then needs no RELEASE.
-func (m *Manager) Decline(ctx context.Context, a *state.Add) error {
-	decline := func(link *dhcp.Link) error { return m.keeper.DeclineLease(ctx, a.Key(), link, a.Lease) }
-	if a.OVNAnswersGuest() {
-		// OVN doesn't forward DHCP messages from the pod's port to the server.
-		return m.interfaces.WithNodeLink(ctx, a, decline)
-	}
-	return m.interfaces.WithLink(ctx, a, decline)
+// Decline tells the server through a link that the address of the ADD's lease is in use. The lease then needs no RELEASE.
+func (m *Manager) Decline(ctx context.Context, a *state.Add, link *dhcp.Link) error {
+	return m.keeper.DeclineLease(ctx, a.Key(), link, a.Lease)
 }
 
 // MayDeclineAfterAdd reports whether a pod, or a VM whose port the node watches, can change to another address after its ADD.

@@ -15,8 +15,6 @@ import (
 	"time"
 
 	"github.com/containernetworking/cni/pkg/types"
-	"golang.org/x/sync/singleflight"
-	corev1 "k8s.io/api/core/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/cnierr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/links"
@@ -34,10 +32,6 @@ import (
 const (
 	// hostsTTL is how long the gateways and servers that were found on a physical network are cached.
 	hostsTTL = time.Minute
-	// offerTimeout is how long the MAC address check waits for a DHCP OFFER. The check needs one to learn the IP
-	// addresses of the gateway and of the DHCP and DNS servers, whose MAC addresses no pod may use. Some servers take
-	// three seconds to find out whether an address is free.
-	offerTimeout = 4 * time.Second
 	// maxHosts is how many gateways and servers are resolved by ARP, since a lease can name hundreds.
 	maxHosts = 16
 )
@@ -55,15 +49,14 @@ type infrastructureHost struct {
 // MACChecker finds out which MAC addresses pods must not have, because they belong to a gateway or server on a physical
 // network.
 type MACChecker struct {
-	listing singleflight.Group
-	pods    *podapi.Reader
-	links   links.Opener
-	prober  *probe.Prober
-	leases  *Manager
-	node    string
-	locks   keylock.Locks // by network
-	known   sync.Map      // by search, hostSnapshot
-	served  sync.Map      // by segment, the last dhcp.Lease or offer that a search has read
+	pods   *podapi.Reader
+	links  links.Opener
+	prober *probe.Prober
+	leases *Manager
+	node   string
+	locks  keylock.Locks // by network
+	known  sync.Map      // by search, hostSnapshot
+	served sync.Map      // by segment, the last dhcp.Lease or offer that a search has read
 }
 
 // NewMACChecker returns a MACChecker that asks from the bridges of the named node.
@@ -196,7 +189,7 @@ func (s *MACChecker) findIPv4Hosts(ctx context.Context, link *dhcp.Link, where h
 	own := link.HardwareAddr()
 	leases := slices.Concat(s.leases.OnSegment(where.on), []dhcp.Lease{lease}, s.leases.adoptionGatewaysOn(where.on))
 	if !lease.Addr.IsValid() && !where.staticOnly {
-		leases = append(leases, requestOffer(ctx, link, own))
+		leases = append(leases, probe.AskOffer(ctx, link, dhcp.Config{HardwareAddr: own}, probe.LongestOfferWait))
 	}
 	for _, named := range leases {
 		if named.Server.IsValid() {
@@ -246,7 +239,7 @@ func findIPv6Hosts(ctx context.Context, link *dhcp.Link) (hosts []infrastructure
 // are, but that does no harm: the gateways and servers of other networks don't answer ARP on this one. Waiting for it takes time, so a search on a network without a
 // DHCP server considers only the entries of such networks.
 func (s *MACChecker) clusterLeases(ctx context.Context, staticOnly bool) (leases []dhcp.Lease, err error) {
-	pods, err := s.listPods(ctx)
+	pods, err := s.pods.ListAll(ctx)
 	for _, pod := range pods {
 		networks, _ := s.pods.Annotation().Networks(pod) // the controller reports what is unreadable
 		for _, key := range networks.Keys() {
@@ -256,26 +249,6 @@ func (s *MACChecker) clusterLeases(ctx context.Context, staticOnly bool) (leases
 		}
 	}
 	return leases, err
-}
-
-// listPods returns all pods. Concurrent callers, such as the VLANs of a trunk, share one request.
-func (s *MACChecker) listPods(ctx context.Context) ([]*corev1.Pod, error) {
-	pods, err, shared := s.listing.Do("", func() (any, error) { return s.pods.ListAll(ctx) })
-	if err != nil && shared { // the first caller's context may have ended
-		return s.pods.ListAll(ctx)
-	}
-	return pods.([]*corev1.Pod), err
-}
-
-// requestOffer returns what the DHCP server offers to a client, or the zero Lease if it offers nothing.
-func requestOffer(ctx context.Context, link *dhcp.Link, client net.HardwareAddr) (lease dhcp.Lease) {
-	ctx, cancel := context.WithTimeout(ctx, offerTimeout)
-	defer cancel()
-	_, _ = dhcp.Acquire(ctx, link, dhcp.Config{HardwareAddr: client, Selected: func(offered dhcp.Lease) error {
-		lease = offered
-		return errors.New("seen")
-	}})
-	return lease
 }
 
 // hostsNamedIn returns the gateways, routers and servers that the leases name within their own subnets.

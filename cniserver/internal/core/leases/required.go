@@ -17,7 +17,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
@@ -85,13 +84,15 @@ func matchesRequest(a *state.Add, lease dhcp.Lease) bool {
 }
 
 // checkOffer ends an exchange before the REQUEST, and so without a lease, if the prefix length is not the
-// requested one, or the address is a relay's. The DHCP client checks a requested address.
+// requested one, or the ADD's CheckOffer refuses it. The DHCP client checks a requested address.
 func checkOffer(a *state.Add, offer dhcp.Lease) error {
 	if offer.Addr.Addr() == a.RequiredAddr && !matchesRequest(a, offer) {
 		return prefixLengthError(a, offer)
 	}
-	if err := checkRelayedOffer(a, offer); err != nil {
-		return err
+	if a.CheckOffer != nil {
+		if err := a.CheckOffer(offer); err != nil {
+			return err
+		}
 	}
 	return fault.Inject("offer selected")
 }
@@ -107,18 +108,4 @@ func lostLeaseAdvice(a state.Attachment) string {
 		return ""
 	}
 	return fmt.Sprintf("; the pod requests %s with ips, and accepts no other address", a.RequiredAddr)
-}
-
-// checkRelayedOffer returns an error for an offer that OVN wouldn't let the pod use: the relay's own address, or on layer3
-// one of another node's subnet.
-func checkRelayedOffer(a *state.Add, offer dhcp.Lease) error {
-	router, ok := topology.RouterOf(a.Conf, a.Node)
-	if router.Layer3.IsValid() && !router.Subnet().Contains(offer.Addr.Addr()) {
-		// Remedy: Give the DHCP server [a scope for each node's subnet](../guides/layer3.md#create-the-scopes).
-		return fmt.Errorf("DHCP server %s offers %s, which is outside the subnet of node %s, %s: give the server a separate scope for that subnet", offer.Server, offer.Addr.Addr(), a.Node, router.Subnet())
-	}
-	if !ok || offer.Addr.Addr() != router.Gateway.Addr() {
-		return nil
-	}
-	return fmt.Errorf("DHCP server %s offers %s, which is the address of the network's router: remove it from the server's pool", offer.Server, router.Gateway.Addr())
 }

@@ -72,3 +72,8 @@ func managerWithRules(attachments *state.Store) *Manager {
 	m.hooks.ExplainSilence = func(vm string, add evidence.Add) string { return assess.OfAdd(vm, add).Observations[0].Text }
 	return m
 }
+
+func relayedAdd() *state.Add {
+	relay := &podnet.Relay{Server: "10.2.0.2", Address: "10.1.0.50/24", NextHop: "10.1.0.1"}
+	return &state.Add{Conf: &podnet.NetConf{Subnets: "10.50.0.0/24", DHCP: podnet.IPAM{Relay: relay}}}
+}

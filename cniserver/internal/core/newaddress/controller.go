@@ -42,10 +42,30 @@ func byReport(f Facts) Decision {
 	case f.IsRenewalUnanswered: // The server may have leased the address to its holder by now, whose lease a DECLINE would end.
 		return wait(f.Now.Add(serverPause), ServerSilent)
 	}
-	if d := byHolder(f); d.Outcome != undecided {
-		return d
+	d := byHolder(f)
+	if d.Outcome == undecided {
+		d = bySharedLease(f)
 	}
-	return bySharedLease(f)
+	return byPool(f, d)
+}
+
+// byPool corrects an ADD's decision about a rejected address by whether the server has another one. If so, the ADD doesn't wait for a
+// holder that has no lease to lose. If not, a DECLINE would only make the server withhold the workload's reservation.
+//
+// A VM starts in any case, unless it gets another address now. The stage Running goes on for it, and OVN keeps it from using this one.
+func byPool(f Facts, d Decision) Decision {
+	waitsInVain := d.Reason == HolderYielding && f.MayDecline && f.Report.Holder.hasNoLeaseToLose(f)
+	mayStart := f.IsVM && f.MayDeclineLater
+	switch {
+	case f.Stage != Published, d.Outcome == Ask:
+	case (waitsInVain || mayStart && d.Outcome == Decline) && !f.HasPool.IsAsked:
+		return ask(AskPool)
+	case (waitsInVain || d.Outcome == Decline) && f.HasPool.Answer == probe.Yes:
+		return f.refuse(Rejected)
+	case mayStart:
+		return use()
+	}
+	return d
 }
 
 // byHolder waits for a holder that is about to give the address up.
@@ -81,6 +101,8 @@ func bySharedLease(f Facts) Decision {
 	mayShare := f.Report.Rejection.MayShareLease || f.IsChosenByClientID && f.Report.Holder.MayHideClientID
 	switch {
 	case !mayShare:
+	case f.Stage != Running: // The question needs a port that the node watches.
+		return fail(Rejected)
 	case !f.LeasedByMAC.IsAsked:
 		return ask(AskLeasedByMAC)
 	case f.LeasedByMAC.Answer == probe.Unknown:
@@ -92,17 +114,19 @@ func bySharedLease(f Facts) Decision {
 }
 
 // nextRead returns when to read the controller's report, or the zero Time. An ADD without a sign of a conflict makes no request for
-// that. A reply to its probe is such a sign, because a controller inside another program may report only in Events.
+// that. A controller inside another program may report only in Events, so a reply to the ADD's probe is such a sign too. On an
+// overlay a pod sends no probe, and the silence of its router takes that place.
 func (f Facts) nextRead() time.Time {
 	r := f.Report
+	isSuspect := f.Host.HasReply || f.NextHop.IsAsked && !f.HasOutsideHosts
 	switch {
 	case f.Stage == Running && r.At.IsZero():
 		return f.Now
-	case f.Stage != AwaitingPort && f.Stage != Published, f.leavesConflictUntilLater():
+	case f.Stage != AwaitingPort && f.Stage != Published, f.leavesConflictUntilLater(), f.Stage == Published && !f.IsVM && !f.NextHop.IsAsked:
 		return time.Time{}
 	case f.Entry.Version != r.Version && (f.Entry.HasProblems || r.Rejection != nil):
 		return f.handoverEnd()
-	case !f.Entry.HasProblems && !f.Host.HasReply && r.Rejection == nil:
+	case !f.Entry.HasProblems && !isSuspect && r.Rejection == nil:
 		return time.Time{}
 	}
 	last := later(r.At, f.Since)
@@ -122,10 +146,14 @@ func (f Facts) handoverEnd() time.Time {
 	return f.Since.Add(HandoverTime)
 }
 
-// leavesConflictUntilLater reports whether an ADD doesn't wait for the controller. The node declines a VM's rejected lease
-// afterwards, usually before the guest has booted.
+// leavesConflictUntilLater reports whether a VM's ADD doesn't wait for the controller, because no host has answered its probe. The
+// node declines a rejected lease afterwards, usually before the guest has booted.
 func (f Facts) leavesConflictUntilLater() bool {
-	return f.Stage == Published && f.IsVM && !f.Host.HasReply
+	isInDoubt := f.Host.HasReply
+	if f.MayDeclineLater { // Only the stage Running can ask whether a guest shares its lease.
+		isInDoubt = f.Host.MAC != nil && !f.IsChosenByClientID
+	}
+	return f.Stage == Published && f.IsVM && !isInDoubt
 }
 
 // byPatience gives the controller time to reject something, unless an answer from the next hop can still make that needless.
@@ -135,8 +163,6 @@ func byPatience(f Facts) Decision {
 		return Decision{Outcome: Wait, Until: f.Deadline}
 	case f.Stage != Published, f.leavesConflictUntilLater(), f.Flows.Reads > 0:
 		return Decision{}
-	case !f.IsVM && f.Host.At.IsZero() && f.Now.Before(f.Deadline) && (!f.NextHop.At.IsZero() || f.Now.Sub(f.Since) >= HandoverTime):
-		return ask(AskHost)
 	case !f.IsVM && f.NextHop.At.IsZero(): // The requests end by the deadline.
 		return Decision{Outcome: Wait, Until: later(f.Deadline, f.Now.Add(HandoverTime))}
 	}

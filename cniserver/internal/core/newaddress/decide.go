@@ -7,6 +7,8 @@
 // The rules are tried in this order, and the first one that applies decides:
 //
 //	File           Asks
+//	overlay.go     whether the address fits the subnet of a layer2 or layer3 network
+//	host.go        whether another host answers for the address, or has the workload's MAC address
 //	ovn.go         whether the next hop answers a pod, which shows that the address works
 //	controller.go  whether the controller has rejected the address, and whether its holder keeps it (holder.go)
 //	ovn.go         whether OVN's flows allow the address
@@ -40,12 +42,16 @@ const (
 // Question names a fact that takes time or frames to find out.
 type Question int
 
-// Each question is named after the field of Facts that its answer sets.
+// Each question is named after the field of Facts that its answer sets. AskOffer sets Addr.
 const (
-	AskHost Question = iota + 1
+	AskOffer Question = iota + 1
+	AskHost
+	AskProxy
+	AskKind
 	AskNextHop
 	AskReport
 	AskWaitedSince
+	AskPool
 	AskLeasedByMAC
 	AskFlows
 )
@@ -56,6 +62,16 @@ type Reason int
 const (
 	// OutOfTime means that the ADD has ended before anything was decided.
 	OutOfTime Reason = iota + 1
+	// OutsideSubnet, AddressOfRouter and WrongMask mean that the server's scope doesn't fit an overlay.
+	OutsideSubnet
+	AddressOfRouter
+	WrongMask
+	// HostHasAddress means that another host answers for the address.
+	HostHasAddress
+	// HostHasMAC means that a running host has the MAC address that the workload has chosen.
+	HostHasMAC
+	// Unprobed means that the node could not probe for the address, or not find out who has answered.
+	Unprobed
 	// Rejected means that the controller has rejected the address, and that the holder keeps it.
 	Rejected
 	// HolderLeaving means that the holder's pod is ending.
@@ -85,7 +101,7 @@ func Decide(f Facts) Decision {
 	if f.IsOutOfTime {
 		return fail(OutOfTime)
 	}
-	for _, rule := range []func(Facts) Decision{byNextHop, byReport, byPatience, byFlows} {
+	for _, rule := range []func(Facts) Decision{byOverlay, byOffer, byHost, byNextHop, byReport, byPatience, byFlows} {
 		d := rule(f)
 		if read := f.nextRead(); d.Outcome == Wait && !read.IsZero() && read.Before(d.Until) {
 			d.Until = read

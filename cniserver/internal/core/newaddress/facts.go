@@ -4,6 +4,7 @@
 package newaddress
 
 import (
+	"net"
 	"net/netip"
 	"time"
 
@@ -16,9 +17,15 @@ import (
 type Stage int
 
 const (
+	// BeforePort is before a MAC address that a workload has chosen sends any frame.
+	BeforePort Stage = iota + 1
 	// AwaitingPort is while an ADD waits for the logical port, which the controller withholds if another workload has the MAC
 	// address or the DHCP client identifier.
-	AwaitingPort Stage = iota + 1
+	AwaitingPort
+	// Offered is between the server's OFFER and the REQUEST.
+	Offered
+	// Leased is between the server's ACK and the write of the entry, during the ADD or for a later lease.
+	Leased
 	// Published is from when the ADD has written the address into the entry, until the ADD ends.
 	Published
 	// Running is after the ADD, when the entry has a problem that may be a rejection.
@@ -36,7 +43,15 @@ type Facts struct {
 
 	Workload
 	// Addr is the address, and Server is the DHCP server that has leased it, if any.
-	Addr, Server netip.Addr
+	Addr   netip.Prefix
+	Server netip.Addr
+	// Router is the address of an overlay's router, with the prefix length of the subnet. It is the zero Prefix on localnet.
+	Router netip.Prefix
+	// HasOutsideHosts says that the controller doesn't know all hosts of the segment.
+	HasOutsideHosts bool
+	// NeedsProbe says that the address has to be probed for at this stage.
+	NeedsProbe   bool
+	IsOfferAsked bool
 	// IsRenewalUnanswered says that the lease has come with a migration, and that no server has confirmed it on this node.
 	IsRenewalUnanswered bool
 	// LeavingSince is since when a running workload has waited for a holder whose pod is ending, or the zero Time.
@@ -45,20 +60,24 @@ type Facts struct {
 	Node  Node
 	Entry Entry
 
-	Host        Host
-	NextHop     NextHop
-	Report      Report
+	Host    Host
+	NextHop NextHop
+	Report  Report
+	// HasPool says whether the server offers an address to an unknown client.
+	HasPool Answer
+	// LeasedByMAC says whether the server has leased the address to a guest's MAC address, whatever its client identifier.
 	LeasedByMAC Answer
 	Flows       Flows
 }
 
 // Workload describes who wants the address.
 type Workload struct {
+	MAC  net.HardwareAddr
 	IsVM bool
 	// HasLease says that the workload gets its IPv4 address from a DHCP server.
 	HasLease bool
-	// MayDecline says that the workload can take another address at this stage.
-	MayDecline bool
+	// MayDecline says that the workload can take another address at this stage, and MayDeclineLater that it can after its ADD.
+	MayDecline, MayDeclineLater bool
 	// HasDeclined says that the ADD has declined another address before.
 	HasDeclined bool
 	// IsChosenByClientID says that the server seems to have found the lease by a guest's client identifier.
@@ -99,7 +118,30 @@ type Host struct {
 	At time.Time
 	// HasReply says that somebody has replied. That may be OVN or a switch, for a host that is paused or gone.
 	HasReply bool
+	// MAC is that of a host which has also answered a unicast, or nil. The fields after Err describe that host.
+	MAC net.HardwareAddr
+	Err error
+	// IsProxy says whether it also answers for an unrelated address, as a router with proxy ARP does.
+	IsProxy Answer
+	Kind    HostKind
+	// HasCausedDecline says that the node has declined another address because of it.
+	HasCausedDecline bool
 }
+
+// HostKind says whether a host is one of the cluster's workloads.
+type HostKind int
+
+const (
+	// UnaskedKind is the zero value, and UnreadableKind means that the pods can't be listed.
+	UnaskedKind HostKind = iota
+	UnreadableKind
+	// OutsideHost has a MAC address that is in no entry.
+	OutsideHost
+	// WorkloadWithAddress has the address in an entry of its pod.
+	WorkloadWithAddress
+	// WorkloadWithoutAddress uses the address through a port that is open.
+	WorkloadWithoutAddress
+)
 
 // NextHop is the result of a pod's ARP requests from the address. The node goes on deciding while it sends them.
 type NextHop struct {

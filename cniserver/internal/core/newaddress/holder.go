@@ -54,7 +54,7 @@ type Holder struct {
 	// HasServerJustReturned says that the server was silent for this node less than DecisionTime ago. The holder's node has probably
 	// met the same outage, and could decide nothing during it.
 	HasServerJustReturned bool
-	// WaitedSince is when this node first waited for the end of the guest's lease, for any client.
+	// WaitedSince is when this node first waited for the end of the guest's lease, for any client. It begins anew with HasReachedServer.
 	WaitedSince time.Time
 }
 
@@ -72,7 +72,7 @@ func (h Holder) isAboutToYield(f Facts) (yields, isKnown bool) {
 		return hasTimeLeft, hasAsked
 	case lease.Expires.IsZero():
 		return false, true
-	case stands == standing.Rejected, watcher.Ending(lease.Renewal.Ending).IsByServer(), lease.Answer != nil && lease.Renewal.Refusal.Server.IsValid():
+	case h.isRefused(stands):
 		return left <= longestLeaseWait && -left <= longestDaemonWait, true
 	case stands != standing.Overdue || !h.reports(podevent.DHCPLeaseOverdue):
 		return (stands == standing.Void || left <= 0) && -left <= longestDaemonWait, true
@@ -85,10 +85,27 @@ func (h Holder) isAboutToYield(f Facts) (yields, isKnown bool) {
 	return hasTimeLeft || h.HasServerJustReturned, hasAsked
 }
 
+// hasNoLeaseToLose reports whether an ADD would wait in vain for a guest. One that still answers may have set the address statically,
+// and a node that lets a lease run out while the server answers is cut off or down.
+func (h Holder) hasNoLeaseToLose(f Facts) bool {
+	stands := standing.OfEntry(f.Now, h.Guest)
+	hasExpired := stands == standing.Overdue && !h.isRefused(stands)
+	return h.State == Present && (f.Host.MAC != nil || hasExpired) && !h.HasServerJustReturned
+}
+
+func (h Holder) isRefused(stands standing.Standing) bool {
+	lease := h.Guest.DHCP
+	return stands == standing.Rejected || watcher.Ending(lease.Renewal.Ending).IsByServer() || lease.Answer != nil && lease.Renewal.Refusal.Server.IsValid()
+}
+
+// HasReachedServer reports whether the node of an overdue guest gets answers from the server again, and so is about to decide.
+func (h Holder) HasReachedServer() bool {
+	return slices.ContainsFunc(h.Problems, func(p entryproblem.Problem) bool { return p.DHCP.ServerTest == entryproblem.ServerAnswers })
+}
+
 // isCutOff reports whether the holder's node can't ask the server. The node finds the server's return sooner than the gateway's.
 func (h Holder) isCutOff() bool {
-	hasReachedServer := func(p entryproblem.Problem) bool { return p.DHCP.ServerTest == entryproblem.ServerAnswers }
-	return h.reports(podevent.SiteUnreachable) && !slices.ContainsFunc(h.Problems, hasReachedServer)
+	return h.reports(podevent.SiteUnreachable) && !h.HasReachedServer()
 }
 
 func (h Holder) reports(reason string) bool {

@@ -7,6 +7,7 @@ import (
 	"context"
 	"sync"
 
+	"golang.org/x/sync/singleflight"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
@@ -19,6 +20,7 @@ type Reader struct {
 	api         resolvedAPI
 	annotation  podnet.AnnotationKey
 	clusterID   string
+	listing     singleflight.Group
 	tooManyPods sync.Map // namespace to the time when it had more than maxCandidates pods
 	adopted     sync.Map // namespace to its recent adoptedReader
 }
@@ -42,9 +44,14 @@ func (r *Reader) GetPod(ctx context.Context, namespace, name string) (*corev1.Po
 	return r.api.GetPod(ctx, namespace, name)
 }
 
-// ListAll returns the pods of all namespaces.
+// ListAll returns the pods of all namespaces. Concurrent callers, such as the VLANs of a trunk, share one request.
 func (r *Reader) ListAll(ctx context.Context) ([]*corev1.Pod, error) {
-	return r.api.ListPods(ctx, corev1.NamespaceAll, nil)
+	list := func() ([]*corev1.Pod, error) { return r.api.ListPods(ctx, corev1.NamespaceAll, nil) }
+	pods, err, shared := r.listing.Do("", func() (any, error) { return list() })
+	if err != nil && shared { // The first caller's context may have ended.
+		return list()
+	}
+	return pods.([]*corev1.Pod), err
 }
 
 // PodOf returns the pod of an attachment, or nil if it is gone, even if a new pod has its name.

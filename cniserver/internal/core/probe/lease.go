@@ -214,12 +214,10 @@ func (p *Prober) IsUsedOutside(ctx context.Context, a state.Attachment, lease dh
 		return false
 	}
 	ctx = a.WithFrameBudget(ctx)
-	policy := neigh.GuestCheck
-	policy.AcceptsProxy = false
 	about := neigh.Probe{Addr: lease.Addr.Addr(), Owner: a.HardwareAddr(), NextHop: lease.NextHop()}
 	// A probe that can't be sent counts as unanswered.
 	_ = p.withNodePort(ctx, a, func(link *rawlink.Link) error {
-		host, err := DetectConflict(ctx, link, about, policy)
+		host, err := DetectConflict(ctx, link, about, neigh.GuestCheck)
 		isUsed = host != nil
 		return err
 	})

@@ -66,14 +66,29 @@ type Add struct {
 	FirstLease bool
 	// HasDeclined says that an earlier attempt of the ADD has declined an address.
 	HasDeclined bool
-	// GuestAddressInUse says that the ADD has probed for the address that was leased for a VM, and another host has answered.
-	GuestAddressInUse bool
+	// CheckOffer, if set, is called with each offer before its REQUEST. An error ends the exchange.
+	CheckOffer func(dhcp.Lease) error
+	// IsMACChosen says that the ADD has to make sure that no running host has its MAC address. FreeOfMAC is the address that the server
+	// has for that MAC address, once no such host has answered for it.
+	IsMACChosen bool
+	FreeOfMAC   netip.Addr
+	// Inherited is the address of the lease that the ADD has taken over from an older sandbox, or the zero Addr.
+	Inherited netip.Addr
+	// Probe is the result of the ARP probe for the leased address.
+	Probe AddressProbe
 	// NextHopAnswered says that the ADD has got a reply to ARP or neighbor discovery.
 	NextHopAnswered bool
 	// Reachability is what the ADD writes into its entry about the site.
 	Reachability sitereport.Report
 	// Routes are the lease's routes that are in the pod.
 	Routes []dhcp.Route
+}
+
+// AddressProbe is the result of an ADD's ARP probe. It is the zero value if the ADD has sent none.
+type AddressProbe struct {
+	IsSent bool
+	// Replier is the MAC address in a reply, which may come from OVN or a switch. Host is that of a host which has also answered a unicast.
+	Replier, Host net.HardwareAddr
 }
 
 // PlannedKind returns the AddressKind that the attachment has when the ADD succeeds. It differs from the stored kind
@@ -91,7 +106,7 @@ func (a *Add) WatchesPort() bool { return a.Conf.Learn != podnet.LearnOff || !a.
 // HasProvisionalLease reports whether a DEL is to release a VM's lease unless the guest has used it by then. The node
 // must be able to see any such use.
 func (a *Add) HasProvisionalLease() bool {
-	if !a.FirstLease || a.IsMigrationTarget() || a.GuestAddressInUse {
+	if !a.FirstLease || a.IsMigrationTarget() || a.Probe.Host != nil {
 		return false
 	}
 	return a.WatchesPort() && !a.HasVF() && a.Conf.DHCP.Release != podnet.ReleaseNever

@@ -110,7 +110,7 @@ func (m *Monitor) findOtherHolder(ctx context.Context, w workload, search holder
 		return "", errors.New("the node tests only leased and static IPv4 addresses on localnet networks")
 	}
 	addr := w.exclusive.Addr()
-	control := controlAddress(w.exclusive)
+	control := probe.ControlAddress(w.exclusive, w.nextHop)
 	var silence error
 	err = m.prober.WithCapture(ctx, w.Segment(), []netip.Addr{addr, control}, func(c *probe.Capture) {
 		// With several uplinks the probe may come back, and a guest that is still checking its address would give that up.
@@ -125,7 +125,7 @@ func (m *Monitor) findOtherHolder(ctx context.Context, w workload, search holder
 			other = w.sourceMAC()
 			return
 		}
-		if other != "" && control != w.nextHop && c.Probe(ctx, quick, c.AsUplink, probe.Neighbor{Addr: control}, 0).String() == other {
+		if other != "" && c.Probe(ctx, quick, c.AsUplink, probe.Neighbor{Addr: control}, 0).String() == other {
 			other = "" // it is a proxy, which answers for every address
 		}
 	})
@@ -170,14 +170,6 @@ func fromOutside(packets []probe.ARP) []probe.ARP {
 		}
 	}
 	return slices.DeleteFunc(slices.Clone(packets), func(p probe.ARP) bool { return isLocal[p.SenderMAC] })
-}
-
-// controlAddress returns an address in the other half of a subnet.
-func controlAddress(own netip.Prefix) netip.Addr {
-	bit := min(own.Bits(), 31)
-	octets := own.Addr().As4()
-	octets[bit/8] ^= 0x80 >> (bit % 8)
-	return netip.AddrFrom4(octets)
 }
 
 // isOwnMAC reports whether a MAC address belongs to any interface of a workload. Linux answers ARP on all of them, and a guest that

@@ -1,0 +1,136 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package attach
+
+import (
+	"bytes"
+	"context"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/newaddress"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/probe"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// offerWait is how long a server gets to offer an address to a chosen MAC address. It doesn't ping one that the client has leased.
+const offerWait = time.Second
+
+// decideOn is decide for the stages whose questions need a link. It opens none if there is nothing to ask.
+func (q *inquiry) decideOn(ctx context.Context, withLink linkOpener) newaddress.Decision {
+	q.refresh(ctx)
+	d := newaddress.Decide(q.facts)
+	if d.Outcome != newaddress.Ask {
+		return d
+	}
+	err := withLink(ctx, q.a, func(link *dhcp.Link) error {
+		q.link = link
+		d = q.decide(ctx)
+		return nil
+	})
+	if q.link != nil { // A port that can't be removed changes nothing about the address.
+		return d
+	}
+	q.facts.IsOfferAsked = true
+	q.facts.Host = newaddress.Host{At: time.Now(), Err: err}
+	return q.decide(ctx)
+}
+
+// askOffer sends no client identifier, so that servers look the lease up by the MAC address, whichever identifier its client has.
+func (q *inquiry) askOffer(ctx context.Context) {
+	q.lease = probe.AskOffer(ctx, q.link, dhcp.Config{HardwareAddr: q.facts.MAC, ClientID: []byte{}}, offerWait)
+	q.facts.Addr, q.facts.IsOfferAsked = q.lease.Addr, true
+}
+
+// askPool asks for an offer to the node's own port.
+func (q *inquiry) askPool(ctx context.Context) (answer probe.Answer) {
+	// The answer stays Unknown if there is no port to ask from.
+	_ = q.s.withNodePort(ctx, q.a, func(link *dhcp.Link) error {
+		answer = probe.No
+		stranger := dhcp.Config{HardwareAddr: link.HardwareAddr(), OVNRelay: q.a.Segment().IsRouted()}
+		if probe.AskOffer(ctx, link, stranger, probe.LongestOfferWait).Addr.IsValid() {
+			answer = probe.Yes
+		}
+		return nil
+	})
+	return answer
+}
+
+// askHost probes for the address. If the same host answers as before, what is known about it still holds.
+func (q *inquiry) askHost(ctx context.Context) {
+	ignores := q.s.isNoRival(q.a)
+	if q.facts.Stage != newaddress.Leased {
+		ignores = func(mac net.HardwareAddr) bool { return !bytes.Equal(mac, q.facts.MAC) }
+	}
+	replies := &probe.Replies{Link: (*rawlink.Link)(q.link), Addr: q.facts.Addr.Addr(), Ignores: ignores, Replier: q.replier}
+	mac, err := replies.FindHost(ctx, q.lease.NextHop(), q.policy)
+	q.replier = replies.Replier
+	h := &q.facts.Host
+	if !bytes.Equal(mac, h.MAC) {
+		*h = newaddress.Host{MAC: mac, HasCausedDecline: q.s.hosts.HasCausedDecline(q.a.Segment(), mac, replies.Addr)}
+	}
+	h.At, h.HasReply, h.Err = time.Now(), q.replier != nil, err
+}
+
+func (q *inquiry) askProxy(ctx context.Context) {
+	h := &q.facts.Host
+	h.IsProxy = newaddress.Answer{IsAsked: true, Answer: probe.AskIfProxy(ctx, (*rawlink.Link)(q.link), q.lease, h.MAC)}
+	if h.IsProxy.Answer == probe.Yes {
+		q.s.hosts.AddProxy(q.a.Segment(), h.MAC)
+		q.replier = nil
+	}
+}
+
+// askKind looks for the host among the cluster's pods. It has to list them all, unless the host is on this node.
+func (q *inquiry) askKind(ctx context.Context) {
+	h := &q.facts.Host
+	var pods []*corev1.Pod
+	for _, a := range q.s.attachments.All() {
+		if a.MAC == h.MAC.String() && a.Segment() == q.a.Segment() && a.Key() != q.a.Key() {
+			if pod, _ := q.s.pods.PodOf(ctx, a); pod != nil { // After an error, the list decides.
+				pods = append(pods, pod)
+			}
+		}
+	}
+	var err error
+	if len(pods) == 0 {
+		pods, err = q.s.pods.ListAll(ctx)
+	}
+	h.Kind = kindOfHost(pods, q.s.pods.Annotation(), q.facts)
+	if err != nil {
+		h.Kind, q.listErr = newaddress.UnreadableKind, err
+	}
+}
+
+// kindOfHost says whether the host that has answered is one of these pods. Linux answers for an address on any of its interfaces, so
+// the MAC address and the IP address may be in different entries.
+func kindOfHost(pods []*corev1.Pod, key podnet.AnnotationKey, f newaddress.Facts) newaddress.HostKind {
+	kind, mac := newaddress.OutsideHost, f.Host.MAC.String()
+	for _, pod := range pods {
+		if !strings.Contains(key.Value(pod), mac) {
+			continue
+		}
+		hasMAC, hasAddr := false, false
+		networks, _ := key.Networks(pod) // The controller reports what is unreadable.
+		for _, nadKey := range networks.Keys() {
+			e, _, _ := networks.Entry(nadKey)
+			hasMAC = hasMAC || e.MAC.String() == mac || slices.ContainsFunc(e.Stations, func(s podnet.Station) bool { return s.MAC == mac })
+			hasAddr = hasAddr || portaddr.OfPort(e, podnet.VMName(pod) != "").Has(f.Addr.Addr(), isHeld)
+		}
+		if hasMAC && hasAddr {
+			return newaddress.WorkloadWithAddress
+		}
+		if hasMAC {
+			kind = newaddress.WorkloadWithoutAddress
+		}
+	}
+	return kind
+}
