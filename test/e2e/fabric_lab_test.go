@@ -106,7 +106,7 @@ func TestLeaseThatLeafRemembers(t *testing.T) {
 		return strings.Contains(w.runIn(neighbor.netns, "ip", "neighbor", "show", addr.Addr().String()), mac)
 	}
 
-	w.addVMRequesting("rival", taken)
+	w.assertCallFails(0, w.prepareVMRequesting("rival", taken).call, types.ErrInternal, "is in use by the host with MAC address "+liveMAC)
 	mac := w.addVMRequesting("successor", free)
 	poll.Eventually(t, poll.True("the announcement of the free address", func() bool { return isCached(free, mac.String()) }))
 	if !isCached(taken, liveMAC) {
@@ -114,13 +114,18 @@ func TestLeaseThatLeafRemembers(t *testing.T) {
 	}
 }
 
-// addVMRequesting adds a VM with a silent guest, whose ADD asks the DHCP server for an address, and returns its MAC address.
-func (w *world) addVMRequesting(name string, addr netip.Prefix) net.HardwareAddr {
+// prepareVMRequesting prepares the ADD of a VM that asks the DHCP server for an address.
+func (w *world) prepareVMRequesting(name string, addr netip.Prefix) *vm {
 	m := w.machineOnLAN(name)
 	pod := m.Start(w.Lab.Nodes[0].Name)
 	pod.Annotations[podnet.SelectionAnnotation] = strings.Replace(pod.Annotations[podnet.SelectionAnnotation], "{", "{"+ipsField(addr)+",", 1)
 	w.must(w.PutPod(pod))
-	v := w.prepareSandbox(m, pod, 0)
+	return w.prepareSandbox(m, pod, 0)
+}
+
+// addVMRequesting adds such a VM with a silent guest, and returns its MAC address.
+func (w *world) addVMRequesting(name string, addr netip.Prefix) net.HardwareAddr {
+	v := w.prepareVMRequesting(name, addr)
 	v.mac, v.addr = resultAddresses(w.t, w.callCNI(0, v.call))
 	if v.addr != addr {
 		w.t.Fatalf("VM %s has leased %s, want %s", name, v.addr, addr)

@@ -15,6 +15,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/containernetworking/cni/pkg/types"
+
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
@@ -169,15 +171,13 @@ func (w *world) testOtherServerID() {
 	}
 }
 
-// testWrongMask has a pod lease from a scope that is too large.
+// testWrongMask has a pod ask a server whose scope is too large.
 func (w *world) testWrongMask() {
 	w.startPageServer(lab.ServerDnsmasq, "255.255.255.0", "255.255.0.0")
 	w.waitForFinding("web", traceRow(assess.Warning, "scope", "new client has the wrong subnet mask"))
 	call := w.prepareAdd(w.podWithStaticAddresses("default", "wide", noGateway, "", ""), w.lan)
-	w.callCNI(noGateway, call)
-	w.waitForFinding("wide", traceRow(assess.Failed, "scope", "lease has the wrong subnet mask"))
-	call.Command = "DEL"
-	w.callCNI(noGateway, call)
+	w.assertCallFails(noGateway, call, types.ErrInternal, "offers the netmask 255.255.0.0")
+	w.waitForFinding("wide", traceRow(assess.Failed, "lease", "correct the netmask"))
 }
 
 // testWrongRouter has a pod lease from a scope whose router doesn't exist.
