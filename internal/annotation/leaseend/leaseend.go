@@ -19,6 +19,9 @@ const (
 	Unknown = "unknown"
 )
 
+// ShortestWrittenRenewal is the least renewal time (T1) at which a node writes every renewal of a pod's lease to the entry.
+const ShortestWrittenRenewal = 10 * time.Minute
+
 // End is what is known about the end of a lease. The zero value stands for no lease.
 type End struct {
 	Kind string
@@ -55,6 +58,23 @@ func MayBeChosen(e podnet.Entry, guest bool) bool {
 	d := e.DHCP
 	isWithoutTimes := d.Expires.IsZero() && d.Renews.IsZero()
 	return guest && d.State == podnet.StateBound && isWithoutTimes && Of(e, guest).Kind == Unknown
+}
+
+// HasPassed reports whether the end that an entry records for its bound lease has passed. The lease has then ended, unless it was
+// renewed without a write.
+func HasPassed(now time.Time, d podnet.DHCPStatus) bool {
+	// The recorded time is rounded down to a second.
+	return d.State == podnet.StateBound && !d.Expires.IsZero() && now.Sub(d.Expires) >= time.Second
+}
+
+// AreRenewalsWritten reports whether a working node writes every renewal of a pod's lease to its entry.
+func AreRenewalsWritten(d podnet.DHCPStatus) bool {
+	if d.Renews.IsZero() || d.LeaseTime == 0 {
+		return false
+	}
+	const rounding = 2 * time.Second
+	acquired := d.Expires.Add(-time.Duration(d.LeaseTime) * time.Second)
+	return d.Renews.Sub(acquired) >= ShortestWrittenRenewal+rounding
 }
 
 // At returns what is still known at a later time.

@@ -71,6 +71,15 @@ func (d *Daemons) MayServe(node string) bool {
 	return d == nil || d.nodeProblem(node) == nil
 }
 
+// MayHaveStaleEntries reports whether a node's daemon is known to be down or stuck, or to be cut off from the API. d may be nil.
+func (d *Daemons) MayHaveStaleEntries(node string) bool {
+	if d == nil {
+		return false
+	}
+	p := d.nodeProblem(node)
+	return p != nil && p.isStale()
+}
+
 // MayControl is MayServe for the controller of a node or zone.
 func (d *Daemons) MayControl(node string) bool {
 	return d == nil || d.controllerProblem(node) == nil

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"time"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/leaseend"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/leaserules"
@@ -100,6 +102,8 @@ func (a *attachment) presentLease() Result {
 	case a.isLeaseOverdue(): // The node may be unable to say so.
 		return warning(podevent.DHCPLeaseOverdue, "%s; the lease ended at %s, and no renewal is recorded; the guest keeps the address meanwhile", a.entry.Leased(), localTime(d.Expires)).
 			advise(a.checkServerLog(entryproblem.Problem{})).withImpact(finding.AtRisk)
+	case a.mayHaveEndedUnreported():
+		return unknown("%s; the recorded lease ended at %s, and the node daemon can't say whether it was renewed", a.entry.Leased(), localTime(d.Expires))
 	case a.onStoredLease():
 		return warning(podevent.StartedOnStoredLease, "%s; the virtual machine has started on this stored lease, and no DHCP server was seen to confirm it", a.lease()).
 			advise("make sure that the DHCP server answers before the lease ends")
@@ -118,6 +122,15 @@ func (a *attachment) presentLease() Result {
 			advise("if the workload needs IPv6, check that a router on the network announces a prefix for such addresses, or that a DHCPv6 server answers (docs/guides/ipv6.md)")
 	}
 	return ok("%s", a.lease())
+}
+
+// mayHaveEndedUnreported reports whether the entry's lease has run out, and no answer of the node daemon shows a renewal.
+func (a *attachment) mayHaveEndedUnreported() bool {
+	if a.daemonAnswer() != nil || !leaseend.HasPassed(a.now, a.entry.DHCP) {
+		return false
+	}
+	isSilent := a.NodeError != nil && !apierrors.IsForbidden(a.NodeError)
+	return isSilent || leaseend.AreRenewalsWritten(a.entry.DHCP)
 }
 
 // isLeaseOverdue reports whether a guest has its address beyond a lease whose renewals are all written to the entry.

@@ -62,7 +62,7 @@ type Attachment struct {
 	// IPv6DNS and IPv6Search are the DNS servers and the search list that a DHCPv6 server names.
 	IPv6DNS    []string `json:"ipv6DNS,omitempty"`
 	IPv6Search []string `json:"ipv6Search,omitempty"`
-	// Lease is pending, open, bound, lost or external.
+	// Lease is pending, open, bound, lost, unknown or external.
 	Lease string `json:"lease"`
 	// AnsweredBy is podnet.AnswerOVN if OVN answers the guest.
 	AnsweredBy string `json:"answeredBy,omitempty"`
@@ -121,6 +121,9 @@ const LeasePending = "pending"
 // LeaseExternal is the state of an attachment that OVN-Kubernetes has given an address. No node daemon of ours
 // follows its lease.
 const LeaseExternal = "external"
+
+// LeaseUnknown is the state of an attachment whose recorded lease has run out while its node can't report a renewal or a loss.
+const LeaseUnknown = "unknown"
 
 // Values of Attachment.PortSecurity.
 const (
@@ -402,6 +405,17 @@ func (a Attachment) portUse() assess.PortUse {
 func (a *Attachment) AddDaemonProblems(problems []Problem) {
 	a.Problems = append(a.Problems, problems...)
 	if len(problems) > 0 && a.Reachability == Reachable {
+		a.Reachability = ReachabilityUnknown
+	}
+}
+
+// DoubtLease withdraws the claim that the attachment's lease is bound. An adopted address needs no lease.
+func (a *Attachment) DoubtLease() {
+	if a.Lease != podnet.StateBound || a.reliesOnAdoption() {
+		return
+	}
+	a.Lease = LeaseUnknown
+	if a.Reachability == Reachable {
 		a.Reachability = ReachabilityUnknown
 	}
 }

@@ -104,7 +104,7 @@ func (c *traceCommand) collectPaths(ctx context.Context, daemonNamespace string,
 	if err != nil {
 		return nil, err
 	}
-	if local := newLocalControllers(from); local != nil {
+	if local := newLocalDaemons(from); local != nil {
 		for i, path := range paths {
 			paths[i].Source.ControllerDoubt = local.doubt(ctx, path.Source.Node)
 			paths[i].Destination.ControllerDoubt = local.doubt(ctx, path.Destination.Node)

@@ -97,11 +97,11 @@ func (l *lister) followPods(ctx context.Context, namespace, node string, begin f
 	return err
 }
 
-// localTimeout limits the wait for a controller on this host, which answers from memory.
+// localTimeout limits the wait for a daemon on this host, which answers from memory.
 const localTimeout = 3 * time.Second
 
-// localControllers asks the controllers of a directory of objects, as far as they run on this host.
-type localControllers struct {
+// localDaemons asks the daemons of a directory of objects, as far as they run on this host.
+type localDaemons struct {
 	dir directorySource
 	// doubts has the results by node, and answers those by socket, since askedAt.
 	doubts  map[string]string
@@ -109,33 +109,43 @@ type localControllers struct {
 	askedAt time.Time
 }
 
-// newLocalControllers returns nil unless the objects are in a directory.
-func newLocalControllers(from cluster) *localControllers {
+// newLocalDaemons returns nil unless the objects are in a directory.
+func newLocalDaemons(from cluster) *localDaemons {
 	if dir, ok := from.(directorySource); ok {
-		return &localControllers{dir: dir}
+		return &localDaemons{dir: dir}
 	}
 	return nil
 }
 
 // doubt is assess.Daemons.ControllerDoubt for a directory.
-func (c *localControllers) doubt(ctx context.Context, node string) string {
+func (c *localDaemons) doubt(ctx context.Context, node string) string {
+	c.forgetOldAnswers()
+	doubt, isKnown := c.doubts[node]
+	if !isKnown {
+		doubt = c.ask(ctx, c.dir.ControllerSocket(node)).ControllerDoubt()
+		c.doubts[node] = doubt
+	}
+	return doubt
+}
+
+// ask returns the answer of the daemon on a socket, which is empty for the socket "".
+func (c *localDaemons) ask(ctx context.Context, socket string) assess.DaemonAnswer {
+	c.forgetOldAnswers()
+	if _, isAsked := c.answers[socket]; !isAsked {
+		c.answers[socket] = askForDependencies(ctx, socket)
+	}
+	return c.answers[socket]
+}
+
+func (c *localDaemons) forgetOldAnswers() {
 	if time.Since(c.askedAt) >= healthLasts {
 		c.doubts = map[string]string{"": ""}
 		c.answers = map[string]assess.DaemonAnswer{"": {}}
 		c.askedAt = time.Now()
 	}
-	if doubt, isKnown := c.doubts[node]; isKnown {
-		return doubt
-	}
-	socket := c.dir.ControllerSocket(node)
-	if _, isAsked := c.answers[socket]; !isAsked {
-		c.answers[socket] = askLocalController(ctx, socket)
-	}
-	c.doubts[node] = c.answers[socket].ControllerDoubt()
-	return c.doubts[node]
 }
 
-func askLocalController(ctx context.Context, socket string) assess.DaemonAnswer {
+func askForDependencies(ctx context.Context, socket string) assess.DaemonAnswer {
 	ctx, cancel := context.WithTimeout(ctx, localTimeout)
 	defer cancel()
 	answer, err := answered[dependenciesAnswer](tracesocket.Ask(ctx, socket, evidence.DependenciesQuestion()))

@@ -134,9 +134,9 @@ type lister struct {
 	watching  bool
 	selects   func(*corev1.Pod) bool
 	problems  status.Problems
-	health    *healthReader     // nil for a directory
-	policies  *policyReader     // nil for a directory
-	local     *localControllers // nil for the API
+	health    *healthReader // nil for a directory
+	policies  *policyReader // nil for a directory
+	local     *localDaemons // nil for the API
 	nads      map[string]listedNAD
 	unread    []string
 	siteViews func() siterules.Views
@@ -154,7 +154,7 @@ type lister struct {
 }
 
 func newLister(ctx context.Context, from cluster, o statusOptions) *lister {
-	l := &lister{ctx: ctx, from: from, watching: o.watch, selects: o.selects, address: o.address, redacts: o.redacts, local: newLocalControllers(from)}
+	l := &lister{ctx: ctx, from: from, watching: o.watch, selects: o.selects, address: o.address, redacts: o.redacts, local: newLocalDaemons(from)}
 	if api, ok := from.(*kubeuser.User); ok {
 		l.health = &healthReader{api: api, namespace: o.daemonNamespace, sample: o.sample}
 	}
@@ -210,6 +210,7 @@ type directorySource interface {
 	FileProblems() []string
 	ObjectProblems(namespace string) []string
 	ControllerSocket(node string) string
+	NodeSocket(node string) string
 }
 
 func (l *lister) addEvent(e *corev1.Event) {
@@ -298,6 +299,7 @@ func (l *lister) attachments(pod *corev1.Pod, wanted func(status.Attachment) boo
 		related.Placement = l.placementOf(pod)
 		l.addPolicies(&related, pod, a)
 		found[i].AddFindings(assess.OfRelatedObjects(pod, a.Network, related, a.Findings))
+		l.checkLeaseEnd(pod, &found[i])
 		if isInDoubt {
 			doubtDrops(&found[i])
 		}
