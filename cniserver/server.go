@@ -79,6 +79,7 @@ type Server struct {
 	keeper, keeper6 *dhcp.Keeper
 	leases          *leases.Manager
 	updater         *leases.Updater
+	lifetimes       *leases.Lifetimes
 	declines        *conflicts.History
 	leaseWatch      *leasewatch.Inspector
 	syncer          *portsync.Syncer
@@ -229,7 +230,7 @@ func (s *Server) workForCalls() []work {
 // workOnAttachments returns the work that follows and repairs the attachments between their calls.
 func (s *Server) workOnAttachments() []work {
 	followPods := func(ctx context.Context) error { return s.cfg.Pods.FollowPods(ctx, s.cfg.NodeName, s.onPodUpdate) }
-	all := []work{s.attacher.RunRetries, s.attacher.RecheckMACs, s.reconciler.Run, followPods}
+	all := []work{s.attacher.RunRetries, s.attacher.RecheckMACs, s.reconciler.Run, s.lifetimes.SaveRoutesAtStop, followPods}
 	return append(all, s.hooks.Work...)
 }
 

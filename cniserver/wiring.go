@@ -140,6 +140,7 @@ func (s *Server) createCore(on datapath) error {
 		HasLeaseNews: s.keeper.HasUnreportedChange,
 	}
 	s.updater = leases.NewUpdater(s.keeper, s.attachments, s.pods, s.syncer, cfg.NodeName)
+	s.lifetimes = &leases.Lifetimes{Keeper: s.keeper, Keeper6: s.keeper6, Attachments: s.attachments, Reconciler: s.reconciler}
 	s.leases = leases.NewManager(leases.Config{
 		Keeper: s.keeper, Keeper6: s.keeper6, Attachments: s.attachments, Pods: s.pods, Sync: s.syncer.SyncEventually, Hooks: &s.hooks.Add,
 		Switch: s.vswitch, Interfaces: s.interfaces, Handoffs: s.handoffs, Prober: s.prober, Probe: cfg.Probe, NoTests: s.disabled.Has(observer.SiteProbes),
@@ -189,7 +190,7 @@ func (s *Server) createCore(on datapath) error {
 func (s *Server) checks() []reconcile.Check {
 	return slices.Concat(
 		s.syncer.Checks(), s.attacher.Checks(), s.announcer.Checks(), s.ipv6.Checks(),
-		[]reconcile.Check{s.problems.Check(), s.leaseWatch.Check(), s.networkStatusCheck(), s.portUpgradeCheck()},
+		[]reconcile.Check{s.problems.Check(), s.leaseWatch.Check(), s.lifetimes.Check(), s.networkStatusCheck(), s.portUpgradeCheck()},
 		s.hooks.Checks,
 	)
 }
@@ -232,6 +233,9 @@ func (s *Server) keeperConfig(releaser *leases.Releaser) dhcp.KeeperConfig {
 		},
 		OnLost: func(ctx context.Context, key string, lease dhcp.Lease) error {
 			return s.updater.OnLost(ctx, key, lease)
+		},
+		SetLifetime: func(key string, lease dhcp.Lease, now time.Time) error {
+			return s.lifetimes.Set(key, lease, now)
 		},
 		OnGone: func(ctx context.Context, key string, _ dhcp.Lease) {
 			s.attacher.OnInterfaceGone(ctx, key)

@@ -12,6 +12,7 @@ import (
 	"net/netip"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/store"
@@ -70,6 +71,9 @@ type Keeper struct {
 	running sync.WaitGroup
 	// wake makes Run check the queues again.
 	wake chan struct{}
+	// pings is received from by Run between its rounds. ended is nil until Run starts, and is closed when its loop ends.
+	pings chan struct{}
+	ended atomic.Pointer[chan struct{}]
 }
 
 // NewKeeper reads the records in cfg.Dir, which it creates if necessary. It
@@ -98,6 +102,7 @@ func newKeeper(cfg KeeperConfig, opener netnsOpener) (*Keeper, error) {
 		cfg: cfg, dirLock: lock, opener: opener,
 		entries: map[string]*keyState{},
 		wake:    make(chan struct{}, 1),
+		pings:   make(chan struct{}),
 
 		withGuestConn: cfg.withProxyConn,
 	}

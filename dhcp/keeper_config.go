@@ -19,7 +19,7 @@ import (
 // The callbacks are called by Run, or by the method that works on the key. Callbacks for one key are called one at a
 // time and in order; those for different keys may run at the same time. Their context ends after half a minute, or when
 // a method is called for the same key. That method waits for the callback to return, so OnChange, OnLost, OnUnwritten,
-// Successors and SendRelease must not call methods that change their own key.
+// SetLifetime, Successors and SendRelease must not call methods that change their own key.
 type KeeperConfig struct {
 	// Dir is the directory of the records, one small file each. Only the Keeper may use it.
 	Dir string
@@ -36,6 +36,10 @@ type KeeperConfig struct {
 	// new lease by then, which OnChange reports. In that call old.Acquired is zero, to show that the old lease may be
 	// fully, partly or not at all in use.
 	OnLost func(ctx context.Context, key string, lease Lease) error
+	// SetLifetime makes the address of a lease last until its Expires, if the interface has that address. now is the Keeper's
+	// time. It is called as soon as Run has got or renewed a lease or Resume has taken one over, even while OnChange is failing, and
+	// by RefreshLifetime. It must wait for nothing but the kernel. It is not called for guests. Optional.
+	SetLifetime func(key string, lease Lease, now time.Time) error
 	// OnGone reports, once in the life of a Keeper, that the interface of a lease or its
 	// network namespace is gone, or that another namespace has its path. The lease has no
 	// address if the client has none at present. OnGone may call Release or Forget for the

@@ -44,12 +44,16 @@ type leaseRecord struct {
 	Attempted *Lease `json:"attempted,omitempty"`
 	// LossCause is the result of Keeper.LossCause.
 	LossCause string `json:"loss_cause,omitempty"`
+	// hasLifetime says that the caller limits the address to the time of its lease: see recordOnDisk.
+	hasLifetime bool
 }
+
+// MarshalJSON implements json.Marshaler.
+func (r leaseRecord) MarshalJSON() ([]byte, error) { return json.Marshal(r.onDisk()) }
 
 // UnmarshalJSON implements json.Unmarshaler. It returns an error for what can't be a record.
 func (r *leaseRecord) UnmarshalJSON(b []byte) error {
-	type plain leaseRecord
-	var p plain
+	var p recordOnDisk
 	if err := json.Unmarshal(b, &p); err != nil {
 		return err
 	}
@@ -61,7 +65,7 @@ func (r *leaseRecord) UnmarshalJSON(b []byte) error {
 	case p.Lease == nil && p.State != lost:
 		return errors.New("no lease")
 	}
-	*r = leaseRecord(p)
+	*r = p.record()
 	return nil
 }
 
@@ -189,6 +193,7 @@ const outdatedTries, outdatedWait = 2, 2 * time.Second
 // saveRecord replaces the stored record of a lease. If it can't be written to disk, it is kept in memory. The client
 // has the lease either way, and continuing from the old record would only repeat exchanges that are done.
 func (k *Keeper) saveRecord(e *keyState, r leaseRecord) {
+	r.hasLifetime = k.setsLifetime(r)
 	began, err := k.records.Keep(e.key, r)
 	p := &e.retry
 	if err == nil || began {
@@ -222,7 +227,7 @@ func (k *Keeper) mayBeOutdated(r leaseRecord) bool {
 	return r.State == bound && !r.Client.Guest && r.Lease.expired(k.started)
 }
 
-// checkOutdatedRecord ends such a lease unless a server extends it. The client has the address on its interface anyway.
+// checkOutdatedRecord ends such a lease unless a server extends it.
 func (k *Keeper) checkOutdatedRecord(lock *keyLock, r leaseRecord) {
 	lease, err := k.withConn(lock, r, r.Lease.Addr.Addr(), func(c conn) (lease Lease, err error) {
 		for range outdatedTries {

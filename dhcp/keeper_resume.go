@@ -55,6 +55,7 @@ func (k *Keeper) Resume(ctx context.Context, key string, c Client, lease Lease) 
 		lease.Expires = expires // Such a lease needs no extension, which would hide its expiry.
 	}
 	r.Lease, r.Notified = &lease, &lease
+	k.extendLifetime(lock, r)
 	k.saveRecord(lock.entry, r)
 	return nil
 }

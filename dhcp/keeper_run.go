@@ -6,6 +6,7 @@ package dhcp
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
@@ -44,14 +45,36 @@ func (k *Keeper) Run(ctx context.Context) error {
 	defer endSync()
 	defer k.shutDown()
 	k.running.Go(func() { k.reportInterfacesGoneAtStart(ctx) })
+	ended := make(chan struct{})
+	defer close(ended)
+	k.ended.Store(&ended)
 	for {
 		select {
 		case <-time.After(k.startDueJobs(ctx)):
 		case <-k.wake:
+		case <-k.pings:
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 	}
+}
+
+// Ping returns an error if the loop of Run, which starts all renewals, doesn't respond before ctx ends. That loop waits for no
+// server, callback or disk, so only a restart helps then. Ping returns nil before and after Run.
+func (k *Keeper) Ping(ctx context.Context) error {
+	ended := k.ended.Load()
+	if ended == nil {
+		return nil
+	}
+	for range 2 { // Between the two, the loop has made a whole round.
+		select {
+		case k.pings <- struct{}{}:
+		case <-*ended:
+		case <-ctx.Done():
+			return fmt.Errorf("the keeper of DHCP leases is stuck: %w", context.Cause(ctx))
+		}
+	}
+	return nil
 }
 
 // shutDown interrupts the holders of all key locks, grants no new locks, and waits until all jobs have ended.
@@ -379,6 +402,7 @@ func (k *Keeper) markBound(lock *keyLock, r leaseRecord, lease Lease) {
 	k.logIgnoredOptions(lock.key, r.Notified, lease)
 	r.State, r.Lease = bound, &lease
 	r.LossCause = ""
+	k.extendLifetime(lock, r)
 	k.saveRecord(lock.entry, r)
 }
 

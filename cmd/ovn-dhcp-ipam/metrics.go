@@ -19,6 +19,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -52,6 +53,8 @@ type metricsServer struct {
 	log          *slog.Logger // nil if the process has no dependencies
 	// ready returns an error while the process can't do its work.
 	ready func(ctx context.Context) error
+	// live is nil until the process has a check that returns an error if it is stuck.
+	live atomic.Pointer[func(ctx context.Context) error]
 }
 
 func (c *common) addMetrics() *metricsServer {
@@ -87,7 +90,7 @@ func (m *metricsServer) metrics() *http.ServeMux {
 // handler returns a handler for the metrics, health, log level and profiles.
 func (m *metricsServer) handler() http.Handler {
 	mux := m.metrics()
-	mux.HandleFunc("GET /livez", func(http.ResponseWriter, *http.Request) {})
+	mux.HandleFunc("GET /livez", m.serveLiveness)
 	mux.HandleFunc("GET /readyz", m.serveReadiness)
 	mux.Handle("PUT /log-level", local(http.HandlerFunc(m.setLevel)))
 	if m.profiles {
@@ -203,6 +206,23 @@ func selfSignedCertificate() (tls.Certificate, error) {
 		return tls.Certificate{}, err
 	}
 	return tls.X509KeyPair(certificate, key)
+}
+
+// livenessTimeout is how long the parts of a process have to respond. It is shorter than the timeout of the manifests' probe.
+const livenessTimeout = 8 * time.Second
+
+// serveLiveness fails if the process is stuck. It also logs why, because the kubelet reports only the status code.
+func (m *metricsServer) serveLiveness(w http.ResponseWriter, r *http.Request) {
+	live := m.live.Load()
+	if live == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), livenessTimeout)
+	defer cancel()
+	if err := (*live)(ctx); err != nil && r.Context().Err() == nil {
+		m.log.Error("the daemon has failed its liveness check, and needs a restart", "err", err)
+		http.Error(w, err.Error(), http.StatusServiceUnavailable)
+	}
 }
 
 // serveReadiness says why the process is not ready. With the parameter verbose it lists the dependencies first, as

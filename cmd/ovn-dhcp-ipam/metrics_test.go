@@ -4,6 +4,7 @@
 package main
 
 import (
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -112,6 +113,22 @@ func TestDependencyFailsReadinessButNotLiveness(t *testing.T) {
 		watch.Report(nil)
 		want("/readyz?verbose", http.StatusOK, "[+]api-read ok (last success 0s ago; last error 1m0s ago: no token)\nreadyz check passed")
 		want("/metrics", http.StatusOK, `dependency_up{dependency="api-read"} 1`)
+	})
+}
+
+func TestLivenessFailsForStuckDaemon(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newFlags("node", "").addMetrics()
+		m.log = slog.New(slog.DiscardHandler)
+		m.live.Store(new(func(ctx context.Context) error {
+			<-ctx.Done()
+			return errors.New("stuck")
+		}))
+		w := httptest.NewRecorder()
+		m.handler().ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/livez", nil))
+		if w.Code != http.StatusServiceUnavailable || !strings.Contains(w.Body.String(), "stuck") {
+			t.Errorf("got %d %q", w.Code, w.Body)
+		}
 	})
 }
 

@@ -69,6 +69,7 @@ func runNode(ctx context.Context, args []string) error {
 			if err != nil {
 				return err
 			}
+			metrics.live.Store(new(server.Live))
 			delegation := &dhcpPluginCheck{plugin: cfg.ExternalDHCP, socket: *dhcpSocket, log: log}
 			started(func(ctx context.Context) error { return errors.Join(server.Ready(ctx), delegation.ready(ctx)) })
 			endStandby()
@@ -181,7 +182,13 @@ func newServer(cfg *cniserver.Config, flags *common, from source, registry *prom
 	if err := registry.Register(zoneMetric(flags.form, cfg.NodeName)); err != nil {
 		return nil, fmt.Errorf("register metrics: %w", err)
 	}
-	return cniserver.New(*cfg)
+	server, err := cniserver.New(*cfg)
+	if err == nil && from.dir != nil {
+		if err := from.dir.PublishNodeSocket(cfg.NodeName, cfg.Socket); err != nil {
+			log.Warn("can't record the node daemon's socket in the directory of objects, so the command status can't ask it", "err", err)
+		}
+	}
+	return server, err
 }
 
 func machineID() (string, error) {

@@ -85,7 +85,7 @@ func (i *Interface) addAddr(p netip.Prefix) error {
 	if !p.IsValid() {
 		return nil
 	}
-	if err := i.Handle.AddrReplace(i.Link, &netlink.Addr{IPNet: ipNet(p)}); err != nil {
+	if err := i.Handle.AddrReplace(i.Link, AddrUntil(p, i.End)); err != nil {
 		return fmt.Errorf("add address %s: %w", p, err)
 	}
 	return nil
@@ -112,5 +112,5 @@ func prefixFrom(n *net.IPNet) netip.Prefix {
 }
 
 func ipNet(p netip.Prefix) *net.IPNet {
-	return &net.IPNet{IP: p.Addr().AsSlice(), Mask: net.CIDRMask(p.Bits(), 32)}
+	return &net.IPNet{IP: p.Addr().AsSlice(), Mask: net.CIDRMask(p.Bits(), p.Addr().BitLen())}
 }

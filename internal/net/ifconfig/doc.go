@@ -6,6 +6,7 @@
 //
 // The kernel removes routes, and secondary addresses, together with an address. So the routes are saved as a
 // [Snapshot] before anything changes. Those of the next lease are derived from it, even by another process.
+// An address may have a lifetime, at whose end the kernel removes it. Then the last snapshot counts.
 //
 // Multipath routes, encapsulating routes and static neighbor entries are not restored, and neither are a route's TCP
 // settings other than mtu and advmss. If something flushes the addresses, the node daemon restores only the leased one, and

@@ -10,6 +10,7 @@ import (
 	"net/netip"
 	"reflect"
 	"slices"
+	"time"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
@@ -22,6 +23,8 @@ type Interface struct {
 	Handle *netlink.Handle
 	Link   netlink.Link
 	Policy
+	// End is when the kernel is to remove the address of the present lease. It is the zero Time for never.
+	End time.Time
 	// Saved is what was last passed to Save.
 	Saved *Snapshot
 	// Save stores a snapshot, or deletes the stored one if it gets nil.
@@ -30,11 +33,12 @@ type Interface struct {
 
 // Change replaces the lease old by now. Either may be without an address.
 func (i *Interface) Change(old, now Lease) error {
-	addrs, err := i.listAddrs()
+	// The old address may expire at any moment. If it is listed after the routes, it has not taken them with it.
+	before, err := i.listRoutes(old)
 	if err != nil {
 		return err
 	}
-	before, err := i.listRoutes(old)
+	addrs, err := i.listAddrs()
 	if err != nil {
 		return err
 	}
@@ -42,7 +46,7 @@ func (i *Interface) Change(old, now Lease) error {
 	if err != nil {
 		return err
 	}
-	s.Pending = true
+	s.Pending, s.Intact, s.Plain = true, false, false
 	changing := s
 	changing.Siblings = siblings(addrs, s.Siblings, old.Addr, now.Addr)
 	_ = i.save(&changing) // tried again below; an address that the server may give to others has to go anyway
@@ -82,19 +86,28 @@ func (i *Interface) Refresh(l Lease) (restored bool, err error) {
 	return !present && err == nil, err
 }
 
+// SaveRoutes saves the routes that go when the lease's address expires. It changes nothing on the interface.
+func (i *Interface) SaveRoutes(l Lease) error {
+	if !i.isUp() || i.isPending() {
+		return nil
+	}
+	return i.remember(l)
+}
+
 func (i *Interface) isUp() bool { return i.Link.Attrs().Flags&net.FlagUp != 0 }
 
-func (i *Interface) isPending() bool { return i.Saved != nil && i.Saved.Pending }
+func (i *Interface) isPending() bool { return i.Saved != nil && i.Saved.Pending && !i.Saved.Intact }
 
 // snapshot returns what a change starts from: the present routes, unless they may have gone with an address.
 func (i *Interface) snapshot(addrs []netlink.Addr, present []Route, old, now Lease) (Snapshot, error) {
 	intact := func(l Lease) bool { return i.isUp() && !i.isPending() && hasAddr(addrs, l.Addr) }
+	isSaved := i.Saved != nil && !i.Saved.Plain
 	switch {
 	case intact(old):
 		return Snapshot{Lease: old, Routes: present}, nil
-	case i.Saved != nil && intact(i.Saved.Lease):
+	case isSaved && intact(i.Saved.Lease):
 		return Snapshot{Lease: i.Saved.Lease, Routes: present}, nil
-	case i.Saved != nil:
+	case isSaved:
 		return *i.Saved, nil
 	}
 	l := old
@@ -106,7 +119,7 @@ func (i *Interface) snapshot(addrs []netlink.Addr, present []Route, old, now Lea
 	return Snapshot{Lease: l, Routes: routes}, err
 }
 
-// remember saves the present routes, unless they follow from the lease.
+// remember saves the present routes, unless they follow from a lease whose address doesn't expire.
 func (i *Interface) remember(l Lease) error {
 	routes, err := i.listRoutes(l)
 	if err != nil {
@@ -117,7 +130,11 @@ func (i *Interface) remember(l Lease) error {
 		return err
 	}
 	s := Snapshot{Lease: l, Routes: routes}
-	if i.isPlain(s) && len(rules) == 0 {
+	isPlain := i.isPlain(s) && len(rules) == 0
+	switch {
+	case !i.End.IsZero():
+		s = s.ofExpiringAddr(isPlain)
+	case isPlain:
 		return i.save(nil)
 	}
 	addrs, err := i.listAddrs()

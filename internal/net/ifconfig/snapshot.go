@@ -43,6 +43,23 @@ type Snapshot struct {
 	Siblings []netip.Prefix `json:"siblings,omitempty"`
 	// Pending says that the lease is lost or being replaced, so the interface doesn't show what is wanted.
 	Pending bool `json:"pending,omitempty"`
+	// Intact says that Pending is set only for an older daemon: see ofExpiringAddr.
+	Intact bool `json:"intact,omitempty"`
+	// Plain says that the whole snapshot is stored only for an older daemon, since it says no more than its lease.
+	Plain bool `json:"plain,omitempty"`
+}
+
+// ofExpiringAddr returns the snapshot as it is stored for an address with a lifetime. Daemons of version 0.10 don't extend
+// lifetimes, so after a rollback the address would go although its lease is renewed. But they complete a change that is Pending,
+// silently, and that makes the address permanent.
+func (s Snapshot) ofExpiringAddr(isPlain bool) Snapshot {
+	s.Pending, s.Intact, s.Plain = true, true, isPlain
+	return s
+}
+
+// FirstSnapshot returns what to store for an interface that has just got a lease, and an address with a lifetime.
+func (p Policy) FirstSnapshot(l Lease) *Snapshot {
+	return new(Snapshot{Lease: l, Routes: p.routes(l, unix.RT_TABLE_MAIN)}.ofExpiringAddr(true))
 }
 
 // Policy says how the routes of a lease were added at the ADD.

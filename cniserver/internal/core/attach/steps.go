@@ -108,7 +108,7 @@ func (s *Attacher) applyLease(ctx context.Context, a *state.Add, netns *podif.Ne
 	if !a.IsVM() {
 		routes, omitted, err := netns.RoutesFor(a.Attachment, a.Lease)
 		if err == nil {
-			err = netns.Configure(a.Attachment, a.Lease, routes)
+			err = netns.Configure(&a.Attachment, a.Lease, podif.EndOf(a.Lease, s.leases.Now()), routes)
 		}
 		if err != nil {
 			return err

@@ -18,6 +18,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/backoff"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/duetime"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -114,7 +115,7 @@ func (t *Tracker) tryAcquire(ctx context.Context, a state.Attachment, netns *pod
 	if p.managed && !lease.Addr.IsValid() && time.Since(p.asked) >= leasePause {
 		lease = t.tryDHCPv6Lease(ctx, a, p)
 		if lease.Addr.IsValid() {
-			if err := netns.AddLeasedAddr(a.IfName, lease.Addr); err != nil {
+			if err := t.addLeasedAddr(a, netns, lease); err != nil {
 				return err
 			}
 			t.pods.WarnIgnoredOptions(ctx, a, dhcp.Lease{}, lease)
@@ -210,6 +211,16 @@ func (t *Tracker) leaseOrStaticAddr(a state.Attachment) dhcp.Lease {
 	return lease
 }
 
+// addLeasedAddr puts a lease's address on the pod's interface for the rest of the lease. It does nothing for an expired lease, about
+// which a keeper that has just started still asks the servers.
+func (t *Tracker) addLeasedAddr(a state.Attachment, netns *podif.Netns, lease dhcp.Lease) error {
+	now := t.keeper6.Now()
+	if duetime.IsDue(now, lease.Expires) {
+		return nil
+	}
+	return netns.AddLeasedAddr(a.IfName, lease.Addr, podif.EndOf(lease, now))
+}
+
 // OnLeaseChange replaces the previous lease's address on the pod's interface with the new lease's. Either can be
 // the zero Lease. The pod's annotation is updated later.
 func (t *Tracker) OnLeaseChange(ctx context.Context, key string, old, now dhcp.Lease) error {
@@ -229,7 +240,7 @@ func (t *Tracker) OnLeaseChange(ctx context.Context, key string, old, now dhcp.L
 	}
 	defer netns.Close()
 	if now.Addr.IsValid() {
-		err = netns.AddLeasedAddr(a.IfName, now.Addr)
+		err = t.addLeasedAddr(a, netns, now)
 	}
 	if err == nil && old.Addr.IsValid() && old.Addr != now.Addr {
 		err = netns.RemoveAddr(a.IfName, old)

@@ -275,7 +275,7 @@ func (t *Tracker) readAndRepairInterface(ctx context.Context, a state.Attachment
 	}
 	if lease.Addr.IsValid() && !slices.Contains(now.Addrs, lease.Addr) && netns.IsUp(a.IfName) {
 		t.keeper6.Confirm(a.Key())
-		wrong = errors.Join(wrong, netns.AddLeasedAddr(a.IfName, lease.Addr))
+		wrong = errors.Join(wrong, t.addLeasedAddr(a, netns, lease))
 		if t.leaseOrStaticAddr(a).Addr != lease.Addr { // the lease has changed meanwhile
 			wrong = errors.Join(wrong, netns.RemoveAddr(a.IfName, lease))
 		}

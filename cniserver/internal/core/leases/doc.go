@@ -7,6 +7,7 @@
 //   - [Manager] acquires and releases leases. If the Keeper's record of a lease can't be read, it resumes the lease
 //     from the interface, the annotation and the attachment's record.
 //   - [Updater] applies a changed or lost lease to the pod, its annotation and Open vSwitch.
+//   - [Lifetimes] has the kernel remove a pod's address when its lease ends, in case no daemon runs then.
 //   - [Releaser] tells the Keeper whether another pod or guest may use a lease by now, and sends the RELEASE by the
 //     node's own access to the network (vswitch.NodeAccess) if the pod's interface can't be used.
 //   - [MACChecker] rejects a pod that asks for the MAC address of the gateway, the DHCP server or another host that a

@@ -22,6 +22,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/portsync"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/leaseend"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -89,7 +90,7 @@ func (u *Updater) publish(ctx context.Context, key string, isRenewal bool) error
 // For a guest it records an address that is no longer leased.
 func (u *Updater) applyLease(ctx context.Context, a state.Attachment, old, now dhcp.Lease) (omitted []string, err error) {
 	if !a.OVNAnswersGuest() {
-		_, omitted, err = podif.Reconfigure(a, old, now, u.attachments.SnapshotSaver(ctx, a.Key()))
+		_, omitted, err = podif.Reconfigure(a, old, now, podif.EndOf(now, u.keeper.Now()), u.attachments.SnapshotSaver(ctx, a.Key()))
 		return omitted, err
 	}
 	if old.Addr.Addr() == now.Addr.Addr() {
@@ -147,18 +148,14 @@ func (u *Updater) OnLeaseNotRecorded(ctx context.Context, key string, lease dhcp
 	}
 }
 
-const (
-	// publishInterval is the minimum renewal time (T1) at which every renewal is written to the annotation.
-	publishInterval = 10 * time.Minute
-	// publishTimeout keeps an API server that doesn't answer from holding up the renewal of leases.
-	publishTimeout = 2 * time.Second
-)
+// publishTimeout keeps an API server that doesn't answer from holding up the renewal of leases.
+const publishTimeout = 2 * time.Second
 
 // applyRenewal handles a renewal that has changed only the times of a pod's lease.
 func (u *Updater) applyRenewal(ctx context.Context, a state.Attachment, old, now dhcp.Lease) error {
 	ctx, cancel := context.WithTimeout(ctx, publishTimeout)
 	defer cancel()
-	restored, err := podif.RestoreAddress(a, now, u.attachments.SnapshotSaver(ctx, a.Key()))
+	restored, err := podif.RestoreAddress(a, now, podif.EndOf(now, u.keeper.Now()), u.attachments.SnapshotSaver(ctx, a.Key()))
 	if restored {
 		u.pods.Event(ctx, a, corev1.EventTypeNormal, podevent.DHCPAddressRestored,
 			fmt.Sprintf("address %s on network %s was missing from interface %s, and has been restored", now.Addr, a.Network, a.IfName))
@@ -177,7 +174,7 @@ func shouldWriteRenewalToAnnotation(old, now dhcp.Lease) bool {
 	if old.Expires.IsZero() || now.Expires.IsZero() {
 		return !old.Expires.Equal(now.Expires)
 	}
-	if now.Renew.Sub(now.Acquired) >= publishInterval {
+	if now.Renew.Sub(now.Acquired) >= leaseend.ShortestWrittenRenewal {
 		return true
 	}
 	before := old.Expires.Sub(old.Acquired)

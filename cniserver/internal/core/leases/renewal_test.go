@@ -4,6 +4,7 @@
 package leases
 
 import (
+	"log/slog"
 	"net"
 	"net/netip"
 	"strings"
@@ -27,7 +28,11 @@ func TestProlongedLease(t *testing.T) {
 	old.Expires = old.Acquired.Add(2 * time.Minute)
 	now := old
 	now.Acquired, now.Expires = old.Acquired.Add(time.Minute), old.Expires.Add(time.Minute)
-	if err := (&Updater{attachments: records}).OnChange(t.Context(), "web", old, now); err != nil {
+	keeper, err := dhcp.NewKeeper(dhcp.KeeperConfig{Dir: t.TempDir(), Log: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := (&Updater{keeper: keeper, attachments: records}).OnChange(t.Context(), "web", old, now); err != nil {
 		t.Error(err)
 	}
 }

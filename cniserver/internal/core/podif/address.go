@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
@@ -140,8 +141,9 @@ func RoutesInPod(a state.Attachment, lease dhcp.Lease) ([]dhcp.Route, error) {
 	return routes, err
 }
 
-// Configure puts a lease's address and MTU, the given routes, and a static IPv6 address on an attachment's interface.
-func (p *Netns) Configure(a state.Attachment, lease dhcp.Lease, routes []dhcp.Route) error {
+// Configure puts a lease's address and MTU, the given routes, and a static IPv6 address on an attachment's interface. The
+// address lasts until end: see EndOf. Configure also sets the attachment's Snapshot, which the caller stores.
+func (p *Netns) Configure(a *state.Attachment, lease dhcp.Lease, end time.Time, routes []dhcp.Route) error {
 	link, err := p.LinkByName(a.IfName)
 	if err != nil {
 		return fmt.Errorf("interface %s: %w", a.IfName, err)
@@ -151,13 +153,19 @@ func (p *Netns) Configure(a state.Attachment, lease dhcp.Lease, routes []dhcp.Ro
 			return fmt.Errorf("set MTU %d on %s: %w", mtu, a.IfName, err)
 		}
 	}
+	if !end.IsZero() {
+		a.Snapshot = routePolicy(*a).FirstSnapshot(leaseSettings(*a, lease, routes))
+		if err := p.promoteSecondaries(link); err != nil {
+			return err
+		}
+	}
 	if lease.Addr.IsValid() {
-		if err := p.AddrReplace(link, &netlink.Addr{IPNet: netdev.IPNet(lease.Addr)}); err != nil {
-			return fmt.Errorf("set address %s on %s: %w", lease.Addr, a.IfName, err)
+		if err := p.setAddr(link, lease.Addr, end); err != nil {
+			return err
 		}
 	}
 	if static := a.StaticIPv6(); static.IsValid() {
-		if err := p.AddLeasedAddr(a.IfName, static); err != nil {
+		if err := p.setAddr(link, static, time.Time{}); err != nil {
 			return err
 		}
 	}
@@ -264,8 +272,8 @@ func Addresses(a state.Attachment) ([]netip.Prefix, error) {
 
 // Reconfigure replaces one lease by another on the pod's interface, and keeps what later plugins have set up. now is
 // the zero Lease if the old one has ended. It returns the new lease's routes, and its omitted routes if they differ
-// from the old lease's. save stores the attachment's Snapshot.
-func Reconfigure(a state.Attachment, old, now dhcp.Lease, save func(*ifconfig.Snapshot) error) (routes []dhcp.Route, omitted []string, err error) {
+// from the old lease's. The new address lasts until end. save stores the attachment's Snapshot.
+func Reconfigure(a state.Attachment, old, now dhcp.Lease, end time.Time, save func(*ifconfig.Snapshot) error) (routes []dhcp.Route, omitted []string, err error) {
 	netns, err := OpenNetns(a.Netns)
 	if err != nil {
 		return nil, nil, err
@@ -281,7 +289,7 @@ func Reconfigure(a state.Attachment, old, now dhcp.Lease, save func(*ifconfig.Sn
 	}
 	before, omittedBefore := attachmentRoutes(a, old, kept)
 	routes, omitted = attachmentRoutes(a, now, kept)
-	if err := netns.leasedInterface(a, link, save).Change(leaseSettings(a, old, before), leaseSettings(a, now, routes)); err != nil {
+	if err := netns.leasedInterface(a, link, end, save).Change(leaseSettings(a, old, before), leaseSettings(a, now, routes)); err != nil {
 		return nil, nil, fmt.Errorf("interface %s: %w", a.IfName, err)
 	}
 	if slices.Equal(omitted, omittedBefore) {
@@ -291,8 +299,8 @@ func Reconfigure(a state.Attachment, old, now dhcp.Lease, save func(*ifconfig.Sn
 }
 
 // RestoreAddress puts a lease's address back on the pod's interface if it is missing, with the routes that the
-// interface had at the last call. save stores the attachment's Snapshot.
-func RestoreAddress(a state.Attachment, lease dhcp.Lease, save func(*ifconfig.Snapshot) error) (restored bool, err error) {
+// interface had at the last call or SaveRoutes. The address lasts until end. save stores the attachment's Snapshot.
+func RestoreAddress(a state.Attachment, lease dhcp.Lease, end time.Time, save func(*ifconfig.Snapshot) error) (restored bool, err error) {
 	netns, err := OpenNetns(a.Netns)
 	if IsNetnsGone(err) {
 		return false, nil
@@ -309,16 +317,19 @@ func RestoreAddress(a state.Attachment, lease dhcp.Lease, save func(*ifconfig.Sn
 	if err != nil {
 		return false, err
 	}
-	restored, err = netns.leasedInterface(a, link, save).Refresh(leaseSettings(a, lease, routes))
+	restored, err = netns.leasedInterface(a, link, end, save).Refresh(leaseSettings(a, lease, routes))
 	if err != nil {
 		return false, fmt.Errorf("interface %s: %w", a.IfName, err)
 	}
 	return restored, nil
 }
 
-func (p *Netns) leasedInterface(a state.Attachment, link netlink.Link, save func(*ifconfig.Snapshot) error) *ifconfig.Interface {
-	policy := ifconfig.Policy{Metric: a.RouteMetric, Protocol: unix.RTPROT_DHCP}
-	return &ifconfig.Interface{Handle: p.Handle, Link: link, Policy: policy, Saved: a.Snapshot, Save: save}
+func (p *Netns) leasedInterface(a state.Attachment, link netlink.Link, end time.Time, save func(*ifconfig.Snapshot) error) *ifconfig.Interface {
+	return &ifconfig.Interface{Handle: p.Handle, Link: link, Policy: routePolicy(a), End: end, Saved: a.Snapshot, Save: save}
+}
+
+func routePolicy(a state.Attachment) ifconfig.Policy {
+	return ifconfig.Policy{Metric: a.RouteMetric, Protocol: unix.RTPROT_DHCP}
 }
 
 // leaseSettings returns what a lease puts on an attachment's interface.

@@ -10,9 +10,11 @@ import (
 	"fmt"
 	"net/netip"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/vishvananda/netlink"
@@ -47,7 +49,7 @@ func TestReconfigureOnLayer3(t *testing.T) {
 	var old dhcp.Lease
 	for _, addr := range []string{"10.50.1.7/16", "10.50.1.7/24"} {
 		now := leaseOf(addr, "10.50.1.1", 0)
-		if _, _, err := Reconfigure(a, old, now, save); err != nil {
+		if _, _, err := Reconfigure(a, old, now, time.Time{}, save); err != nil {
 			t.Fatal(err)
 		}
 		if routes := cnitest.RunIP(t, "route"); strings.Contains(routes, "10.50.0.0/16 via 10.50.1.1") != (now.Addr.Bits() == 24) {
@@ -122,7 +124,7 @@ func testReconfigure(t *testing.T, metric int) {
 		}
 		if step.now.Addr.IsValid() {
 			seen := watchAddrs(t)
-			routes, _, err := Reconfigure(a, step.old, step.now, save)
+			routes, _, err := Reconfigure(a, step.old, step.now, time.Time{}, save)
 			if err != nil {
 				t.Fatalf("%s: %v", step.name, err)
 			}
@@ -130,7 +132,7 @@ func testReconfigure(t *testing.T, metric int) {
 				t.Errorf("%s: reconfigure names the routes %v", step.name, routes)
 			}
 			wantOrder(t, step.name, seen(), step.old.Addr, step.now.Addr)
-		} else if _, _, err := Reconfigure(a, step.old, step.now, save); err != nil {
+		} else if _, _, err := Reconfigure(a, step.old, step.now, time.Time{}, save); err != nil {
 			t.Fatalf("%s: %v", step.name, err)
 		}
 		want := slices.Clone(step.foreign)
@@ -246,12 +248,17 @@ func TestReconfigureKeepsChanges(t *testing.T) {
 		{"second address and sbr", "addr add 10.1.0.9/24 dev net1;" + sbr, "lose same next"},
 	} {
 		for _, promote := range []string{"0", "1"} {
-			t.Run(fmt.Sprintf("%s, promote_secondaries %s", c.name, promote), func(t *testing.T) { testKeepsChanges(t, promote, c.commands, c.events) })
+			t.Run(fmt.Sprintf("%s, promote_secondaries %s", c.name, promote), func(t *testing.T) {
+				testKeepsChanges(t, promote, c.commands, c.events, time.Time{})
+			})
 		}
+		t.Run(c.name+", with a lifetime", func(t *testing.T) { testKeepsChanges(t, "1", c.commands, c.events, time.Now().Add(time.Hour)) })
 	}
 }
 
-func testKeepsChanges(t *testing.T, promote, commands, events string) {
+var lifetimes = regexp.MustCompile(`\d+sec`)
+
+func testKeepsChanges(t *testing.T, promote, commands, events string, end time.Time) {
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -276,12 +283,12 @@ func testKeepsChanges(t *testing.T, promote, commands, events string) {
 	held := leases["same"]
 	show := func() string {
 		_, _, mtu := shown(t)
-		text := fmt.Sprintln(mtu, cnitest.RunIP(t, "-o -4 addr"), cnitest.RunIP(t, "-4 route show table all type unicast"), cnitest.RunIP(t, "rule"))
+		text := fmt.Sprintln(mtu, lifetimes.ReplaceAllString(cnitest.RunIP(t, "-o -4 addr"), ""), cnitest.RunIP(t, "-4 route show table all type unicast"), cnitest.RunIP(t, "rule"))
 		return strings.NewReplacer(held.Addr.Addr().String(), "LEASED", strings.TrimSuffix(held.Gateway.String(), "1"), "SUBNET.", " linkdown", "").Replace(text)
 	}
-	_, _, err := Reconfigure(a, dhcp.Lease{}, held, save)
+	_, _, err := Reconfigure(a, dhcp.Lease{}, held, end, save)
 	must(err)
-	if a.Snapshot != nil {
+	if a.Snapshot != nil && end.IsZero() {
 		t.Errorf("an unchanged pod has the snapshot %+v", a.Snapshot)
 	}
 	for command := range strings.SplitSeq(commands, ";") {
@@ -292,16 +299,16 @@ func testKeepsChanges(t *testing.T, promote, commands, events string) {
 	for event := range strings.FieldsSeq(events) {
 		switch event {
 		case "lose":
-			_, _, err = Reconfigure(a, held, dhcp.Lease{}, save)
+			_, _, err = Reconfigure(a, held, dhcp.Lease{}, time.Time{}, save)
 			old = dhcp.Lease{}
 		case "flush":
 			cnitest.RunIP(t, "-4 addr flush dev net1")
 			fallthrough
 		case "renew":
-			_, err = RestoreAddress(a, held, save)
+			_, err = RestoreAddress(a, held, end, save)
 		default:
 			held = leases[event]
-			_, _, err = Reconfigure(a, old, held, save)
+			_, _, err = Reconfigure(a, old, held, end, save)
 			old = held
 		}
 		must(err)
@@ -311,5 +318,36 @@ func testKeepsChanges(t *testing.T, promote, commands, events string) {
 		if diff := cmp.Diff(want, show()); diff != "" && event != "lose" {
 			t.Fatalf("after %s (-want +got):\n%s", event, diff)
 		}
+	}
+}
+
+// TestOlderDaemonMakesAddressPermanent gives a renewal the snapshot as a daemon of version 0.10 reads it.
+func TestOlderDaemonMakesAddressPermanent(t *testing.T) {
+	a := cnitest.EnterPod(t, 1400, 0)
+	save := func(s *ifconfig.Snapshot) error {
+		a.Snapshot = s
+		return nil
+	}
+	lease, end := leaseOf("10.1.0.5/24", "10.1.0.1", 0, "10.9.0.0/16 10.1.0.2"), time.Now().Add(time.Hour)
+	if _, _, err := Reconfigure(a, dhcp.Lease{}, lease, end, save); err != nil {
+		t.Fatal(err)
+	}
+	cnitest.RunIP(t, "route del 10.9.0.0/16")
+	if err := SaveRoutes(a, lease, end, save); err != nil {
+		t.Fatal(err)
+	}
+	routes := cnitest.RunIP(t, "route")
+	if addr := cnitest.RunIP(t, "-4 addr show dev net1"); strings.Contains(addr, "forever") {
+		t.Fatalf("the address has no lifetime:\n%s", addr)
+	}
+	a.Snapshot.Intact, a.Snapshot.Plain = false, false
+	if restored, err := RestoreAddress(a, lease, time.Time{}, save); restored || err != nil {
+		t.Fatalf("restored: %v, error: %v", restored, err)
+	}
+	if addr := cnitest.RunIP(t, "-4 addr show dev net1"); !strings.Contains(addr, "valid_lft forever") {
+		t.Errorf("the address still has a lifetime:\n%s", addr)
+	}
+	if diff := cmp.Diff(routes, cnitest.RunIP(t, "route")); diff != "" {
+		t.Errorf("routes (-want +got):\n%s", diff)
 	}
 }

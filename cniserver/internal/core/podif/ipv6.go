@@ -16,6 +16,7 @@ import (
 	"slices"
 	"strconv"
 	"syscall"
+	"time"
 
 	"github.com/containernetworking/plugins/pkg/ns"
 	"github.com/vishvananda/netlink"
@@ -139,16 +140,13 @@ func IsEUI64(addr netip.Addr, mac net.HardwareAddr) bool {
 	return addr.Is6() && addr == podnet.FromMAC(netip.PrefixFrom(addr, 64), mac)
 }
 
-// AddLeasedAddr puts a leased address on an interface, if that exists. The DHCP client has checked that it is free.
-func (p *Netns) AddLeasedAddr(ifname string, addr netip.Prefix) error {
+// AddLeasedAddr puts a leased address on an interface, if that exists. The address lasts until end: see EndOf.
+func (p *Netns) AddLeasedAddr(ifname string, addr netip.Prefix, end time.Time) error {
 	link, err := netdev.FindLink(p.LinkByName, ifname)
 	if link == nil || err != nil {
 		return err
 	}
-	if err := p.AddrReplace(link, &netlink.Addr{IPNet: netdev.IPNet(addr), Flags: unix.IFA_F_NODAD}); err != nil {
-		return fmt.Errorf("set address %s on %s: %w", addr, ifname, err)
-	}
-	return nil
+	return p.setAddr(link, addr, end)
 }
 
 // RemoveRogueRoutes removes the routes by which a host that announces prefixes could get traffic that is meant for

@@ -204,6 +204,12 @@ func (r *Reconciler) Run(ctx context.Context) error {
 	}
 }
 
+// Ping returns unless the Reconciler is stuck with one of its locks. No check runs while they are held.
+func (r *Reconciler) Ping() {
+	r.queue.Len()
+	r.progressOf(task{})
+}
+
 // process runs a task that is due, and schedules its next run.
 func (r *Reconciler) process(ctx context.Context, t task) {
 	c := r.checks[t.check]

@@ -161,7 +161,7 @@ type Addressing struct {
 	// RouteMetric is the metric of the lease's routes in the pod. Later changes of the network's
 	// configuration don't affect it.
 	RouteMetric int `json:"route_metric,omitempty"`
-	// Snapshot holds the pod's routes, if they differ from those of the lease, or the lease is lost.
+	// Snapshot holds the pod's routes, if they differ from those of the lease, if its address has a lifetime, or if the lease is lost.
 	Snapshot *ifconfig.Snapshot `json:"snapshot,omitempty"`
 	// ReleasePending says that all is undone, except that the lease still has to be released.
 	ReleasePending bool `json:"owing,omitempty"`

@@ -24,6 +24,7 @@ package state
 //     leases.Manager.RenewForGuest fills it in only for a renewal.
 //   - Format 6 has no Announced, and then all addresses count as announced. These include the lease's, so
 //     announce.Announcer.inherit decides that.
+//   - Format 10 leaves leased addresses permanent. That takes the kernel: see leases.Lifetimes.
 
 // Migrate returns a record of any format in today's. It leaves a record of today's format as it is, and doesn't modify
 // anything that a points to. The result is stored only when the record is next written.
