@@ -471,6 +471,13 @@ spec:
         readinessProbe:
           httpGet: {host: 127.0.0.1, port: 9411, path: /readyz}
           periodSeconds: 5
+        # This fails only if the daemon itself is stuck. Such a daemon may ignore SIGTERM too, so it gets little time to end.
+        livenessProbe:
+          httpGet: {host: 127.0.0.1, port: 9411, path: /livez}
+          periodSeconds: 10
+          timeoutSeconds: 10
+          failureThreshold: 6
+          terminationGracePeriodSeconds: 5
         resources:
           requests:
             cpu: 10m

@@ -147,7 +147,7 @@ node:
   affinity: {}
   # The node daemon's priority class.
   priorityClassName: system-node-critical
-  # The node daemon's port for readiness and metrics on 127.0.0.1: by default 9411 with `form: in-place`, and otherwise 9413.
+  # The node daemon's port for probes and metrics on 127.0.0.1: by default 9411 with `form: in-place`, and otherwise 9413.
   # localPort:
 
 # If each node has its own OVN databases (`form: interconnect`), a controller runs beside every node daemon, wherever the `node.*` values place it.

@@ -139,7 +139,15 @@ func TestValuesTakeEffect(t *testing.T) {
 		},
 		"--set form=beside-ovn-kubernetes": {
 			{node, "..containers[0].args[2]", "--metrics-bind-address=127.0.0.1:9413"},
-			{node, "..httpGet.port", "9413"},
+			{node, "..readinessProbe.httpGet.port", "9413"},
+			{node, "..livenessProbe.httpGet.port", "9413"},
+		},
+		"--set node.args={--metrics-bind-address=:9500}": {
+			{node, "..livenessProbe.httpGet.host", "127.0.0.1"},
+			{node, "..livenessProbe.httpGet.port", "9500"},
+		},
+		"--set node.args={--metrics-bind-address=}": {
+			{node, "..livenessProbe", ""},
 		},
 		"-f chart/values-k3s.yaml": {
 			{node, cniBin, "/var/lib/rancher/k3s/data/cni"},
@@ -148,7 +156,8 @@ func TestValuesTakeEffect(t *testing.T) {
 			{zone, "..args[7]", "--nb=unix:/host/ovn/ovnnb_db.sock"},
 			{zone, "..hostPath.path", "/var/run/openvswitch"},
 			{node, "..containers[0].args[2]", "--metrics-bind-address=127.0.0.1:9413"},
-			{node, "..httpGet.port", "9413"},
+			{node, "..readinessProbe.httpGet.port", "9413"},
+			{node, "..livenessProbe.httpGet.port", "9413"},
 		},
 		"-f chart/values-openshift.yaml": {
 			{node, cniBin, "/var/lib/cni/bin"},

@@ -103,6 +103,20 @@ livenessProbe:
 resources: {{- include "ovn-dhcp-ipam.daemonResources" (last .) | nindent 2 }}
 {{- end }}
 
+{{- /*
+The host and port of the node daemon's /livez, given node.args and the local port. The arguments can move it, or turn it off. The
+result is empty unless it is known where the daemon listens, since a probe of another port would restart a sound daemon.
+*/}}
+{{- define "ovn-dhcp-ipam.nodeLivenessTarget" -}}
+{{- $flag := "--metrics-bind-address" }}
+{{- $args := prepend (first . | default list) (printf "%s=127.0.0.1:%v" $flag (last .)) }}
+{{- $address := include "ovn-dhcp-ipam.flagValue" (list $args $flag) }}
+{{- if regexMatch "^[^$]*:[1-9][0-9]*$" $address }}
+{{- $host := regexReplaceAll ":[0-9]+$" $address "" | trimAll "[]" }}
+{{- if has $host (list "" "0.0.0.0" "::" "127.0.0.1") }}host: 127.0.0.1{{ else }}host: {{ quote $host }}{{ end }}, port: {{ regexFind "[0-9]+$" $address }}
+{{- end }}
+{{- end }}
+
 {{/* Not empty if OVN-Kubernetes keeps its plugin type, and generates the NADs of user-defined networks. */}}
 {{- define "ovn-dhcp-ipam.isBeside" -}}
 {{- if has (include "ovn-dhcp-ipam.form" .) (list "beside-ovn-kubernetes" "interconnect") }}true{{ end }}

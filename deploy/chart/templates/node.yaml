@@ -147,6 +147,15 @@ spec:
         readinessProbe:
           httpGet: {host: 127.0.0.1, port: {{ $localPort }}, path: /readyz}
           periodSeconds: 5
+        {{- with include "ovn-dhcp-ipam.nodeLivenessTarget" (list .Values.node.args $localPort) }}
+        # This fails only if the daemon itself is stuck. Such a daemon may ignore SIGTERM too, so it gets little time to end.
+        livenessProbe:
+          httpGet: { {{- . }}, path: /livez}
+          periodSeconds: 10
+          timeoutSeconds: 10
+          failureThreshold: 6
+          terminationGracePeriodSeconds: 5
+        {{- end }}
         resources: {{- include "ovn-dhcp-ipam.daemonResources" .Values.node.resources | nindent 10 }}
         securityContext:
           runAsUser: 0

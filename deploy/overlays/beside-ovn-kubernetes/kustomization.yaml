@@ -16,6 +16,7 @@ patches:
     - {op: test, path: /spec/template/spec/containers/0/args/2, value: "--metrics-bind-address=127.0.0.1:9411"}
     - {op: replace, path: /spec/template/spec/containers/0/args/2, value: "--metrics-bind-address=127.0.0.1:9413"}
     - {op: replace, path: /spec/template/spec/containers/0/readinessProbe/httpGet/port, value: 9413}
+    - {op: replace, path: /spec/template/spec/containers/0/livenessProbe/httpGet/port, value: 9413}
     # The plugin ovn-dhcp has its socket in a directory of its own.
     - {op: test, path: /spec/template/spec/volumes/4/name, value: var-run-ovn-kubernetes}
     - {op: replace, path: /spec/template/spec/volumes/4, value: {name: var-run-ovn-dhcp, hostPath: {path: /var/run/ovn-dhcp, type: DirectoryOrCreate}}}
