@@ -270,10 +270,14 @@ var recomputeMark = regexp.MustCompile(`^Logical_Switch \S+ external_ids: \[ovn-
 // as long as the daemon has watched, and that of a record which may be ahead of the pod's annotation.
 var endsWithRestart = regexp.MustCompile(`\.(dhcp\.provisional|untold): true$`)
 
+// movedForRollback matches a time that is in told_acquired now. Its old place is empty, so that the last release makes the address
+// permanent again.
+var movedForRollback = regexp.MustCompile(`^state/leases-ipv6/\S+ \.told\.acquired: `)
+
 // checkKept checks that each stored fact still holds, unless a pattern of replaced matches it. Additions are allowed.
 func (s testSite) checkKept(stored, now []string, replaced ...*regexp.Regexp) {
 	s.t.Helper()
-	replaced = append([]*regexp.Regexp{recordCopy, recomputeMark, endsWithRestart}, replaced...)
+	replaced = append([]*regexp.Regexp{recordCopy, recomputeMark, endsWithRestart, movedForRollback}, replaced...)
 	for _, fact := range stored {
 		isReplaced := slices.ContainsFunc(replaced, func(r *regexp.Regexp) bool { return r.MatchString(fact) })
 		if !isReplaced && !slices.Contains(now, fact) {
