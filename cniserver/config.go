@@ -49,8 +49,8 @@ type Config struct {
 	// ExternalDHCP is the path of the CNI dhcp plugin, which then gets the leases, and whose daemon
 	// keeps them. If it is empty, the server uses its own DHCP client.
 	ExternalDHCP string
-	// Probe makes the server's own DHCP client ask by ARP whether a pod's address is free before
-	// the pod uses it: see dhcp.Config.
+	// Probe makes the server's own DHCP client probe for a pod's address for half a second, in addition to the brief probe that
+	// every new lease gets: see dhcp.Config.
 	Probe bool
 	// MaxFrameRate caps the frames a second that the server sends to each physical network. It is
 	// at least 5, or 0 to limit only retransmissions.

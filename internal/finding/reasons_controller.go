@@ -35,9 +35,9 @@ var portEvents = []Row{{
 }, {
 	Reason: podevent.AddressInUse, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
 	Place: PlaceAddress, Rechecked: ByController, breaks: theAddress,
-	Meaning: "The pod can't use its IP address, because a node or another pod [owns that address](grants.md#who-owns-an-address).",
+	Meaning: "The pod can't use its IP address, because a node or another pod [owns that address](grants.md#who-owns-an-address), or another host [answers for it](../concepts/leases.md#detect-address-conflicts).",
 	Remedy: "If you have [moved a DHCP reservation](../guides/fixed-address.md#move-a-reservation) to this pod, restart the pod or VM that had the address before. " +
-		"Check that the DHCP server's pool contains no address of a node, and no static address of a guest.",
+		"Check that the DHCP server's pool contains no address of a node, and no static address of a guest or another host.",
 }, {
 	Reason: podevent.AddressHeldInOtherZone, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
 	Place: PlaceAddress, Rechecked: ByController, breaks: theAddress | theIdentity,

@@ -21,7 +21,7 @@ import (
 
 // The default frame budget of a node, as docs/reference/network-traffic.md states it.
 const (
-	framesOfPodStart  = 3 // DISCOVER, REQUEST and one ARP request, without the announcement
+	framesOfPodStart  = 4 // DISCOVER, a probe, REQUEST and one ARP request, without the announcement
 	retransmitBurst   = 3
 	retransmitsPerSec = 4
 )

@@ -12,7 +12,7 @@
 //     node's own access to the network (vswitch.NodeAccess) if the pod's interface can't be used.
 //   - [MACChecker] rejects a pod that asks for the MAC address of the gateway, the DHCP server or another host that a
 //     lease names. It asks these by ARP from the bridge, before the first step of an ADD, and relies on the answers for
-//     a minute. It checks again once the pod has its lease.
+//     a minute. It checks again once the pod has its lease. Package attach looks for other DHCP clients with the MAC address.
 //
 // Each state.AddressKind has an implementation of addressSource, in a file source_*.go.
 //
