@@ -81,7 +81,7 @@ type Config struct {
 	// controllers give no pod the addresses in it. If it is nil, they know only those that the Node names otherwise.
 	PublishNodeAddresses func(ctx context.Context, node, value string)
 	// FollowNodes calls changed for each Node, then synced, and then changed for each change until ctx ends. node is nil if it
-	// was deleted. Only audit mode needs it, and no port enters that mode if it is nil.
+	// was deleted. No port enters audit mode if it is nil, and the error of an ADD then names no node that has answered its probe.
 	FollowNodes func(ctx context.Context, changed func(name string, node *corev1.Node), synced func()) error
 	// GetNAD reads a NetworkAttachmentDefinition, and returns the API server's errors. If it is nil, no VM can have a trunk,
 	// and each configuration needs netAttachDefName.

@@ -180,7 +180,7 @@ func (s *Server) createCore(on datapath) error {
 		PluginType: cfg.PluginType, AddTimeout: cfg.AddTimeout, InstallTimeout: cfg.InstallTimeout, Postponed: wire.PostponedAt(cfg.Socket),
 		Preparer: preparer, Attachments: s.attachments, Pods: s.pods, Interfaces: s.interfaces, Filters: s.filters, Switch: s.vswitch,
 		Ports: s.portLimit, Syncer: s.syncer, Leases: s.leases, Declines: s.declines, Waits: waits, MACChecker: macChecker, Static: s.static,
-		Guests: s.guests, IPv6: s.ipv6, Announcer: s.announcer, Links: s.links, Reconciler: s.reconciler, InterfaceFinder: on.interfaces, RecordCopies: on.vswitch,
+		Guests: s.guests, IPv6: s.ipv6, Announcer: s.announcer, Links: s.links, FollowNodes: cfg.FollowNodes, Reconciler: s.reconciler, InterfaceFinder: on.interfaces, RecordCopies: on.vswitch,
 		OnConfirmation: s.problems.InspectSoon, Hooks: &s.hooks.Add, StepTimes: s.metrics.steps, Log: cfg.Log,
 	})
 	return nil
@@ -246,7 +246,7 @@ func (s *Server) keeperConfig(releaser *leases.Releaser) dhcp.KeeperConfig {
 		CheckGuest: func(ctx context.Context, key string, lease dhcp.Lease, renew func(context.Context) error) dhcp.Verdict {
 			return s.guests.CheckAnswered(ctx, key, lease, renew)
 		},
-		IsInUse: func(ctx context.Context, key string, lease dhcp.Lease) bool {
+		IsInUse: func(ctx context.Context, key string, lease dhcp.Lease) (bool, error) {
 			return s.attacher.IsLaterLeaseInUse(ctx, key, lease)
 		},
 		KeyContext: func(ctx context.Context, key string) context.Context {

@@ -101,7 +101,7 @@ func (x *exchange) acquireOnce(ctx context.Context) (Lease, error) {
 	if err == nil && x.cfg.Probe {
 		err = x.declineIfInUse(ctx, lease)
 	}
-	if err == nil && lease.Addr.Addr() != x.cfg.RequestedAddr {
+	if err == nil {
 		err = x.declineIfCallerObjects(ctx, lease)
 	}
 	return lease, err
@@ -403,8 +403,11 @@ func (x *exchange) declineIfInUse(ctx context.Context, lease Lease) error {
 
 // declineIfCallerObjects is like declineIfInUse, but asks KeeperConfig.IsInUse.
 func (x *exchange) declineIfCallerObjects(ctx context.Context, lease Lease) error {
-	if x.keeper.isInUse == nil || !x.keeper.isInUse(ctx, lease) {
+	if x.keeper.isInUse == nil {
 		return nil
+	}
+	if isInUse, err := x.keeper.isInUse(ctx, lease); !isInUse {
+		return err
 	}
 	return errors.Join(&conflictError{addr: lease.Addr.Addr()}, x.decline(ctx, lease))
 }

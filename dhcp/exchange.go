@@ -55,7 +55,7 @@ type keeperOptions struct {
 	// last, because the server has sent a NAK or another host uses the address.
 	onDenied func()
 	// isInUse, if set, is KeeperConfig.IsInUse for the client.
-	isInUse func(context.Context, Lease) bool
+	isInUse func(context.Context, Lease) (bool, error)
 	// now is the clock for the lease's times. nil stands for the wall clock.
 	now func() time.Time
 	// metrics may be nil.

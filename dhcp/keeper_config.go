@@ -67,9 +67,9 @@ type KeeperConfig struct {
 	// error of renew wraps ErrRefused if the server won't give the client that address, even when asked again after a NAK.
 	// If CheckGuest doesn't call renew, Keeper.Renewals counts an unanswered attempt.
 	CheckGuest func(ctx context.Context, key string, lease Lease, renew func(context.Context) error) Verdict
-	// IsInUse is called before a client takes an IPv4 address that it has not asked for. If it returns true, the Keeper declines the
-	// lease, and looks for another. Optional.
-	IsInUse func(ctx context.Context, key string, lease Lease) bool
+	// IsInUse is called before a client takes an IPv4 address other than the one that it is using. If it returns true, the Keeper
+	// declines the lease, and looks for another. An error ends the exchange. Optional.
+	IsInUse func(ctx context.Context, key string, lease Lease) (bool, error)
 	// LongestRenewalWait, if set, makes the Keeper repeat an unanswered renewal sooner than RFC 2131 recommends, which can be hours
 	// for a long lease. The waits then grow from a minute to about this limit. It is for callers that report Keeper.Renewals, since
 	// only the next attempt shows that an outage is over.

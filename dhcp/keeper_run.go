@@ -283,8 +283,15 @@ func (k *Keeper) exchangeOptions() keeperOptions {
 // optionsForNewAddress is exchangeOptions for an exchange that may give a key another address.
 func (k *Keeper) optionsForNewAddress(key string) keeperOptions {
 	opts := k.exchangeOptions()
-	if k.cfg.IsInUse != nil {
-		opts.isInUse = func(ctx context.Context, lease Lease) bool { return k.cfg.IsInUse(ctx, key, lease) }
+	if k.cfg.IsInUse == nil {
+		return opts
+	}
+	r, _ := k.records.Get(key)
+	opts.isInUse = func(ctx context.Context, lease Lease) (bool, error) {
+		if r.Notified != nil && r.Notified.Addr.Addr() == lease.Addr.Addr() {
+			return false, nil
+		}
+		return k.cfg.IsInUse(ctx, key, lease)
 	}
 	return opts
 }

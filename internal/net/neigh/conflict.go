@@ -29,6 +29,8 @@ type Probe struct {
 	// Replier has replied to an earlier broadcast, and is asked by unicast at once. That spares it a second broadcast, after which
 	// dhcpcd would give its address up. Optional.
 	Replier net.HardwareAddr
+	// To makes all probes unicasts, for a caller that asks about only this host. Optional.
+	To net.HardwareAddr
 	// LookUp finds a host behind a fabric that drops probes. Optional.
 	LookUp Lookup
 }
@@ -39,7 +41,9 @@ func DetectConflict(ctx context.Context, c rawlink.Conn, probe Probe, policy Pol
 	if err := c.SelectFamily(probe.Addr); err != nil {
 		return nil, err
 	}
-	counted := newTally(NewProbeQuery(c, probe.Sender, probe.Addr))
+	query := NewProbeQuery(c, probe.Sender, probe.Addr)
+	query.To = probe.To
+	counted := newTally(query)
 	for n := 1; ; n++ {
 		r := probeRound{conn: counted, probe: probe, policy: policy}
 		if err := r.findHost(ctx); err != nil && !errors.Is(err, rawlink.ErrNoAnswer) {

@@ -31,7 +31,7 @@ func (s *Attacher) inquiryOfAdd(stage newaddress.Stage, a *state.Add, lease dhcp
 	q := s.newInquiry(stage, a.Attachment, lease)
 	q.add, q.started = a, a.Started
 	q.facts.MayDecline = leases.MayDecline(a)
-	q.facts.Host.HasReply, q.facts.Host.MAC = a.Probe.Replier != nil, a.Probe.Host
+	q.facts.Host.HasReply, q.facts.Host.MAC = a.Probe.HasReply, a.Probe.Host
 	if router, ok := topology.RouterOf(a.Conf, a.Node); ok {
 		q.facts.Router = router.Gateway
 	}

@@ -75,14 +75,15 @@ func (s *Attacher) acquireLease(ctx context.Context, a *state.Add) error {
 		return err
 	}
 	if early != nil && early.Addr == a.Lease.Addr.Addr() && early.Await(ctx, probePolicy(a).WaitAfterNextHop) == nil {
-		a.Probe = state.AddressProbe{IsSent: true, Replier: early.Replier}
+		a.Probe = state.AddressProbe{IsSent: true, HasReply: early.Replier != nil}
+		s.hosts.SetReplier(a.Segment(), early.Addr, early.Replier)
 	}
 	return nil
 }
 
 // sendEarlyProbe returns nil if the probe is left to ProbeAddress.
 func (s *Attacher) sendEarlyProbe(ctx context.Context, a *state.Add, offer dhcp.Lease) *probe.Replies {
-	if !needsProbe(a, offer) || needsNodePort(a) {
+	if !needsProbe(a, offer) || s.needsNodePort(a, offer) {
 		return nil
 	}
 	link, _, err := s.links.AsWorkload(a.Attachment, rawlink.Options{})
@@ -105,16 +106,16 @@ func (s *Attacher) ProbeAddress(ctx context.Context, a *state.Add) error {
 	}
 	q := s.inquiryOfAdd(newaddress.Leased, a, a.Lease)
 	q.facts.NeedsProbe = needsProbe(a, a.Lease)
-	q.policy, q.replier = probePolicy(a), a.Probe.Replier
-	if a.Probe.IsSent && a.Probe.Replier == nil {
+	q.policy = probePolicy(a)
+	if a.Probe.IsSent && !a.Probe.HasReply {
 		q.facts.Host.At = time.Now()
 	}
 	withLink := s.withOwnPort
-	if needsNodePort(a) {
+	if s.needsNodePort(a, a.Lease) {
 		withLink = s.withNodePort
 	}
 	d := q.decideOn(ctx, withLink)
-	a.Probe = state.AddressProbe{IsSent: q.facts.NeedsProbe, Replier: q.replier, Host: q.facts.Host.MAC}
+	a.Probe = state.AddressProbe{IsSent: q.facts.NeedsProbe, HasReply: q.facts.Host.HasReply, Host: q.facts.Host.MAC}
 	if d.Outcome == newaddress.Fail && q.facts.Host.MAC != nil {
 		// A RELEASE would come from the other host's address, and take its traffic.
 		return errors.Join(q.refusal(ctx, d), s.leases.Forget(context.WithoutCancel(ctx), a.Key()))
@@ -123,18 +124,21 @@ func (s *Attacher) ProbeAddress(ctx context.Context, a *state.Add) error {
 }
 
 // IsLaterLeaseInUse is dhcp.KeeperConfig.IsInUse. It checks the new address of a workload whose ADD is over.
-func (s *Attacher) IsLaterLeaseInUse(ctx context.Context, key string, lease dhcp.Lease) bool {
+func (s *Attacher) IsLaterLeaseInUse(ctx context.Context, key string, lease dhcp.Lease) (bool, error) {
 	a, _ := s.attachments.Get(key)
 	if !a.IsLive() || !a.Segment().HasOutsideHosts() {
-		return false
+		return false, nil
 	}
 	q := s.newInquiry(newaddress.Leased, a, lease)
 	q.facts.NeedsProbe, q.facts.MayDecline = true, true
-	if d := q.decideOn(ctx, s.withNodePort); d.Outcome == newaddress.Use || q.facts.Host.MAC == nil {
-		return false
+	switch d := q.decideOn(ctx, s.withNodePort); {
+	case d.Outcome == newaddress.Decline:
+		s.noteDecline(a, lease, q.conflict())
+		return true, nil
+	case d.Outcome == newaddress.Fail && q.facts.Host.MAC != nil:
+		return false, q.refusal(ctx, d)
 	}
-	s.noteDecline(a, lease, q.conflict())
-	return true
+	return false, nil // A probe that can't be sent must not keep a running workload without an address.
 }
 
 // needsProbe reports whether an ADD probes for a leased address. On an overlay the controller knows all hosts, so only a VM needs
@@ -144,9 +148,12 @@ func needsProbe(a *state.Add, lease dhcp.Lease) bool {
 	return isNew && (a.Segment().HasOutsideHosts() || a.IsVM() && !mayDeclineLater(a))
 }
 
-// needsNodePort reports whether the workload's own port can't send a probe. OVN drops it once a pod's port has any address.
-func needsNodePort(a *state.Add) bool {
-	return a.IsPassthrough() || !a.IsVM() && (a.Inherited.IsValid() || len(a.Static.VirtualIPs()) > 0)
+// needsNodePort reports whether the workload's own port won't do for a probe. OVN drops that once a pod's port has any address. And
+// a host that has replied is asked from outside of OVN, which before 24.03.7 answers even a unicast for a port that is being removed.
+func (s *Attacher) needsNodePort(a *state.Add, lease dhcp.Lease) bool {
+	isPinned := !a.IsVM() && (a.Inherited.IsValid() || len(a.Static.VirtualIPs()) > 0)
+	hasReplier := a.Segment().HasOutsideHosts() && s.hosts.Replier(a.Segment(), lease.Addr.Addr()) != nil
+	return a.IsPassthrough() || isPinned || hasReplier
 }
 
 func probePolicy(a *state.Add) neigh.Policy {

@@ -66,6 +66,8 @@ type Config struct {
 	IPv6        *ipv6.Tracker
 	Announcer   *announce.Announcer
 	Links       links.Opener
+	// FollowNodes is that of cniserver.Config, and may be nil.
+	FollowNodes func(ctx context.Context, changed func(name string, node *corev1.Node), synced func()) error
 	// Reconciler must have the Attacher's Checks.
 	Reconciler *reconcile.Reconciler
 	// The background work uses InterfaceFinder and RecordCopies in place of Interfaces and Switch, so that it can be simulated.
@@ -112,6 +114,7 @@ type Attacher struct {
 	log         *slog.Logger
 
 	onConfirmation func(key string)
+	followNodes    func(ctx context.Context, changed func(name string, node *corev1.Node), synced func()) error
 
 	adds      *addqueue.Queues
 	removals  *removalBarrier
@@ -133,7 +136,7 @@ func New(cfg Config) *Attacher {
 		preparer: cfg.Preparer, attachments: cfg.Attachments, pods: cfg.Pods, interfaces: cfg.Interfaces, filters: cfg.Filters,
 		vswitch: cfg.Switch, ports: cfg.Ports, syncer: cfg.Syncer, leases: cfg.Leases, macChecker: cfg.MACChecker, static: cfg.Static,
 		guests: cfg.Guests, ipv6: cfg.IPv6, announcer: cfg.Announcer, reconciler: cfg.Reconciler, hooks: cfg.Hooks, times: cfg.StepTimes, log: cfg.Log,
-		adds: addqueue.New(), declines: cfg.Declines, waits: cfg.Waits, links: cfg.Links,
+		adds: addqueue.New(), declines: cfg.Declines, waits: cfg.Waits, links: cfg.Links, followNodes: cfg.FollowNodes,
 		nodePorts: state.Pacer{AtOnce: nodePortsAtOnce, LongestTurn: longestNodePortTurn}, onConfirmation: cfg.OnConfirmation,
 	}
 	s.removals = &removalBarrier{

@@ -40,9 +40,8 @@ type inquiry struct {
 
 	// link is where the questions are sent.
 	link *dhcp.Link
-	// policy says how to probe for the address, and replier is the MAC address in the last reply, or nil.
-	policy  neigh.Policy
-	replier net.HardwareAddr
+	// policy says how to probe for the address.
+	policy neigh.Policy
 	// listErr is why the pods can't be listed.
 	listErr error
 

@@ -7,6 +7,7 @@ import (
 	"bytes"
 	"context"
 	"net"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/newaddress"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/nodeaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -44,7 +46,8 @@ func (q *inquiry) decideOn(ctx context.Context, withLink linkOpener) newaddress.
 	return q.decide(ctx)
 }
 
-// askOffer sends no client identifier, so that servers look the lease up by the MAC address, whichever identifier its client has.
+// askOffer sends no client identifier, so that dnsmasq and Kea look the lease up by the MAC address, whichever identifier its client has.
+// ISC dhcpd offers another address then, which leaves the host to the stage Offered.
 func (q *inquiry) askOffer(ctx context.Context) {
 	q.lease = probe.AskOffer(ctx, q.link, dhcp.Config{HardwareAddr: q.facts.MAC, ClientID: []byte{}}, offerWait)
 	q.facts.Addr, q.facts.IsOfferAsked = q.lease.Addr, true
@@ -66,18 +69,26 @@ func (q *inquiry) askPool(ctx context.Context) (answer probe.Answer) {
 
 // askHost probes for the address. If the same host answers as before, what is known about it still holds.
 func (q *inquiry) askHost(ctx context.Context) {
-	ignores := q.s.isNoRival(q.a)
-	if q.facts.Stage != newaddress.Leased {
-		ignores = func(mac net.HardwareAddr) bool { return !bytes.Equal(mac, q.facts.MAC) }
+	on := q.a.Segment()
+	replies := &probe.Replies{Link: (*rawlink.Link)(q.link), Addr: q.facts.Addr.Addr()}
+	replies.Ignores = func(mac net.HardwareAddr) bool { return !bytes.Equal(mac, q.facts.MAC) }
+	switch q.facts.Stage {
+	case newaddress.BeforePort:
+		replies.To = q.facts.MAC
+	case newaddress.Offered: // The switches have just learned the MAC address here, so only a broadcast reaches the other host.
+		replies.Replier = q.facts.Host.MAC
+	default:
+		replies.Ignores, replies.Replier = q.s.isNoRival(q.a), q.s.hosts.Replier(on, replies.Addr)
 	}
-	replies := &probe.Replies{Link: (*rawlink.Link)(q.link), Addr: q.facts.Addr.Addr(), Ignores: ignores, Replier: q.replier}
 	mac, err := replies.FindHost(ctx, q.lease.NextHop(), q.policy)
-	q.replier = replies.Replier
+	if q.facts.Stage == newaddress.Leased {
+		q.s.hosts.SetReplier(on, replies.Addr, mac)
+	}
 	h := &q.facts.Host
 	if !bytes.Equal(mac, h.MAC) {
-		*h = newaddress.Host{MAC: mac, HasCausedDecline: q.s.hosts.HasCausedDecline(q.a.Segment(), mac, replies.Addr)}
+		*h = newaddress.Host{MAC: mac, HasCausedDecline: q.s.hosts.HasCausedDecline(on, mac, replies.Addr)}
 	}
-	h.At, h.HasReply, h.Err = time.Now(), q.replier != nil, err
+	h.At, h.HasReply, h.Err = time.Now(), replies.Replier != nil, err
 }
 
 func (q *inquiry) askProxy(ctx context.Context) {
@@ -85,7 +96,7 @@ func (q *inquiry) askProxy(ctx context.Context) {
 	h.IsProxy = newaddress.Answer{IsAsked: true, Answer: probe.AskIfProxy(ctx, (*rawlink.Link)(q.link), q.lease, h.MAC)}
 	if h.IsProxy.Answer == probe.Yes {
 		q.s.hosts.AddProxy(q.a.Segment(), h.MAC)
-		q.replier = nil
+		q.s.hosts.SetReplier(q.a.Segment(), q.facts.Addr.Addr(), nil)
 	}
 }
 
@@ -133,4 +144,21 @@ func kindOfHost(pods []*corev1.Pod, key podnet.AnnotationKey, f newaddress.Facts
 		}
 	}
 	return kind
+}
+
+// nodeWith returns the name of the node that has an address, or "" if there is none, or if the nodes can't be read quickly.
+func (s *Attacher) nodeWith(ctx context.Context, addr netip.Addr) (found string) {
+	const nodesWait = 2 * time.Second
+	if s.followNodes == nil {
+		return ""
+	}
+	ctx, cancel := context.WithTimeout(ctx, nodesWait)
+	defer cancel()
+	_ = s.followNodes(ctx, func(name string, node *corev1.Node) {
+		interfaces, _ := nodeaddr.Of(nodeaddr.EvidenceIn(node)) // The controller logs the parts that are invalid.
+		if slices.ContainsFunc(interfaces, func(i nodeaddr.Interface) bool { return i.Has(addr) }) {
+			found = name
+		}
+	}, cancel)
+	return found
 }

@@ -34,6 +34,12 @@ func (q *inquiry) refusal(ctx context.Context, d newaddress.Decision) error {
 		// Remedy: Give the pod or VM another MAC address. If the other host is the original of a copied VM, stop that.
 		err := cnierr.WithCode(types.ErrTryAgainLater, fmt.Errorf("MAC address %s is in use on %s by a running host, which has the address %s", f.MAC, q.a.Segment(), f.Addr.Addr()))
 		return cnierr.Taken(cnierr.WithReason(podevent.MACAddressInUse, err))
+	case newaddress.HostHasAddress:
+		conflict := q.conflict()
+		if node := q.s.nodeWith(ctx, conflict.Addr); node != "" {
+			conflict.Reserved, conflict.Problem = true, fmt.Sprintf("%s: node %s has it", conflict.Addr, node)
+		}
+		return inUseError(conflict)
 	case newaddress.Unprobed:
 		// Remedy: Check Open vSwitch on the pod's node, and that the node can reach the API server.
 		return cnierr.WithCode(types.ErrTryAgainLater, fmt.Errorf("can't check whether another host has address %s: %w", f.Addr.Addr(), cmp.Or(f.Host.Err, q.listErr)))

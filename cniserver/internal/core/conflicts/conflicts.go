@@ -34,14 +34,14 @@ type Error struct {
 }
 
 func (e *Error) Error() string {
-	if e.Host != nil {
-		// Remedy: Remove the address from the DHCP server's pool or reservations, or give the other host another address.
-		return fmt.Sprintf("the leased address %s is in use by the host with MAC address %s", e.Addr, e.Host)
-	}
 	if e.Reserved {
 		// Remedy: Keep [the nodes' addresses](grants.md#addresses-of-nodes) out of the DHCP server's pool, and out of the pod's
 		// `ips`.
 		return fmt.Sprintf("the pod was given the address of a node: %q", e.Problem)
+	}
+	if e.Host != nil {
+		// Remedy: Remove the address from the DHCP server's pool or reservations, or give the other host another address.
+		return fmt.Sprintf("the leased address %s is in use by the host with MAC address %s", e.Addr, e.Host)
 	}
 	if !e.Server.IsValid() {
 		return fmt.Sprintf("another pod has the address: %q", e.Problem)

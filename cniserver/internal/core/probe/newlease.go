@@ -29,6 +29,8 @@ type Replies struct {
 	Ignores func(net.HardwareAddr) bool
 	// Replier is the MAC address of the host that has replied, or nil. It may be set from an earlier probe.
 	Replier net.HardwareAddr
+	// To is neigh.Probe.To.
+	To net.HardwareAddr
 }
 
 // Receive implements rawlink.Conn.
@@ -70,7 +72,7 @@ func (r *Replies) FindHost(ctx context.Context, nextHop netip.Addr, policy neigh
 	if !nextHop.IsValid() || nextHop == r.Addr {
 		policy.WaitAfterNextHop = 0
 	}
-	host, err := neigh.DetectConflict(ctx, r, neigh.Probe{Addr: r.Addr, Sender: r.HardwareAddr(), NextHop: nextHop, Replier: r.Replier}, policy)
+	host, err := neigh.DetectConflict(ctx, r, neigh.Probe{Addr: r.Addr, Sender: r.HardwareAddr(), NextHop: nextHop, Replier: r.Replier, To: r.To}, policy)
 	if host != nil {
 		r.Replier = host
 	}

@@ -86,9 +86,10 @@ type Add struct {
 
 // AddressProbe is the result of an ADD's ARP probe. It is the zero value if the ADD has sent none.
 type AddressProbe struct {
-	IsSent bool
-	// Replier is the MAC address in a reply, which may come from OVN or a switch. Host is that of a host which has also answered a unicast.
-	Replier, Host net.HardwareAddr
+	// HasReply says that somebody has replied, which may be OVN or a switch. Host is the MAC address of a host that has also answered
+	// a unicast, or nil.
+	IsSent, HasReply bool
+	Host             net.HardwareAddr
 }
 
 // PlannedKind returns the AddressKind that the attachment has when the ADD succeeds. It differs from the stored kind
