@@ -92,7 +92,7 @@ func (s *Attacher) attemptAdd(ctx context.Context, c cnicall.Call, config nadcon
 	defer netns.Close()
 	defer func() { cnicall.NotesOf(ctx).SetAttachment(a.Attachment, a.Lease) }()
 	if last != nil {
-		a.HasDeclined = true
+		a.Declined = last.Addr
 		a.Started = last.Started // A controller that reports only in Events may not report a conflict twice.
 	}
 	stopWatching := s.entries.watch(a, s.pods.ProblemsIn(a.ReadPod, a.NADKey))

@@ -35,7 +35,7 @@ func (s *Attacher) inquiryOfAdd(stage newaddress.Stage, a *state.Add, lease dhcp
 	if router, ok := topology.RouterOf(a.Conf, a.Node); ok {
 		q.facts.Router = router.Gateway
 	}
-	q.facts.HasDeclined = a.HasDeclined
+	q.facts.Declined = a.Declined
 	q.facts.Node.InstallTime = a.Installed.Sub(a.Started)
 	return q
 }

@@ -58,6 +58,8 @@ func byPool(f Facts, d Decision) Decision {
 	mayStart := f.IsVM && f.MayDeclineLater
 	switch {
 	case f.Stage != Published, d.Outcome == Ask:
+	case mayStart && f.Declined == f.Addr.Addr(): // ISC dhcpd offers a reserved address again after a DECLINE.
+		return use()
 	case (waitsInVain || mayStart && d.Outcome == Decline) && !f.HasPool.IsAsked:
 		return ask(AskPool)
 	case (waitsInVain || d.Outcome == Decline) && f.HasPool.Answer == probe.Yes:
@@ -140,7 +142,7 @@ func (f Facts) nextRead() time.Time {
 // handoverEnd returns from when an ADD accepts a conflict. One that has declined an address already may have to decline many more,
 // so it doesn't wait.
 func (f Facts) handoverEnd() time.Time {
-	if f.HasDeclined {
+	if f.Declined.IsValid() {
 		return f.Since
 	}
 	return f.Since.Add(HandoverTime)

@@ -78,8 +78,8 @@ type Workload struct {
 	HasLease bool
 	// MayDecline says that the workload can take another address at this stage, and MayDeclineLater that it can after its ADD.
 	MayDecline, MayDeclineLater bool
-	// HasDeclined says that the ADD has declined another address before.
-	HasDeclined bool
+	// Declined is the address that the previous attempt of the ADD has declined, or the zero Addr.
+	Declined netip.Addr
 	// IsChosenByClientID says that the server seems to have found the lease by a guest's client identifier.
 	IsChosenByClientID bool
 	// NeedsFlows says that OVN must allow the address before the workload starts.

@@ -41,7 +41,8 @@ func (w *world) upTo(d time.Duration) time.Duration { return time.Duration(w.Int
 func newWorld(r *rand.Rand) *world {
 	w := &world{Rand: r, Facts: podAt(oneOf(r, BeforePort, AwaitingPort, Offered, Leased, Published, Published, Running, Running))}
 	w.Deadline = began.Add(oneOf(r, installTimeout, 300*time.Millisecond))
-	w.IsVM, w.HasLease, w.HasDeclined, w.NeedsFlows, w.HasOutsideHosts = w.maybe(), w.maybe(), w.maybe(), w.maybe(), w.maybe()
+	w.Declined = oneOf(r, netip.Addr{}, leased.Addr(), gateway)
+	w.IsVM, w.HasLease, w.NeedsFlows, w.HasOutsideHosts = w.maybe(), w.maybe(), w.maybe(), w.maybe()
 	w.MayDecline, w.MayDeclineLater, w.IsChosenByClientID = w.IntN(4) > 0, w.maybe(), w.maybe()
 	w.NeedsProbe = w.NeedsProbe || w.Stage == Offered
 	w.Node = Node{InstallTime: w.upTo(time.Second), IsBusy: w.maybe(), IsProgressing: w.maybe(), HasFault: w.maybe()}

@@ -64,8 +64,8 @@ type Add struct {
 	AskedSince time.Time
 	// FirstLease says that a server has given Lease to this ADD, and that the VM is not known to have had it before.
 	FirstLease bool
-	// HasDeclined says that an earlier attempt of the ADD has declined an address.
-	HasDeclined bool
+	// Declined is the address that the previous attempt of the ADD has declined, or the zero Addr.
+	Declined netip.Addr
 	// CheckOffer, if set, is called with each offer before its REQUEST. An error ends the exchange.
 	CheckOffer func(dhcp.Lease) error
 	// IsMACChosen says that the ADD has to make sure that no running host has its MAC address. FreeOfMAC is the address that the server
