@@ -20,6 +20,7 @@ func (k *Keeper) RefreshLifetime(ctx context.Context, key string) error {
 	}
 	defer lock.unlock()
 	r, _ := k.records.Get(key)
+	r = k.updateHardwareAddr(lock, r)
 	lease, ok := r.currentLease(k.Now())
 	if !ok {
 		return nil

@@ -96,5 +96,6 @@ func runDHCP(ctx context.Context, args []string) error {
 		}
 		defer os.Remove(o.pidFile)
 	}
+	o.metrics.live.Store(new(server.Live))
 	return o.metrics.run(ctx, func(ctx context.Context) error { return server.Run(ctx, listener) })
 }

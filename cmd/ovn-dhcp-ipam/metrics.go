@@ -220,7 +220,9 @@ func (m *metricsServer) serveLiveness(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), livenessTimeout)
 	defer cancel()
 	if err := (*live)(ctx); err != nil && r.Context().Err() == nil {
-		m.log.Error("the daemon has failed its liveness check, and needs a restart", "err", err)
+		if m.log != nil {
+			m.log.Error("the daemon has failed its liveness check, and needs a restart", "err", err)
+		}
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 	}
 }

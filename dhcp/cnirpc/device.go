@@ -53,7 +53,14 @@ func (s *Server) storedInterface(key string) (at podInterface, err error) {
 // openedInterface is an attachment's interface, with a netlink handle that reaches it from outside its network namespace.
 type openedInterface struct {
 	*netlink.Handle
-	link netlink.Link
+	link  netlink.Link
+	space ns.NetNS
+}
+
+// Close closes the netlink handle and the network namespace.
+func (d *openedInterface) Close() {
+	d.Handle.Close()
+	_ = d.space.Close() // Nothing was written to it.
 }
 
 // open opens the interface. root is the path of the host's root directory.
@@ -69,21 +76,20 @@ func (p podInterface) open(root string) (*openedInterface, error) {
 	if err != nil {
 		return fail(err)
 	}
-	defer space.Close()
 	h, err := netlink.NewHandleAt(netns.NsHandle(space.Fd()), unix.NETLINK_ROUTE)
 	if err != nil {
-		return fail(err)
+		return fail(errors.Join(err, space.Close()))
 	}
+	d := &openedInterface{Handle: h, space: space}
 	err = h.SetSocketTimeout(netlinkTimeout)
-	var link netlink.Link
 	if err == nil {
-		link, err = h.LinkByName(p.IfName)
+		d.link, err = h.LinkByName(p.IfName)
 	}
 	if err != nil {
-		h.Close()
+		d.Close()
 		return fail(err)
 	}
-	return &openedInterface{h, link}, nil
+	return d, nil
 }
 
 // openLink opens a packet socket on the interface. root is the path of the host's root directory.

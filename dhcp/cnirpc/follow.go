@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/duetime"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ifconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
@@ -17,6 +18,7 @@ import (
 
 // applyLease configures the interface with a lease that has changed, and announces a new address. It is the Keeper's OnChange.
 func (s *Server) applyLease(ctx context.Context, key string, old, now dhcp.Lease) error {
+	s.scheduleLifetimeCheck(key)
 	return s.withDevice(key, now, func(d *openedInterface, at podInterface) error {
 		if err := s.replaceLease(key, d, at.Priority, old, now); err != nil {
 			return err
@@ -38,22 +40,30 @@ func (s *Server) removeLease(_ context.Context, key string, lease dhcp.Lease) er
 
 // replaceLease makes an attachment's interface use the lease now instead of old. Either may be the zero Lease.
 func (s *Server) replaceLease(key string, d *openedInterface, priority int, old, now dhcp.Lease) error {
-	saved, _ := s.snapshots.Get(key)
-	pending := saved != nil && saved.Pending
-	if !pending && old.Addr == now.Addr && slices.Equal(orderedRoutes(old), orderedRoutes(now)) {
+	unlock, _ := s.interfaces.Lock(context.Background(), key, nil) // can't fail: this context never ends
+	defer unlock()
+	i := s.leasedInterface(key, d, priority, now)
+	mayHaveExpired := duetime.IsDue(s.keeper.Now(), old.Expires) // The kernel has then removed the address.
+	if !i.Saved.IsPending() && !mayHaveExpired && old.Addr == now.Addr && slices.Equal(orderedRoutes(old), orderedRoutes(now)) {
 		return nil
 	}
-	i := ifconfig.Interface{
+	return i.Change(ifconfigLease(old), ifconfigLease(now))
+}
+
+// leasedInterface returns an attachment's interface, for a lease. The caller holds the key's lock in s.interfaces.
+func (s *Server) leasedInterface(key string, d *openedInterface, priority int, lease dhcp.Lease) *ifconfig.Interface {
+	saved, _ := s.snapshots.Get(key)
+	return &ifconfig.Interface{
 		Handle: d.Handle,
 		Link:   d.link,
 		Policy: ifconfig.Policy{Metric: priority, Protocol: unix.RTPROT_BOOT, Delegated: true},
+		End:    ifconfig.EndOf(s.keeper.Now(), lease.Expires),
 		Saved:  saved,
 		Save: func(snapshot *ifconfig.Snapshot) error {
 			s.saveRouteSnapshot(key, snapshot)
 			return nil
 		},
 	}
-	return i.Change(ifconfigLease(old), ifconfigLease(now))
 }
 
 func ifconfigLease(l dhcp.Lease) ifconfig.Lease {

@@ -78,6 +78,7 @@ func (s *Server) allocate(ctx context.Context, args *skel.CmdArgs) (*types100.Re
 	if !hasRecord {
 		s.announce(budgeted, a.key, podInterface{Netns: a.netns, IfName: a.ifname}, lease)
 	}
+	s.scheduleLifetimeCheck(a.key)
 	return cniResult(lease, a.conf.IPAM.Priority), nil
 }
 

@@ -68,6 +68,9 @@ type Server struct {
 	keeper *dhcp.Keeper
 	frames *framebudget.Budget
 	calls  keylock.Locks // by attachment
+	// interfaces has a lock for each attachment, for changing its interface or saving its routes.
+	interfaces keylock.Locks
+	checks     lifetimeChecks
 	// snapshots holds the routes to restore when an attachment gets its next lease.
 	snapshots *store.Store[*ifconfig.Snapshot]
 	// idle returns unused memory to the operating system when there has been no call for freeMemoryDelay. Pods come in
@@ -86,6 +89,7 @@ func New(cfg Config) (*Server, error) {
 		return nil, errors.New("server of the CNI dhcp plugin: StateDir, Log and a positive Timeout are required")
 	}
 	s := &Server{cfg: cfg, idle: time.AfterFunc(freeMemoryDelay, debug.FreeOSMemory), panics: panics.NewCatcher(cfg.Log)}
+	s.checks.due, s.checks.wake = map[string]time.Time{}, make(chan struct{}, 1)
 	err := s.panics.Register(cfg.Metrics)
 	if err != nil {
 		return nil, err
@@ -99,6 +103,7 @@ func New(cfg Config) (*Server, error) {
 		Root:        cfg.HostPrefix,
 		OnChange:    s.applyLease,
 		OnLost:      s.removeLease,
+		SetLifetime: s.setLifetime,
 		OnGone:      s.releaseLeaseOfGoneInterface,
 		SendRelease: s.releaseViaUplink,
 		Metrics:     cfg.Metrics,
@@ -138,6 +143,11 @@ func (s *Server) Run(ctx context.Context, listener *net.UnixListener) error {
 	})
 	g.Go(func() error {
 		defer endKeeping()
+		checking, endChecking := context.WithCancel(ctx)
+		var checker sync.WaitGroup
+		defer checker.Wait()
+		defer endChecking()
+		checker.Go(func() { s.checkLifetimes(checking) })
 		return s.serve(ctx, listener)
 	})
 	g.Go(func() error {
@@ -174,6 +184,9 @@ func (s *Server) serve(ctx context.Context, listener *net.UnixListener) error {
 		}
 	}
 }
+
+// Live returns an error if the server's renewals are stuck until ctx ends, so that only a restart helps.
+func (s *Server) Live(ctx context.Context) error { return s.keeper.Ping(ctx) }
 
 // CheckMounts returns an error if the server has leases, but can't see the network namespace of any of them.
 func (s *Server) CheckMounts() error {

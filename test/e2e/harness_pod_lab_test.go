@@ -202,7 +202,7 @@ const lanRanges = `
 // ipv4Setup returns a pod's MTU, addresses, routes and rules, with a placeholder for the leased address.
 func (w *world) ipv4Setup(netns string, leased net.IP) string {
 	const script = `ip link show net1 | grep -o 'mtu [0-9]*'; ip -4 addr show net1 | grep -o 'inet .*'; ip -4 route show table all; ip -4 rule`
-	placeholder := strings.NewReplacer(leased.String()+" ", "LEASED ", leased.String()+"/", "LEASED/")
+	placeholder := strings.NewReplacer(leased.String()+" ", "LEASED ", leased.String()+"/", "LEASED/", " dynamic ", " ") // The stock daemon sets no lifetime.
 	lines := strings.Split(placeholder.Replace(w.runIn(netns, "sh", "-c", script)), "\n")
 	slices.Sort(lines)
 	return strings.Join(lines, "\n")

@@ -16,6 +16,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
+
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/status"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -92,6 +94,37 @@ func TestValidLeasesOutlastDaemon(t *testing.T) {
 	for _, reason := range []string{podevent.DHCPAddressChanged, podevent.DHCPAddressRestored, podevent.DHCPLeaseLost} {
 		w.assertNoEvent(p.pod, reason)
 	}
+}
+
+// TestCNIDHCPAddressEndsWithoutDaemon kills the daemon of the CNI dhcp plugin for longer than a lease.
+func TestCNIDHCPAddressEndsWithoutDaemon(t *testing.T) {
+	t.Parallel()
+	h := newCNIHost(t)
+	kea, err := h.Lab.StartKea(t.Context(), 8*time.Second)
+	h.must(err)
+	h.start()
+	netns := h.addNetns("web")
+	result, err := h.call("ADD", h.conf("macvlan", "eth0", nil), netns)
+	h.must(err)
+	h.runIn(netns, "ip", "route", "add", "192.0.2.0/24", "via", h.Lab.Phys.Gateway.String())
+	before := h.runIn(netns, "ip", "route")
+	addr := netip.MustParseAddr(result.IPs[0].Address.IP.String())
+	h.eventually(func() string {
+		if n := kea.Granted(addr); n < 4 {
+			return fmt.Sprintf("the pod has had %d leases, which is too few to outlast the first", n)
+		}
+		return ""
+	})
+	h.waitForLifetimes(netns, 1, 1)
+
+	h.stop(syscall.SIGKILL)
+	h.waitForLifetimes(netns, 0, 0)
+	if got := h.interfaceAddrs(netns); len(got) > 0 {
+		t.Errorf("after its lease, the pod has %v", got)
+	}
+	h.start()
+	h.waitForLifetimes(netns, 1, 1)
+	h.eventually(func() string { return cmp.Diff(before, h.runIn(netns, "ip", "route")) })
 }
 
 // leaseIPv6FromKea starts a DHCPv6 server, and makes the world's network use it.

@@ -85,10 +85,7 @@ func (i *Interface) addAddr(p netip.Prefix) error {
 	if !p.IsValid() {
 		return nil
 	}
-	if err := i.Handle.AddrReplace(i.Link, AddrUntil(p, i.End)); err != nil {
-		return fmt.Errorf("add address %s: %w", p, err)
-	}
-	return nil
+	return SetAddr(i.Handle, i.Link, p, i.End)
 }
 
 func (i *Interface) removeAddr(p netip.Prefix) error {

@@ -96,7 +96,7 @@ func (i *Interface) SaveRoutes(l Lease) error {
 
 func (i *Interface) isUp() bool { return i.Link.Attrs().Flags&net.FlagUp != 0 }
 
-func (i *Interface) isPending() bool { return i.Saved != nil && i.Saved.Pending && !i.Saved.Intact }
+func (i *Interface) isPending() bool { return i.Saved.IsPending() }
 
 // snapshot returns what a change starts from: the present routes, unless they may have gone with an address.
 func (i *Interface) snapshot(addrs []netlink.Addr, present []Route, old, now Lease) (Snapshot, error) {

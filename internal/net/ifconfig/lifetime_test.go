@@ -41,3 +41,18 @@ func TestHasLifetime(t *testing.T) {
 		}
 	}
 }
+
+func TestPauseBetweenSaves(t *testing.T) {
+	start := time.Now()
+	for age, want := range map[time.Duration]time.Duration{
+		0: shortestPause, time.Minute: time.Minute, 20 * time.Minute: longestPause,
+		58 * time.Minute: time.Minute, time.Hour - time.Millisecond: shortestPause, time.Hour: longestPause,
+	} {
+		if got := PauseBetweenSaves(start.Add(age), start, start.Add(time.Hour)); got != want {
+			t.Errorf("at the age of %v, the pause is %v, want %v", age, got, want)
+		}
+	}
+	if got := PauseBetweenSaves(start, start, time.Time{}); got != longestPause {
+		t.Errorf("for an infinite lease, the pause is %v", got)
+	}
+}

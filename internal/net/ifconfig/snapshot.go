@@ -49,6 +49,9 @@ type Snapshot struct {
 	Plain bool `json:"plain,omitempty"`
 }
 
+// IsPending reports whether the lease is lost or being replaced. s may be nil.
+func (s *Snapshot) IsPending() bool { return s != nil && s.Pending && !s.Intact }
+
 // ofExpiringAddr returns the snapshot as it is stored for an address with a lifetime. Daemons of version 0.10 don't extend
 // lifetimes, so after a rollback the address would go although its lease is renewed. But they complete a change that is Pending,
 // silently, and that makes the address permanent.

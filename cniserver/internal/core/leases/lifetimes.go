@@ -18,9 +18,6 @@ import (
 const (
 	checkLifetimes reconcile.Name = "sync lifetimes"
 
-	// The pauses between the checks of a pod grow with the age of its lease, since later plugins and init containers change the
-	// routes soon after the ADD.
-	shortestLifetimePause, longestLifetimePause = 500 * time.Millisecond, 5 * time.Minute
 	// lastSaveTimeout bounds the time that saving the routes of all pods adds to a stop of the daemon.
 	lastSaveTimeout = 5 * time.Second
 )
@@ -74,17 +71,7 @@ func (l *Lifetimes) sync(ctx context.Context, a state.Attachment) (next time.Dur
 		err = reconcile.ErrNotYet
 	}
 	lease, _ := l.Keeper.Lease(key)
-	return lifetimePause(l.Keeper.Now(), lease), err
-}
-
-// lifetimePause returns the time until the next check of a pod with an IPv4 lease, which may be the zero Lease. Checks are also
-// frequent just before the lease ends, because the kernel may remove the address before the daemon does.
-func lifetimePause(now time.Time, lease dhcp.Lease) time.Duration {
-	if !now.Before(lease.Expires) {
-		return longestLifetimePause
-	}
-	pause := min(now.Sub(lease.Acquired), lease.Expires.Sub(now)/2, longestLifetimePause)
-	return max(pause, shortestLifetimePause)
+	return ifconfig.PauseBetweenSaves(l.Keeper.Now(), lease.Acquired, lease.Expires), err
 }
 
 // saveRoutes stores a pod's routes in its record, unless its interface has yet to follow a change of the lease.

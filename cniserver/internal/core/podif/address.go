@@ -155,17 +155,17 @@ func (p *Netns) Configure(a *state.Attachment, lease dhcp.Lease, end time.Time, 
 	}
 	if !end.IsZero() {
 		a.Snapshot = routePolicy(*a).FirstSnapshot(leaseSettings(*a, lease, routes))
-		if err := p.promoteSecondaries(link); err != nil {
+		if err := ifconfig.PromoteSecondaries(p.fd(), link); err != nil {
 			return err
 		}
 	}
 	if lease.Addr.IsValid() {
-		if err := p.setAddr(link, lease.Addr, end); err != nil {
+		if err := ifconfig.SetAddr(p.Handle, link, lease.Addr, end); err != nil {
 			return err
 		}
 	}
 	if static := a.StaticIPv6(); static.IsValid() {
-		if err := p.setAddr(link, static, time.Time{}); err != nil {
+		if err := ifconfig.SetAddr(p.Handle, link, static, time.Time{}); err != nil {
 			return err
 		}
 	}

@@ -26,6 +26,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/netdev"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ifconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/nldump"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -146,7 +147,7 @@ func (p *Netns) AddLeasedAddr(ifname string, addr netip.Prefix, end time.Time) e
 	if link == nil || err != nil {
 		return err
 	}
-	return p.setAddr(link, addr, end)
+	return ifconfig.SetAddr(p.Handle, link, addr, end)
 }
 
 // RemoveRogueRoutes removes the routes by which a host that announces prefixes could get traffic that is meant for
