@@ -41,21 +41,28 @@ type cluster struct {
 	dhcp        *simnet.Service
 	nad         string
 	isAnswered  bool
-	clients     []*client
+	// hasRealCalls is that of the history.
+	hasRealCalls bool
+	clients      []*client
 	// twins are the pods that wait for the MAC address of a client.
 	twins []*launcher
 	// agenda is sorted by time.
 	agenda []appointment
 	// woken has a value if a port or a client's lease has changed.
 	woken chan struct{}
+	// returned has what is to be done after the ADDs that have ended.
+	returned chan func()
 	// beforeChange is called before a daemon starts or stops. onHandover is called when another daemon follows a guest.
 	beforeChange func()
 	onHandover   func(*client)
+	// onStart is called when the real ADD of a workload has succeeded.
+	onStart func(*client)
 }
 
 type clusterNode struct {
 	*simulation
 	zone   *simZone
+	adds   *runningADDs
 	isDown bool
 	// isCutOff says that its switch port has lost the VLAN.
 	isCutOff bool
@@ -98,6 +105,10 @@ type client struct {
 	// bootTime is how much longer than a second the guest takes to boot.
 	bootTime  time.Duration
 	isBooting bool
+	// hasDerivedMAC says that its pods ask for no MAC address.
+	hasDerivedMAC bool
+	// added is the address in the result of its first pod's ADD.
+	added netip.Addr
 	// published is the lease in a plain pod's entry.
 	published simnet.Lease
 }
@@ -108,11 +119,18 @@ type launcher struct {
 	node *clusterNode
 	port *simnet.Port
 	key  string
+	// sandbox is that of the real ADD that has succeeded, or nil. sandboxes counts the attempts.
+	sandbox   *sandbox
+	sandboxes int
 }
 
 func newCluster(t *testing.T, h history, log *slog.Logger) *cluster {
-	const addresses = 4
-	w := &cluster{isAnswered: h.isAnswered, woken: make(chan struct{}, 1), beforeChange: func() {}, onHandover: func(*client) {}}
+	const mostPods = 32
+	addresses := 4 + len(h.outsiders)
+	w := &cluster{
+		isAnswered: h.isAnswered, hasRealCalls: h.hasRealCalls, woken: make(chan struct{}, 1), returned: make(chan func(), mostPods),
+		beforeChange: func() {}, onHandover: func(*client) {}, onStart: func(*client) {},
+	}
 	w.simulation = &simulation{Segment: simnet.New(h.seed, clusterNoise), api: simnet.NewAPI(h.seed, clusterNoise), t: t, seed: h.seed, booted: time.Now(), log: log}
 	if h.hasNoObservers {
 		w.disabledObservers = allObservers()
@@ -135,6 +153,7 @@ func newCluster(t *testing.T, h history, log *slog.Logger) *cluster {
 		n := &clusterNode{simulation: new(*w.simulation), zone: zone, awaitsUpgrade: h.hasOldState && i == 0}
 		n.node, n.nodeName, n.stateDir, n.datapath, n.log = w.AddNode(name), name, t.TempDir(), &simDatapath{}, log.With("node", name)
 		n.startDaemon()
+		n.acceptADDs()
 		w.nodes[i] = n
 		w.setController(zone, true)
 	}
@@ -162,13 +181,16 @@ func (w *cluster) advance(until time.Time) {
 	case <-w.woken:
 	case <-time.After(time.Until(until)):
 	}
+	for len(w.returned) > 0 {
+		(<-w.returned)()
+	}
 	for len(w.agenda) > 0 && !time.Now().Before(w.agenda[0].at) {
 		due := w.agenda[0]
 		w.agenda = w.agenda[1:]
 		due.do()
 	}
 	for _, c := range w.clients {
-		if c.kind == plainPod && c.Client != nil && c.Lease() != c.published {
+		if w.isScripted(c) && c.Client != nil && c.Lease() != c.published {
 			w.publishPod(c)
 		}
 	}
@@ -211,7 +233,9 @@ func (w *cluster) setDaemon(n *clusterNode, runs bool) {
 	}
 	if runs {
 		n.startDaemon()
+		n.acceptADDs()
 	} else {
+		n.adds.end()
 		n.stopDaemon()
 	}
 	for _, c := range w.clients {
@@ -234,6 +258,15 @@ func (w *cluster) addClient(kind clientKind) *client {
 	c := &client{name: string(rune('a' + len(w.clients))), kind: kind, mac: w.NewMAC()}
 	w.clients = append(w.clients, c)
 	return c
+}
+
+// deriveMAC gives a client the MAC address that its first pod gets if it asks for none. All pods of a VM get the same.
+func (c *client) deriveMAC() {
+	c.hasDerivedMAC = true
+	c.mac = podnet.DeriveVMMAC(simClusterID, "ns", c.name, simNADKey)
+	if c.kind == plainPod {
+		c.mac = podnet.DeriveMAC(simClusterID, "ns", c.name+"1", simNADKey)
+	}
 }
 
 func (l *launcher) newPod() *corev1.Pod {
@@ -268,7 +301,7 @@ func (w *cluster) addTwin(c *client, n *clusterNode, patience time.Duration) {
 	})
 }
 
-// launch creates a client's next pod, and its port.
+// launch creates a client's next pod. It also adds the pod's port, unless a real ADD will.
 func (w *cluster) launch(c *client, n *clusterNode) *launcher {
 	c.launched++
 	l := &launcher{name: fmt.Sprint(c.name, c.launched), node: n}
@@ -279,19 +312,39 @@ func (w *cluster) launch(c *client, n *clusterNode) *launcher {
 	if c.home != nil {
 		pod.Labels["kubevirt.io/migrationJobUID"] = l.name
 	}
+	switch {
+	case c.hasDerivedMAC:
+		selectNetwork(pod, nil)
+	case w.hasRealCalls:
+		selectNetwork(pod, c.mac)
+	}
 	w.api.Put(pod)
-	l.port = n.node.AddPort(l.name + "_0")
-	l.port.SetGuard(portSecurity{zone: n.zone, pod: l.name, isAnswered: w.isAnswered && c.kind != plainPod, gateway: w.Gateway.Addr()})
+	if !w.hasRealCalls {
+		l.port = n.node.AddPort(l.name + "_0")
+		l.port.SetGuard(w.guardOf(l))
+	}
 	c.pods = append(c.pods, l)
 	return l
 }
 
+func (w *cluster) guardOf(l *launcher) portSecurity {
+	isVM := podnet.VMName(w.api.Pod(l.name)) != ""
+	return portSecurity{zone: l.node.zone, pod: l.name, isAnswered: w.isAnswered && isVM, gateway: w.Gateway.Addr()}
+}
+
+// isScripted reports whether a client is a pod for which a script plays the node daemon.
+func (w *cluster) isScripted(c *client) bool { return c.kind == plainPod && !w.hasRealCalls }
+
 // start starts a workload on a node.
 func (w *cluster) start(c *client, n *clusterNode) {
-	if c.Client != nil || !n.canAdd() {
+	if c.home != nil || !n.canAdd() {
 		return
 	}
 	c.home = w.launch(c, n)
+	if w.hasRealCalls {
+		w.keepAdding(c.home, func(addr netip.Addr) { w.startAfterADD(c, addr) })
+		return
+	}
 	c.nic = c.home.port.AddHost(c.mac)
 	host := c.nic
 	var leased netip.Addr
@@ -304,6 +357,24 @@ func (w *cluster) start(c *client, n *clusterNode) {
 	default:
 		leased = w.add(c, c.home)
 	}
+	w.boot(c, host, leased)
+}
+
+// startAfterADD starts a workload whose real ADD has returned an address. A pod runs no DHCP client.
+func (w *cluster) startAfterADD(c *client, addr netip.Addr) {
+	c.added = addr
+	w.onStart(c)
+	if c.kind == plainPod {
+		c.nic = c.home.sandbox.veth.Load().host
+		c.Client = c.nic.NewClient(simnet.Habits{}, w.wake)
+		return
+	}
+	c.nic = c.home.port.AddHost(c.mac)
+	w.boot(c, c.nic, addr)
+}
+
+// boot starts a workload's DHCP client, or gives a static guest the address that its ADD has leased.
+func (w *cluster) boot(c *client, host *simnet.Host, leased netip.Addr) {
 	habits := c.habits
 	habits.MissesNAK = c.kind == deafGuest || c.kind == stationGuest
 	habits.NeverRenews = c.kind == onceGuest
@@ -330,12 +401,12 @@ func (w *cluster) start(c *client, n *clusterNode) {
 	w.after(c.bootTime, boot)
 }
 
-// restart ends a workload without a RELEASE, and starts it again on a node.
+// restart ends a workload, and starts it again on a node. A guest sends no RELEASE.
 func (w *cluster) restart(c *client, n *clusterNode) {
 	c.setPaused(true)
 	c.home.port.StopGuest()
 	w.end(c, c.home)
-	*c = client{name: c.name, kind: c.kind, mac: c.mac, launched: c.launched, habits: c.habits, bootTime: c.bootTime}
+	*c = client{name: c.name, kind: c.kind, mac: c.mac, launched: c.launched, habits: c.habits, bootTime: c.bootTime, hasDerivedMAC: c.hasDerivedMAC}
 	time.Sleep(time.Second)
 	w.start(c, n)
 }
@@ -440,13 +511,22 @@ type migration struct {
 
 // migrate begins to move a guest to the other node.
 func (w *cluster) migrate(c *client, m migration) {
-	source := c.home
-	other := w.nodes[1-slices.Index(w.nodes[:], source.node)]
+	other := w.nodes[1-slices.Index(w.nodes[:], c.home.node)]
 	if c.kind == plainPod || len(c.pods) > 1 || c.isUnplugged || !other.canAdd() {
 		return
 	}
 	target := w.launch(c, other)
+	if w.hasRealCalls {
+		w.keepAdding(target, func(netip.Addr) { w.copyGuest(c, target, m) })
+		return
+	}
 	w.add(c, target)
+	w.copyGuest(c, target, m)
+}
+
+// copyGuest goes on with a migration after the ADD of its target.
+func (w *cluster) copyGuest(c *client, target *launcher, m migration) {
+	source := c.home
 	target.port.AddHost(c.mac).SetPaused(true) // QEMU waits there.
 	w.interrupt(source.node, m.sourceAway)
 	w.interrupt(target.node, m.targetAway)
@@ -491,6 +571,16 @@ func (w *cluster) end(c *client, l *launcher) {
 		w.after(10*time.Second, func() { w.end(c, l) })
 		return
 	}
+	if w.hasRealCalls {
+		w.del(l)
+	} else {
+		w.remove(l)
+	}
+	c.pods = slices.DeleteFunc(c.pods, func(other *launcher) bool { return other == l })
+}
+
+// remove undoes add.
+func (w *cluster) remove(l *launcher) {
 	d := l.node.daemon
 	ctx := framebudget.NewContext(w.t.Context(), d.frames)
 	unlock, err := d.attachments.Lock(ctx, l.key, nil)
@@ -507,7 +597,6 @@ func (w *cluster) end(c *client, l *launcher) {
 	})
 	w.must(d.attachments.Delete(l.key))
 	l.node.node.RemovePort(l.name + "_0")
-	c.pods = slices.DeleteFunc(c.pods, func(other *launcher) bool { return other == l })
 }
 
 func (c *client) setPaused(isPaused bool) {

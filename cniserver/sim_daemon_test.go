@@ -51,8 +51,10 @@ func (s *simulation) newDaemon() simDaemon {
 	s.must(d.openNode())
 	d.attachments.Panics.OnPanic = func(subject string, bug error) { s.t.Errorf("%s: %v", subject, bug) }
 	opener := s.node.Links()
+	interfaces := simInterfaces{opener, s.datapath}
 	s.must(d.createCore(datapath{
-		links: opener, filters: s.datapath, vswitch: s.datapath, interfaces: simInterfaces{opener},
+		links: opener, filters: s.datapath, vswitch: simSwitch{simDatapath: s.datapath, opener: opener}, interfaces: interfaces,
+		portLimit: noPortLimit{}, openNetns: openNoNetns, openLink: interfaces.OpenLink,
 		uptime: func() time.Duration { return time.Since(s.booted) },
 	}))
 	o := d.createObservers(observedDatapath{interfaces: soundInterfaces{}, drops: noDrops, learnMACs: learnNoMACs})
@@ -88,7 +90,10 @@ func learnNoMACs(ctx context.Context, _ string, _ sampler.MACTable, _ func(sampl
 }
 
 // simInterfaces gives the steps of an ADD their link. No interface ever disappears.
-type simInterfaces struct{ links.Opener }
+type simInterfaces struct {
+	links.Opener
+	*simDatapath
+}
 
 func (simInterfaces) IsPlugged(state.Attachment) bool       { return true }
 func (simInterfaces) Exists(state.Attachment) (bool, error) { return true, nil }
@@ -102,8 +107,12 @@ func (i simInterfaces) WithLink(_ context.Context, a *state.Add, do func(*dhcp.L
 	return do((*dhcp.Link)(link))
 }
 
-// simDatapath takes the place of nftables and Open vSwitch. It only knows whose rules and ports are lost, by the attachment's key.
-type simDatapath struct{ lostRules, lostPorts sync.Map }
+// simDatapath takes the place of nftables and Open vSwitch. It knows whose rules and ports are lost, by the attachment's key.
+type simDatapath struct {
+	lostRules, lostPorts sync.Map
+	// sandboxes has the pods that get a real ADD, by the path of their network namespace.
+	sandboxes sync.Map
+}
 
 func (d *simDatapath) NeedsRepair(a state.Attachment) bool {
 	_, isLost := d.lostRules.Load(a.Key())

@@ -27,7 +27,10 @@ type history struct {
 	hasOldState bool
 	// hasNoObservers says that the nodes run only their core, which must keep the same promises.
 	hasNoObservers bool
-	clients        []actor
+	// hasRealCalls says that all pods get the real ADD and DEL, and that the daemons keep the leases of plain pods.
+	hasRealCalls bool
+	clients      []actor
+	outsiders    []outsider
 	// bystanders is the number of further static guests on the first node. They have reservations, and no step concerns them.
 	bystanders int
 	steps      []step
@@ -50,6 +53,8 @@ type actor struct {
 	machineID byte
 	// bootTime is client.bootTime.
 	bootTime time.Duration
+	// hasDerivedMAC is client.hasDerivedMAC.
+	hasDerivedMAC bool
 }
 
 func (a actor) habits() simnet.Habits {
@@ -94,8 +99,13 @@ const (
 	addTwin
 	cutUplink
 	repairUplinks
+	choosePoolAddress
+	recreatePod
+	copyMACForPod
+	copyMACForVM
 	migrateGuest
 	restartDaemon
+	hangDaemon
 	restartController
 )
 
@@ -253,8 +263,15 @@ func (j *judge) perform(s step) {
 		j.setServers(s.condition, s.ofAll)
 	case repairServers:
 		j.setServers(simnet.Healthy, true)
-	case restartDaemon:
+	case restartDaemon, hangDaemon: // A daemon that hangs does nothing until it is killed, and starts again.
 		j.interrupt(node, s.lasts)
+	case recreatePod:
+		if c.kind == plainPod && c.runs() && !c.hasDerivedMAC && node.canAdd() && c.home.node.canAdd() {
+			j.noteEnd(c)
+			j.restart(c, node)
+		}
+	case copyMACForPod, copyMACForVM:
+		j.copyMAC(s.act == copyMACForVM, node, s.lasts)
 	case restartController:
 		j.setController(node.zone, false)
 		j.after(s.lasts, func() { j.setController(node.zone, true) })
@@ -298,6 +315,10 @@ func (j *judge) performOnGuest(s step, c *client) {
 		if c.kind == staticGuest && j.history.learnsAll {
 			c.ChangeAddr(j.NewAddr())
 		}
+	case s.act == choosePoolAddress:
+		if free := j.unusedOf(j.dhcp.Addrs); c.kind == staticGuest && j.history.learnsAll && len(free) > 0 {
+			c.ChangeAddr(free[s.addr%2%len(free)])
+		}
 	case c.kind == staticGuest:
 	case s.act == rebootGuest:
 		c.Reboot()
@@ -339,6 +360,11 @@ func (s step) String() string {
 		pauseGuest:              fmt.Sprintf("%s is paused for %v", who, s.lasts),
 		unplugNIC:               "the NIC of " + who + " is unplugged",
 		chooseAddress:           who + " chooses an unused address",
+		choosePoolAddress:       who + " sets an unused address of the pool",
+		recreatePod:             fmt.Sprintf("the pod %s is deleted, and created with the same MAC address on %s", who, node),
+		copyMACForPod:           fmt.Sprintf("a pod on %s asks for the MAC address of an outside DHCP client for %v", node, s.lasts),
+		copyMACForVM:            fmt.Sprintf("a VM on %s asks for the MAC address of an outside DHCP client for %v", node, s.lasts),
+		hangDaemon:              fmt.Sprintf("the daemon of %s hangs for %v", node, s.lasts),
 		addTwin:                 fmt.Sprintf("a pod on %s asks for the MAC address of %s for %v", node, who, s.lasts),
 		cutUplink:               node + " loses its VLAN",
 		repairUplinks:           "every node has its VLAN",
@@ -374,6 +400,9 @@ func (h history) String() string {
 	if h.hasOldState {
 		lines = append(lines, "The first restart of "+clusterNodes[0]+" is an upgrade.")
 	}
+	for _, o := range h.outsiders {
+		lines = append(lines, o.String())
+	}
 	for i, c := range h.clients {
 		if !slices.ContainsFunc(h.steps, func(s step) bool { return s.act == startWorkload && s.client == i }) {
 			continue
@@ -394,6 +423,9 @@ func (h history) String() string {
 		if c.machineID != 0 {
 			line += fmt.Sprint(", and has the machine ID ", c.machineID)
 		}
+		if c.hasDerivedMAC {
+			line += ", and asks for no MAC address"
+		}
 		if c.bootTime > 0 {
 			line += fmt.Sprint(", and boots for ", c.bootTime)
 		}
@@ -411,6 +443,7 @@ func (h history) simpler() (all []history) {
 		other := h
 		other.steps = slices.Clone(h.steps)
 		other.clients = slices.Clone(h.clients)
+		other.outsiders = slices.Clone(h.outsiders)
 		change(&other)
 		if other.String() != h.String() {
 			all = append(all, other)
@@ -430,6 +463,9 @@ func (h history) simpler() (all []history) {
 		vary(func(h *history) { h.clients[i].machineID = 0 })
 		vary(func(h *history) { h.clients[i].bootTime = 0 })
 		vary(func(h *history) { h.clients[i].wantsBroadcast = false })
+	}
+	for i := range h.outsiders {
+		vary(func(h *history) { h.outsiders = slices.Delete(h.outsiders, i, i+1) })
 	}
 	vary(func(h *history) { h.bystanders = 0 })
 	vary(func(h *history) { h.learnsAll = false })

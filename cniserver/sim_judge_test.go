@@ -23,13 +23,19 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/seed"
 )
 
-// The judge applies the rules of sim_rules_test.go to random histories. It learns who is entitled to an address from the DHCP exchanges
-// and from what the guests do, and who may use one from OVN's rows. The quotations are from docs/concepts/leases.md.
+// The judge applies the rules of sim_rules_test.go and sim_outsiderules_test.go to random histories. It learns who is entitled to an
+// address from the DHCP exchanges and from what the guests do, and who may use one from OVN's rows.
+// The quotations are from docs/concepts/leases.md.
 
 // TestLeaseHistories shows a failed history in its simplest form. With SHRINK=off, it only names the broken rule.
-func TestLeaseHistories(t *testing.T) {
+func TestLeaseHistories(t *testing.T) { playSeeds(t, newHistory) }
+
+// TestLeaseHistoriesWithOutsideHosts does the same with outside hosts, daemons that hang, and the real ADD and DEL.
+func TestLeaseHistoriesWithOutsideHosts(t *testing.T) { playSeeds(t, newOutsideHistory) }
+
+func playSeeds(t *testing.T, generate func(seed uint64) history) {
 	seed.Each(t, 60, func(t *testing.T, chosen uint64) {
-		h := newHistory(chosen)
+		h := generate(chosen)
 		first := play(t, h, false)
 		if first.rule == "" {
 			return
@@ -81,6 +87,9 @@ type judge struct {
 	mayBeRecovering map[serverOfNode]bool
 	// unleased are two addresses that no server leases: one of the subnet, and one of another.
 	unleased [2]netip.Addr
+	outside  []*outsideHost
+	// copies counts the pods that have asked for an outside host's MAC address.
+	copies int
 }
 
 type serverOfNode struct {
@@ -129,10 +138,18 @@ type ledger struct {
 	declines map[netip.Addr]int
 	// chatted is when the client has last sent ARP or been asked for, and attended when it was last plugged in.
 	chatted, attended time.Time
+	// hasWorked says that the workload has had a working address since it was created. wasHindered says that it had a reason not to.
+	hasWorked, wasHindered bool
+	// hasMetHolder says that another workload used the address of its ADD, and could be heard.
+	hasMetHolder bool
+	// listed has the last time at which its port was seen with each address.
+	listed map[netip.Addr]time.Time
+	// configured is the address that a pod had at the last look.
+	configured netip.Addr
 }
 
 func newLedger() *ledger {
-	return &ledger{grants: map[netip.Addr]grant{}, objections: map[netip.Addr]bool{}, declines: map[netip.Addr]int{}}
+	return &ledger{grants: map[netip.Addr]grant{}, objections: map[netip.Addr]bool{}, declines: map[netip.Addr]int{}, listed: map[netip.Addr]time.Time{}}
 }
 
 type grant struct {
@@ -175,10 +192,14 @@ func newJudge(t *testing.T, h history, log *slog.Logger) *judge {
 	j.unleased = [...]netip.Addr{j.NewAddr(), netip.MustParseAddr("203.0.113.9")}
 	j.beforeChange = j.readWire
 	j.onHandover = j.noteHandover
+	j.onStart = j.noteStart
 	for i, a := range h.clients {
 		c := j.addClient(a.kind)
 		c.habits = a.habits()
 		c.bootTime = a.bootTime
+		if a.hasDerivedMAC {
+			c.deriveMAC()
+		}
 		j.ledgers[c] = newLedger()
 		if a.hasReservation {
 			j.dhcp.Reserve(c.mac, j.dhcp.Addrs[i])
@@ -190,6 +211,7 @@ func newJudge(t *testing.T, h history, log *slog.Logger) *judge {
 		j.dhcp.Reserve(c.mac, j.NewAddr())
 		j.start(c, j.nodes[0])
 	}
+	j.startOutsiders()
 	return j
 }
 
@@ -271,6 +293,17 @@ func (j *judge) look() {
 		j.checkFindings(c)
 		j.checkBlame(c)
 	}
+	for _, h := range j.outside {
+		j.checkOutsideHost(h)
+	}
+	for _, c := range j.clients {
+		if j.hasRealCalls && c.home != nil {
+			j.checkNewcomer(c)
+		}
+		if j.hasRealCalls && c.kind == plainPod && c.runs() {
+			j.checkPodLease(c)
+		}
+	}
 }
 
 // isUndisturbed reports whether all daemons, controllers and DHCP servers run.
@@ -283,11 +316,12 @@ func (j *judge) readWire() {
 	for _, x := range j.dhcp.TakeExchanges() {
 		i := slices.IndexFunc(j.clients, func(c *client) bool { return c.mac.String() == x.Client })
 		if i < 0 {
+			j.checkOutsideLease(x)
 			continue
 		}
 		c := j.clients[i]
 		l := j.ledgers[c]
-		j.log.Info("WIRE", "at", x.At.UTC().Format("15:04:05.0"), "client", c.name, "byClient", x.IsByClient, "request", x.Request, "addr", x.Addr, "server", x.Server, "reply", x.Reply)
+		j.logExchange(c.name, x)
 		l.objections[x.Addr] = l.objections[x.Addr] || x.Objects
 		switch {
 		case x.Request == dhcpv4.MessageTypeDecline:
@@ -327,6 +361,10 @@ func (j *judge) readWire() {
 	}
 }
 
+func (j *judge) logExchange(client string, x simnet.Exchange) {
+	j.log.Info("WIRE", "at", x.At.UTC().Format("15:04:05.0"), "client", client, "byClient", x.IsByClient, "request", x.Request, "addr", x.Addr, "server", x.Server, "reply", x.Reply)
+}
+
 // isCertain reports whether the guest's node must know of the latest grant of an address.
 func (l *ledger) isCertain(addr netip.Addr) bool {
 	g := l.grants[addr]
@@ -339,6 +377,9 @@ func (j *judge) follow(c *client) {
 	addr := c.Addr()
 	if !j.dhcp.AreAll(simnet.Healthy) || c.home.node.isCutOff {
 		j.mayBeRecovering[serverOfNode{l.grants[addr].Server, c.home.node}] = true
+	}
+	for _, listed := range c.sender().addrs {
+		l.listed[listed] = time.Now()
 	}
 	if !c.isUnplugged {
 		l.attended = time.Now()
@@ -417,7 +458,7 @@ func (j *judge) noteEnd(c *client) {
 		g.isSeen = false
 		l.grants[addr] = g
 	}
-	*l = ledger{grants: l.grants, objections: l.objections, declines: l.declines, given: l.given, attended: time.Now()}
+	*l = ledger{grants: l.grants, objections: l.objections, declines: l.declines, listed: l.listed, given: l.given, attended: time.Now()}
 	maps.DeleteFunc(j.since, func(key condition, _ time.Time) bool { return key.client == c })
 }
 

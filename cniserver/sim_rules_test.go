@@ -174,7 +174,7 @@ func (j *judge) dueTo(c *client) string {
 	g := j.ledgers[c].grants[addr]
 	isInForce := g.isSeen && time.Now().Before(g.Expires) && !j.ledgers[c].hasReleased
 	available := j.dhcp.Available(c.mac)
-	free := slices.DeleteFunc(slices.Clone(available), func(addr netip.Addr) bool { return j.keeperOf(addr, c) != nil })
+	free := slices.DeleteFunc(slices.Clone(available), func(addr netip.Addr) bool { return j.keeperOf(addr, c) != nil || j.outsideHostAt(addr) != nil })
 	isBacked := func(addr netip.Addr) bool { return j.dhcp.Backs(c.mac, addr) }
 	isConfirmed := isBacked(addr) || slices.Contains(available, addr) && !slices.ContainsFunc(available, isBacked)
 	if c.kind == stationGuest && len(c.sender().addrs) == 0 {
@@ -188,9 +188,10 @@ func (j *judge) dueTo(c *client) string {
 		if len(free) > 0 && c.kind != staticGuest {
 			return "has none, although the server would grant it " + j.nameOf(free[0])
 		}
+	case j.outsideHostAt(addr) != nil: // It wouldn't work on a switch either.
 	case keeper != nil:
 		// Only a DECLINE makes the server turn to another address, and only a guest that renews hears of that.
-		canMove := (c.kind == ordinaryGuest || c.kind == deafGuest) && !j.dhcp.Confuses(c.mac, keeper.mac) && !j.dhcp.IsReserved(c.mac, addr)
+		canMove := (c.kind == ordinaryGuest || c.kind == deafGuest || c.kind == plainPod && j.hasRealCalls) && !j.dhcp.Confuses(c.mac, keeper.mac) && !j.dhcp.IsReserved(c.mac, addr)
 		const mostDeclines = 2 // A server that has offered the address so often ignores DECLINEs.
 		if canMove && isInForce && !g.isDeclined && j.ledgers[c].declines[addr] < mostDeclines && len(free) > 0 {
 			return fmt.Sprintf("still waits for %s, which %s uses, although the server would grant it %s", j.nameOf(addr), keeper.name, j.nameOf(free[0]))
@@ -232,6 +233,9 @@ func (j *judge) isTolerated(c *client, addr netip.Addr) bool {
 // to another workload, the node may decline it". A reservation has no substitute, so it must not be declined against a lease that has run out, unless the
 // holder's node can't end that.
 func (j *judge) checkDecline(c *client, x simnet.Exchange) {
+	if j.outsideHostAt(x.Addr) != nil {
+		return
+	}
 	lately := x.At.Add(-writeTime)
 	holder := j.other(c, func(other *client) bool {
 		l := j.ledgers[other]
@@ -239,6 +243,11 @@ func (j *judge) checkDecline(c *client, x simnet.Exchange) {
 		isGone := other.isUnplugged && x.At.Sub(l.attended) > repairTime && j.disturbed.Before(l.attended)
 		isAway := other.home.node.isDown && x.At.Sub(g.Expires) > time.Hour-writeTime
 		isUndecided := isAway || j.mayBeRecovering[serverOfNode{g.Server, other.home.node}] || g.Server != x.Server || j.history.learnsAll
+		// If the server has a pool, an ADD takes another address instead of waiting, as a host that probes would. "Move a reservation" in
+		// docs/guides/fixed-address.md warns of that.
+		if hasChosen := j.history.learnsAll && !wasGranted; j.hasRealCalls && (hasChosen || j.dhcp.HasPool) && l.listed[x.Addr].After(lately) {
+			return true
+		}
 		return wasGranted && !isGone && (j.hasLease(other, x.Addr, lately) || lately.Before(l.given) || isUndecided || !x.IsReserved && other.Addr() == x.Addr)
 	})
 	// After an ADD or with a reservation, the server has leased the address twice, whatever the guest sends.

@@ -32,8 +32,9 @@ import (
 // real constants, in virtual time, on the segment of package simnet.
 
 const (
-	simNodeName = "node1"
-	simNADKey   = "ns/lan"
+	simNodeName  = "node1"
+	simNADKey    = "ns/lan"
+	simClusterID = "cluster"
 )
 
 // usualNoise loses a twentieth of the frames. The manual's promises must hold in spite of it.

@@ -14,6 +14,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/addplan"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/announce"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/attach"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/cnicall"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/conflicts"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/filter"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/hooks"
@@ -102,26 +103,42 @@ func (s *Server) openNode() (err error) {
 	return s.attachments.Panics.Register(cfg.Metrics)
 }
 
-// datapath is what the core's background work needs from the node's kernel and Open vSwitch.
+// datapath is what the core needs from the node's kernel and Open vSwitch.
 type datapath struct {
 	links   links.Opener
-	filters portsync.Filters
+	filters interface {
+		portsync.Filters
+		attach.Filters
+	}
 	vswitch interface {
 		portsync.Switch
 		guest.Switch
+		attach.Switch
 		attach.RecordCopies
 	}
 	interfaces interface {
 		portsync.Interfaces
 		static.Interfaces
+		leases.Interfaces
+		attach.Interfaces
 		attach.InterfaceFinder
 	}
+	portLimit interface {
+		addplan.PortLimit
+		attach.PortLimit
+	}
+	openNetns func(cnicall.Call) (*podif.Netns, error)
+	// openLink is dhcp.KeeperConfig.OpenLink.
+	openLink func(netns, ifname string) (*dhcp.Link, error)
 	// uptime is dhcp.KeeperConfig.Uptime.
 	uptime func() time.Duration
 }
 
 func (s *Server) kernelDatapath() datapath {
-	return datapath{links: links.Kernel(s.vswitch), filters: s.filters, vswitch: s.vswitch, interfaces: s.interfaces}
+	return datapath{
+		links: links.Kernel(s.vswitch), filters: s.filters, vswitch: s.vswitch, interfaces: s.interfaces, portLimit: s.portLimit,
+		openNetns: addplan.OpenPodNetns,
+	}
 }
 
 // createCore reads the records of leases, and creates the other components of the core, each after those that it depends on.
@@ -130,7 +147,7 @@ func (s *Server) createCore(on datapath) error {
 	s.links = on.links
 	s.prober = probe.New(s.links)
 	releaser := leases.NewReleaser(cfg.NodeName, s.attachments, s.pods.Reader, s.links, s.prober)
-	if err := s.openLeaseKeepers(releaser, on.uptime); err != nil {
+	if err := s.openLeaseKeepers(releaser, on); err != nil {
 		return err
 	}
 	s.reconciler = reconcile.New(s.attachments, cfg.Log)
@@ -139,11 +156,11 @@ func (s *Server) createCore(on datapath) error {
 		Ports: s.ports, Filters: on.filters, Switch: on.vswitch, Interfaces: on.interfaces, Pods: s.pods, Reconciler: s.reconciler, Log: cfg.Log,
 		HasLeaseNews: s.keeper.HasUnreportedChange,
 	}
-	s.updater = leases.NewUpdater(s.keeper, s.attachments, s.pods, s.syncer, cfg.NodeName)
-	s.lifetimes = &leases.Lifetimes{Keeper: s.keeper, Keeper6: s.keeper6, Attachments: s.attachments, Reconciler: s.reconciler}
+	s.updater = leases.NewUpdater(s.keeper, s.attachments, s.pods, s.syncer, on.interfaces, cfg.NodeName)
+	s.lifetimes = &leases.Lifetimes{Keeper: s.keeper, Keeper6: s.keeper6, Attachments: s.attachments, Interfaces: on.interfaces, Reconciler: s.reconciler}
 	s.leases = leases.NewManager(leases.Config{
 		Keeper: s.keeper, Keeper6: s.keeper6, Attachments: s.attachments, Pods: s.pods, Sync: s.syncer.SyncEventually, Hooks: &s.hooks.Add,
-		Switch: s.vswitch, Interfaces: s.interfaces, Handoffs: s.handoffs, Prober: s.prober, Probe: cfg.Probe, NoTests: s.disabled.Has(observer.SiteProbes),
+		Switch: s.vswitch, Interfaces: on.interfaces, Handoffs: s.handoffs, Prober: s.prober, Probe: cfg.Probe, NoTests: s.disabled.Has(observer.SiteProbes),
 		Log: cfg.Log,
 	})
 	s.declines = new(conflicts.History)
@@ -173,13 +190,13 @@ func (s *Server) createCore(on datapath) error {
 	preparer := &addplan.Preparer{
 		Node: cfg.NodeName, PluginType: cfg.PluginType, ExternalDHCP: cfg.ExternalDHCP, Learn: cfg.Learn, Proc: cfg.Proc,
 		AllowBorrowingManagedVFs: cfg.AllowBorrowingManagedVFs, TrunkNamespaces: cfg.TrunkNamespaces, Allotted: cfg.Allotted, GetNAD: cfg.GetNAD,
-		MissingCapabilities: s.missing, Attachments: s.attachments, Pods: s.pods, Devices: s.devices, Switch: s.vswitch,
-		MACChecker: macChecker, Ports: s.portLimit, Log: cfg.Log,
+		MissingCapabilities: s.missing, Attachments: s.attachments, Pods: s.pods, Devices: s.devices, Switch: on.vswitch,
+		MACChecker: macChecker, Ports: on.portLimit, OpenNetns: on.openNetns, Log: cfg.Log,
 	}
 	s.attacher = attach.New(attach.Config{
 		PluginType: cfg.PluginType, AddTimeout: cfg.AddTimeout, InstallTimeout: cfg.InstallTimeout, Postponed: wire.PostponedAt(cfg.Socket),
-		Preparer: preparer, Attachments: s.attachments, Pods: s.pods, Interfaces: s.interfaces, Filters: s.filters, Switch: s.vswitch,
-		Ports: s.portLimit, Syncer: s.syncer, Leases: s.leases, Declines: s.declines, Waits: waits, MACChecker: macChecker, Static: s.static,
+		Preparer: preparer, Attachments: s.attachments, Pods: s.pods, Interfaces: on.interfaces, Filters: on.filters, Switch: on.vswitch,
+		Ports: on.portLimit, Syncer: s.syncer, Leases: s.leases, Declines: s.declines, Waits: waits, MACChecker: macChecker, Static: s.static,
 		Guests: s.guests, IPv6: s.ipv6, Announcer: s.announcer, Links: s.links, FollowNodes: cfg.FollowNodes, Reconciler: s.reconciler, InterfaceFinder: on.interfaces, RecordCopies: on.vswitch,
 		OnConfirmation: s.problems.InspectSoon, Hooks: &s.hooks.Add, StepTimes: s.metrics.steps, Log: cfg.Log,
 	})
@@ -203,9 +220,10 @@ func (s *Server) register() error {
 }
 
 // openLeaseKeepers reads the leases of both families.
-func (s *Server) openLeaseKeepers(releaser *leases.Releaser, uptime func() time.Duration) (err error) {
+func (s *Server) openLeaseKeepers(releaser *leases.Releaser, on datapath) (err error) {
 	cfg := s.keeperConfig(releaser)
-	cfg.Uptime = uptime
+	cfg.Uptime = on.uptime
+	cfg.OpenLink = on.openLink
 	s.keeper, err = dhcp.NewKeeper(cfg)
 	if err != nil {
 		return err

@@ -40,7 +40,7 @@ func newUnstartedServer(t *testing.T) *Server {
 // testConfig returns the defaults of the command node, with paths that lead to no real Open vSwitch.
 func testConfig(dir, node string, pods Pods, log *slog.Logger) Config {
 	return Config{
-		Socket: filepath.Join(dir, "socket"), StateDir: dir, NodeName: node, ClusterID: "cluster", PluginType: wire.OVNKubernetes,
+		Socket: filepath.Join(dir, "socket"), StateDir: dir, NodeName: node, ClusterID: simClusterID, PluginType: wire.OVNKubernetes,
 		AnnotationKey: podnet.Annotation, OVSDB: "unix:/nonexistent/db.sock", AddTimeout: 45 * time.Second, InstallTimeout: 20 * time.Second,
 		Pods: pods, Log: log,
 	}

@@ -84,6 +84,9 @@ func NewKeeper(cfg KeeperConfig) (*Keeper, error) {
 	if err != nil {
 		return nil, err
 	}
+	if cfg.OpenLink != nil {
+		return newKeeper(cfg, callersOpener{opener, cfg.OpenLink})
+	}
 	return newKeeper(cfg, opener)
 }
 

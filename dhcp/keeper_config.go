@@ -80,6 +80,8 @@ type KeeperConfig struct {
 	// Uptime returns the time since the node's boot, by which leases end. nil stands for CLOCK_BOOTTIME, which doesn't follow
 	// the virtual time of testing/synctest.
 	Uptime func() time.Duration
+	// OpenLink, if set, opens the interfaces of clients in place of the kernel, as on a simulated network.
+	OpenLink func(netns, ifname string) (*Link, error)
 	// Metrics is where the Keeper's metrics are registered; nil for nowhere.
 	Metrics prometheus.Registerer
 	Log     *slog.Logger

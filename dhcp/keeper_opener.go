@@ -127,6 +127,23 @@ func (k kernelOpener) isGone(netns string, err error) bool {
 	return err == nil
 }
 
+// callersOpener opens interfaces with KeeperConfig.OpenLink.
+type callersOpener struct {
+	kernelOpener
+	openLink func(netns, ifname string) (*Link, error)
+}
+
+func (o callersOpener) open(id storedClient, _ netip.Addr) (conn, error) {
+	link, err := o.openLink(id.Netns, id.IfName)
+	if o.isGone(id.Netns, err) {
+		return nil, fmt.Errorf("%w: %w", errGone, err)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return link.raw(), nil
+}
+
 // HiddenNetnsDir returns a missing directory of network namespaces if, for lack of it, the Keeper can renew none of its
 // leases. That happens in a container that doesn't mount the directory. Otherwise it returns "".
 func (k *Keeper) HiddenNetnsDir() string {

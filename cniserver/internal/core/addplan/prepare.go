@@ -49,13 +49,13 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/netdev"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/podif"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/portlimit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/sriov"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/vswitch"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/noderesource"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -73,10 +73,23 @@ type Preparer struct {
 	Attachments         *state.Store
 	Pods                *podapi.Writer
 	Devices             *podif.Devices
-	Switch              *vswitch.Switch
+	Switch              Switch
 	MACChecker          *leases.MACChecker
-	Ports               *portlimit.Gate
-	Log                 *slog.Logger
+	Ports               PortLimit
+	// OpenNetns is OpenPodNetns, except in a simulation.
+	OpenNetns func(cnicall.Call) (*podif.Netns, error)
+	Log       *slog.Logger
+}
+
+// Switch is the part of vswitch.Switch that a Preparer uses.
+type Switch interface {
+	NodeAccessTo(state.Segment) vswitch.NodeAccess
+}
+
+// PortLimit is the part of portlimit.Gate that a Preparer uses.
+type PortLimit interface {
+	Reserve(context.Context, state.Attachment) (warning string, err error)
+	Backlog(context.Context, state.Segment) *evidence.SmallBacklog
 }
 
 // Prepare does all that comes before the first side effect of an ADD: it reads the request, plans the attachment, and
@@ -172,7 +185,7 @@ func (p *Preparer) checkNode(ctx context.Context, a *state.Add, in Input) (*podi
 	if err := p.MACChecker.Check(ctx, a); err != nil {
 		return nil, err
 	}
-	netns, err := openPodNetns(in.Call)
+	netns, err := p.OpenNetns(in.Call)
 	if err != nil {
 		return nil, err
 	}
@@ -279,9 +292,9 @@ func (p *Preparer) FindPod(ctx context.Context, c cnicall.Call) (*corev1.Pod, er
 	return pod, nil
 }
 
-// openPodNetns opens the pod's network namespace, and checks that the interface can be created there.
+// OpenPodNetns opens the pod's network namespace, and checks that the interface can be created there.
 // The caller closes it.
-func openPodNetns(c cnicall.Call) (*podif.Netns, error) {
+func OpenPodNetns(c cnicall.Call) (*podif.Netns, error) {
 	if !filepath.IsAbs(c.Netns) {
 		// Remedy: Check the container runtime or Multus.
 		return nil, cnierr.WithCode(types.ErrInvalidEnvironmentVariables, fmt.Errorf("CNI_NETNS %q: must be the path of a network namespace", c.Netns))

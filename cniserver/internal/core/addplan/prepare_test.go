@@ -73,7 +73,7 @@ func TestUnseenNetnsDirectory(t *testing.T) {
 		dir + "/netns/cni-1": true,
 		"/proc/0/ns/net":     false,
 	} {
-		_, err := openPodNetns(cnicall.Call{Netns: path})
+		_, err := OpenPodNetns(cnicall.Call{Netns: path})
 		if err == nil || strings.Contains(err.Error(), "paths.netns") != wantAdvice {
 			t.Errorf("%s: got the error %v; want advice to mount the directory: %v", path, err, wantAdvice)
 		}

@@ -80,7 +80,7 @@ func (s *Attacher) awaitAddressUsable(ctx context.Context, a *state.Add, netns *
 	if err != nil {
 		return err
 	}
-	link, err := dhcp.OpenLink(a.Netns, a.IfName)
+	link, err := s.interfaces.OpenLink(a.Netns, a.IfName)
 	if err != nil {
 		return err
 	}
@@ -100,7 +100,7 @@ func (s *Attacher) awaitAddressUsable(ctx context.Context, a *state.Add, netns *
 	if q.hop.Addr.Is6() { // The kernel has the router's MAC address from its advertisement.
 		return s.announcer.AnnounceOnce(ctx, a, link)
 	}
-	return errors.Join(s.announcer.AnnounceOnce(ctx, a, link), netns.SetNeighbor(a.IfName, q.hop.Addr, q.hop.MAC))
+	return errors.Join(s.announcer.AnnounceOnce(ctx, a, link), s.interfaces.SetNeighbor(a, netns, q.hop.Addr, q.hop.MAC))
 }
 
 // hopOnRoutedSubnet returns the host that probe.AwaitNextHop asks for a lease, or the zero Addr if the subnet has no gateway.

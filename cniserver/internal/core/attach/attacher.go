@@ -17,19 +17,15 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/addqueue"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/announce"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/conflicts"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/filter"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/hooks"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/ipv6"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/leases"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/links"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/podapi"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/podif"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/portlimit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/portsync"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/reconcile"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/static"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/vswitch"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/guests/guest"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/wire"
 )
@@ -52,10 +48,10 @@ type Config struct {
 	Preparer    *addplan.Preparer
 	Attachments *state.Store
 	Pods        *podapi.Writer
-	Interfaces  *podif.Interfaces
-	Filters     *filter.Filters
-	Switch      *vswitch.Switch
-	Ports       *portlimit.Gate
+	Interfaces  Interfaces
+	Filters     Filters
+	Switch      Switch
+	Ports       PortLimit
 	Syncer      *portsync.Syncer
 	Leases      *leases.Manager
 	Declines    *conflicts.History
@@ -70,7 +66,7 @@ type Config struct {
 	FollowNodes func(ctx context.Context, changed func(name string, node *corev1.Node), synced func()) error
 	// Reconciler must have the Attacher's Checks.
 	Reconciler *reconcile.Reconciler
-	// The background work uses InterfaceFinder and RecordCopies in place of Interfaces and Switch, so that it can be simulated.
+	// InterfaceFinder and RecordCopies are for the background work.
 	InterfaceFinder InterfaceFinder
 	RecordCopies    RecordCopies
 
@@ -94,10 +90,10 @@ type Attacher struct {
 	preparer    *addplan.Preparer
 	attachments *state.Store
 	pods        *podapi.Writer
-	interfaces  *podif.Interfaces
-	filters     *filter.Filters
-	vswitch     *vswitch.Switch
-	ports       *portlimit.Gate
+	interfaces  Interfaces
+	filters     Filters
+	vswitch     Switch
+	ports       PortLimit
 	syncer      *portsync.Syncer
 	leases      *leases.Manager
 	declines    *conflicts.History

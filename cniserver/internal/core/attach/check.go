@@ -22,7 +22,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/portsync"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/vswitch"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/wire"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -85,8 +84,8 @@ func pollUntilOK(ctx context.Context, look func() error) error {
 // attachmentChecker checks whether attachments still match what their ADDs have configured and their current leases.
 type attachmentChecker struct {
 	leases     *leases.Manager
-	interfaces *podif.Interfaces
-	vswitch    *vswitch.Switch
+	interfaces Interfaces
+	vswitch    Switch
 	pods       *podapi.Writer
 	syncer     *portsync.Syncer
 	log        *slog.Logger

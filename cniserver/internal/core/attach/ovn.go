@@ -13,7 +13,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/cnierr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/vswitch"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/dependency"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
 )
@@ -28,7 +27,7 @@ const (
 // ovnWaiter waits until OVN has installed a port, and knows how OVN is getting on with the node's ADDs. If a wait fails, the error
 // includes the problems that the controller has reported on the pod.
 type ovnWaiter struct {
-	vswitch *vswitch.Switch
+	vswitch Switch
 	pods    *podapi.Reader
 	timeout time.Duration
 	// polls paces the ADDs that poll by ARP until OVN lets their address pass.

@@ -106,10 +106,7 @@ func (s *Attacher) unplug(ctx context.Context, a state.Attachment) error {
 // Open vSwitch.
 func (s *Attacher) applyLease(ctx context.Context, a *state.Add, netns *podif.Netns) error {
 	if !a.IsVM() {
-		routes, omitted, err := netns.RoutesFor(a.Attachment, a.Lease)
-		if err == nil {
-			err = netns.Configure(&a.Attachment, a.Lease, podif.EndOf(a.Lease, s.leases.Now()), routes)
-		}
+		routes, omitted, err := s.interfaces.Configure(a, netns, podif.EndOf(a.Lease, s.leases.Now()))
 		if err != nil {
 			return err
 		}

@@ -28,6 +28,7 @@ type Lifetimes struct {
 	// Keeper holds the DHCPv4 leases, and Keeper6 the DHCPv6 leases. Both must call Set.
 	Keeper, Keeper6 *dhcp.Keeper
 	Attachments     *state.Store
+	Interfaces      Interfaces
 	Reconciler      *reconcile.Reconciler
 }
 
@@ -37,7 +38,7 @@ func (l *Lifetimes) Set(key string, lease dhcp.Lease, now time.Time) error {
 	if !ok || a.IsVM() {
 		return nil
 	}
-	err := podif.SetLifetime(a, lease.Addr, podif.EndOf(lease, now))
+	err := l.Interfaces.SetLifetime(a, lease.Addr, podif.EndOf(lease, now))
 	if err != nil {
 		l.Reconciler.Schedule(checkLifetimes, key, time.Second)
 	}
@@ -81,7 +82,7 @@ func (l *Lifetimes) saveRoutes(ctx context.Context, key string) error {
 		if !ok || !l.hasLeases(a) || l.Keeper.HasUnreportedChange(key) {
 			return nil
 		}
-		return podif.SaveRoutes(a, lease, podif.EndOf(lease, l.Keeper.Now()), func(s *ifconfig.Snapshot) error {
+		return l.Interfaces.SaveRoutes(a, lease, podif.EndOf(lease, l.Keeper.Now()), func(s *ifconfig.Snapshot) error {
 			a.Snapshot = s
 			_, _ = l.Attachments.Keep(key, a) // If the disk fails, SyncLater reports that and tries again.
 			return nil

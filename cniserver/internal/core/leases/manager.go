@@ -15,7 +15,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/dhcpservers"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/hooks"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/podapi"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/portsync"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
@@ -38,7 +37,7 @@ type Manager struct {
 	pods        *podapi.Writer
 	sync        func(ctx context.Context, key string, news portsync.News)
 	vswitch     *vswitch.Switch
-	interfaces  *podif.Interfaces
+	interfaces  Interfaces
 	handoffs    *vfio.Handoffs
 	prober      *probe.Prober
 	hooks       *hooks.Add
@@ -61,7 +60,7 @@ type Config struct {
 	// Sync is portsync.Syncer.SyncEventually.
 	Sync       func(ctx context.Context, key string, news portsync.News)
 	Switch     *vswitch.Switch
-	Interfaces *podif.Interfaces
+	Interfaces Interfaces
 	Handoffs   *vfio.Handoffs
 	Prober     *probe.Prober
 	// Hooks may be nil.

@@ -33,12 +33,13 @@ type Updater struct {
 	attachments *state.Store
 	pods        *podapi.Writer
 	syncer      *portsync.Syncer
+	interfaces  Interfaces
 	node        string
 }
 
 // NewUpdater returns an Updater, whose methods are callbacks for the keeper.
-func NewUpdater(keeper *dhcp.Keeper, attachments *state.Store, pods *podapi.Writer, syncer *portsync.Syncer, node string) *Updater {
-	return &Updater{keeper: keeper, attachments: attachments, pods: pods, syncer: syncer, node: node}
+func NewUpdater(keeper *dhcp.Keeper, attachments *state.Store, pods *podapi.Writer, syncer *portsync.Syncer, interfaces Interfaces, node string) *Updater {
+	return &Updater{keeper: keeper, attachments: attachments, pods: pods, syncer: syncer, interfaces: interfaces, node: node}
 }
 
 // OnChange applies a lease that the server has changed. The new address is added before the old one is removed. If only
@@ -90,7 +91,7 @@ func (u *Updater) publish(ctx context.Context, key string, isRenewal bool) error
 // For a guest it records an address that is no longer leased.
 func (u *Updater) applyLease(ctx context.Context, a state.Attachment, old, now dhcp.Lease) (omitted []string, err error) {
 	if !a.OVNAnswersGuest() {
-		_, omitted, err = podif.Reconfigure(a, old, now, podif.EndOf(now, u.keeper.Now()), u.attachments.SnapshotSaver(ctx, a.Key()))
+		_, omitted, err = u.interfaces.Reconfigure(a, old, now, podif.EndOf(now, u.keeper.Now()), u.attachments.SnapshotSaver(ctx, a.Key()))
 		return omitted, err
 	}
 	if old.Addr.Addr() == now.Addr.Addr() {
@@ -155,7 +156,7 @@ const publishTimeout = 2 * time.Second
 func (u *Updater) applyRenewal(ctx context.Context, a state.Attachment, old, now dhcp.Lease) error {
 	ctx, cancel := context.WithTimeout(ctx, publishTimeout)
 	defer cancel()
-	restored, err := podif.RestoreAddress(a, now, podif.EndOf(now, u.keeper.Now()), u.attachments.SnapshotSaver(ctx, a.Key()))
+	restored, err := u.interfaces.RestoreAddress(a, now, podif.EndOf(now, u.keeper.Now()), u.attachments.SnapshotSaver(ctx, a.Key()))
 	if restored {
 		u.pods.Event(ctx, a, corev1.EventTypeNormal, podevent.DHCPAddressRestored,
 			fmt.Sprintf("address %s on network %s was missing from interface %s, and has been restored", now.Addr, a.Network, a.IfName))

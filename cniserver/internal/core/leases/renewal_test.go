@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/testonly/cnitest"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
@@ -32,7 +33,7 @@ func TestProlongedLease(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := (&Updater{keeper: keeper, attachments: records}).OnChange(t.Context(), "web", old, now); err != nil {
+	if err := (&Updater{keeper: keeper, attachments: records, interfaces: &podif.Interfaces{}}).OnChange(t.Context(), "web", old, now); err != nil {
 		t.Error(err)
 	}
 }

@@ -40,7 +40,7 @@ func (s podDHCPSource) acquire(ctx context.Context, a *state.Add) error {
 	cfg.Selected = func(offer dhcp.Lease) error { return checkOffer(a, offer) }
 	done := s.m.exchanges.Wait(ctx, a.Segment())
 	defer done()
-	stop, err := podif.CopyDHCPReplies(a.Attachment, s.m.attachments.All())
+	stop, err := s.m.interfaces.CopyDHCPReplies(a.Attachment, s.m.attachments.All())
 	if err != nil {
 		s.m.log.Debug("can't copy DHCP replies from another port; the client may have to ask again", "pod", a.Namespace+"/"+a.Pod, "err", err)
 	} else {

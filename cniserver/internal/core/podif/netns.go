@@ -81,8 +81,11 @@ func (p *Netns) Do(do func(ns.NetNS) error) error {
 	})
 }
 
-// Close closes the namespace and its netlink handle.
+// Close closes the namespace and its netlink handle. It does nothing if p is nil, as it is for a simulated pod.
 func (p *Netns) Close() error {
+	if p == nil {
+		return nil
+	}
 	p.Handle.Close()
 	return p.NetNS.Close()
 }

@@ -32,6 +32,8 @@ type Habits struct {
 	WantsBroadcast bool
 	// Probes says that the client sends an ARP probe for a new address, and waits for two seconds before it uses that (RFC 5227).
 	Probes bool
+	// Declines says that a client with Probes declines the address if a host answers, and starts over ten seconds later.
+	Declines bool
 	// ClientID is option 61, or "" if the client sends none.
 	ClientID string
 }
@@ -53,13 +55,18 @@ type Client struct {
 	// exchanges counts the transaction IDs, discovers the DISCOVERs since the last lease, and timers the calls of wakeAfter.
 	exchanges, discovers, timers int
 	hasSelected                  bool
-	changed                      func()
+	// answered is the address for which a host has answered since the client's last probe.
+	answered netip.Addr
+	changed  func()
 }
 
 // NewClient returns a client that has not started yet. changed is called with the Segment's lock when its lease changes.
 func (h *Host) NewClient(habits Habits, changed func()) *Client {
 	c := &Client{Host: h, habits: habits, changed: changed}
 	h.segment.locked(func() {
+		if habits.Declines {
+			h.nic.receivers = append(h.nic.receivers, c.noteAnswer)
+		}
 		h.onDHCP = func(d ether.Datagram, frame []byte) {
 			if d.To != dhcpv4.ClientPort || !bytes.HasPrefix(d.Payload[min(4, len(d.Payload)):], c.xid[:]) {
 				return
@@ -228,13 +235,26 @@ func (c *Client) configure(lease Lease) {
 		c.addAddr(lease.Addr)
 		return
 	}
+	c.answered = netip.Addr{}
 	c.send(ether.ARPRequest(c.MAC, netip.IPv4Unspecified(), lease.Addr))
 	c.segment.after(2*time.Second, func() {
-		if c.lease == lease {
+		switch {
+		case c.lease != lease:
+		case c.answered == lease.Addr:
+			c.sendToAll(dhcpv4.MessageTypeDecline, c.newXID(), dhcpv4.WithOption(dhcpv4.OptServerIdentifier(lease.Server.AsSlice())), askingFor(lease.Addr))
+			c.forgetLease()
+			c.wakeAfter(10 * time.Second)
+		default:
 			c.addAddr(lease.Addr)
 			c.changed()
 		}
 	})
+}
+
+func (c *Client) noteAnswer(frame []byte) {
+	if p, ok := ether.ParseARP(frame); ok && p.Sender == c.lease.Addr {
+		c.answered = p.Sender
+	}
 }
 
 func (c *Client) message(kind dhcpv4.MessageType, xid dhcpv4.TransactionID, fields []dhcpv4.Modifier) *dhcpv4.DHCPv4 {

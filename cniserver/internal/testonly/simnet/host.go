@@ -29,6 +29,8 @@ type Host struct {
 	reachableTime time.Duration
 	// pingReplies says for each echo request of the host whether it was answered.
 	pingReplies []bool
+	// pinged counts the echo requests that have reached the host, and addrChanges the calls of SetAddr.
+	pinged, addrChanges int
 	// onDHCP is the host's DHCP client or server, or nil.
 	onDHCP func(d ether.Datagram, frame []byte)
 
@@ -66,6 +68,28 @@ func (h *Host) ChangeAddr(addr netip.Addr) {
 	})
 }
 
+// SetAddr replaces the host's addresses with one, or with none if that is the zero Addr. Like Linux, the host doesn't announce it, and
+// removes it after its lifetime, which may be Forever. changed is called with the Segment's lock now, and at the removal.
+func (h *Host) SetAddr(addr netip.Addr, lifetime time.Duration, changed func()) {
+	h.segment.mu.Lock()
+	defer h.segment.mu.Unlock()
+	defer changed()
+	h.addrChanges++
+	h.addrs = nil
+	if !addr.IsValid() {
+		return
+	}
+	h.addrs = []netip.Addr{addr}
+	if own := h.addrChanges; lifetime != Forever {
+		h.segment.after(lifetime, func() {
+			if h.addrChanges == own {
+				h.addrs = nil
+				changed()
+			}
+		})
+	}
+}
+
 func (h *Host) addAddr(addr netip.Addr) {
 	h.addrs = append(h.addrs, addr)
 	h.send(ether.ARPRequest(h.MAC, addr, addr))
@@ -79,6 +103,17 @@ func (h *Host) SetReachableTime(d time.Duration) { h.segment.locked(func() { h.r
 
 // Ping sends an echo request from the host's first address, and reports after a second whether it was answered.
 func (h *Host) Ping(addr netip.Addr) (isAnswered bool) { return h.PingFrom(h.Addr(), addr, 0) }
+
+// SendPing sends an echo request from the host's first address, and doesn't wait for the answer.
+func (h *Host) SendPing(addr netip.Addr) {
+	h.segment.locked(func() { h.sendPing(h.addrs[0], addr, 0) })
+}
+
+// CountPings returns how many echo requests have reached the host.
+func (h *Host) CountPings() (count int) {
+	h.segment.locked(func() { count = h.pinged })
+	return count
+}
 
 // ownEchoData fills the host's own echo requests, and tells them from the node's probes.
 const ownEchoData = 'h'
@@ -131,6 +166,7 @@ func (h *Host) receiveICMP(from, to netip.Addr, message []byte) {
 	}
 	switch ipv4.ICMPType(message[0]) {
 	case ipv4.ICMPTypeEcho:
+		h.pinged++
 		h.sendEcho(ipv4.ICMPTypeEchoReply, to, from, message[4:])
 	case ipv4.ICMPTypeEchoReply:
 		isOwn := bytes.Count(message[headerLen:], []byte{ownEchoData}) == len(message)-headerLen
