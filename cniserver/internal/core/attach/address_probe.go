@@ -150,10 +150,11 @@ func needsProbe(a *state.Add, lease dhcp.Lease) bool {
 
 // needsNodePort reports whether the workload's own port won't do for a probe. OVN drops that once a pod's port has any address. And
 // a host that has replied is asked from outside of OVN, which before 24.03.7 answers even a unicast for a port that is being removed.
+// The ACK for a guest that OVN answers comes through the node's port, so it doesn't show that the guest's port has passed a probe.
 func (s *Attacher) needsNodePort(a *state.Add, lease dhcp.Lease) bool {
 	isPinned := !a.IsVM() && (a.Inherited.IsValid() || len(a.Static.VirtualIPs()) > 0)
 	hasReplier := a.Segment().HasOutsideHosts() && s.hosts.Replier(a.Segment(), lease.Addr.Addr()) != nil
-	return a.IsPassthrough() || isPinned || hasReplier
+	return a.IsPassthrough() || a.OVNAnswersGuest() || isPinned || hasReplier
 }
 
 func probePolicy(a *state.Add) neigh.Policy {

@@ -1,0 +1,38 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cniserver
+
+import (
+	"testing"
+	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/testonly/simnet"
+)
+
+// These are histories with outside hosts that have once failed.
+
+// TestAnsweredGuestLeavesHostAlone reserves a static host's address for a guest that OVN answers. The server ignores the DECLINEs.
+func TestAnsweredGuestLeavesHostAlone(t *testing.T) {
+	start, reserveHosts := step{act: startWorkload, wait: 30 * time.Second}, step{act: reserve, addr: 1}
+	for name, steps := range map[string][]step{
+		"offer after a refused renewal": {start, reserveHosts},
+		"repeated ADD":                  {reserveHosts, start},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := history{
+				policy: simnet.Policy{LeaseTime: shortLease, HasPool: true}, isAnswered: true, hasRealCalls: true, hasNoObservers: true,
+				clients: []actor{{kind: ordinaryGuest}}, outsiders: []outsider{{isStatic: true, addr: 1}}, steps: steps,
+			}
+			h.then(t, func(j *judge, c *client) {
+				j.pass(2 * shortLease)
+				if j.verdict.rule != "" {
+					j.t.Error(j.verdict)
+				}
+				if j.ledgers[c].declines[j.dhcp.Addrs[1]] == 0 {
+					j.t.Error("the node has not declined the host's address")
+				}
+			})
+		})
+	}
+}
