@@ -136,7 +136,9 @@ func TestAnsweredGuestHearsNoProbeBeforeAnnouncement(t *testing.T) {
 				s.AddHost(s.NewMAC(), offered)
 			}
 			w.Discard(func(frame []byte) bool {
-				if packet, ok := ether.ParseARP(frame); ok && packet.Sender.IsUnspecified() && packet.Target == offered {
+				packet, ok := ether.ParseARP(frame)
+				// The guest can't be checking an address that OVN doesn't offer it yet.
+				if ok && packet.Sender.IsUnspecified() && packet.Target == offered && s.entryOf(w).Leased().Addr() == offered {
 					s.t.Error("the guest has heard a probe, which is a conflict while it checks the address itself")
 				}
 				return false
