@@ -85,6 +85,8 @@ type judge struct {
 	disturbed, acted time.Time
 	// mayBeRecovering has the servers that have been impaired, and have served no client of a node since.
 	mayBeRecovering map[serverOfNode]bool
+	// recovered is when each server has last left mayBeRecovering.
+	recovered map[serverOfNode]time.Time
 	// unleased are two addresses that no server leases: one of the subnet, and one of another.
 	unleased [2]netip.Addr
 	outside  []*outsideHost
@@ -188,7 +190,7 @@ func play(t *testing.T, h history, isLogged bool) (v verdict) {
 
 func newJudge(t *testing.T, h history, log *slog.Logger) *judge {
 	j := &judge{cluster: newCluster(t, h, log), history: h, ledgers: map[*client]*ledger{}, since: map[condition]time.Time{}}
-	j.mayBeRecovering = map[serverOfNode]bool{}
+	j.mayBeRecovering, j.recovered = map[serverOfNode]bool{}, map[serverOfNode]time.Time{}
 	j.unleased = [...]netip.Addr{j.NewAddr(), netip.MustParseAddr("203.0.113.9")}
 	j.beforeChange = j.readWire
 	j.onHandover = j.noteHandover
@@ -344,7 +346,10 @@ func (j *judge) readWire() {
 			}
 			l.latest = x.Addr
 			l.awaitsRecovery = false
-			delete(j.mayBeRecovering, serverOfNode{x.Server, c.home.node})
+			if key := (serverOfNode{x.Server, c.home.node}); j.mayBeRecovering[key] {
+				delete(j.mayBeRecovering, key)
+				j.recovered[key] = x.At
+			}
 		case x.Request == dhcpv4.MessageTypeRelease, !x.Objects:
 		case x.Addr != l.held:
 			if g, wasGranted := l.grants[x.Addr]; wasGranted && g.Server == x.Server && !g.isObjectedTo {

@@ -242,7 +242,8 @@ func (j *judge) checkDecline(c *client, x simnet.Exchange) {
 		g, wasGranted := l.grants[x.Addr]
 		isGone := other.isUnplugged && x.At.Sub(l.attended) > repairTime && j.disturbed.Before(l.attended)
 		isAway := other.home.node.isDown && x.At.Sub(g.Expires) > time.Hour-writeTime
-		isUndecided := isAway || j.mayBeRecovering[serverOfNode{g.Server, other.home.node}] || g.Server != x.Server || j.history.learnsAll
+		server := serverOfNode{g.Server, other.home.node}
+		isUndecided := isAway || j.mayBeRecovering[server] || j.recovered[server].After(lately) || g.Server != x.Server || j.history.learnsAll
 		// If the server has a pool, an ADD takes another address instead of waiting, as a host that probes would. "Move a reservation" in
 		// docs/guides/fixed-address.md warns of that.
 		if hasChosen := j.history.learnsAll && !wasGranted; j.hasRealCalls && (hasChosen || j.dhcp.HasPool) && l.listed[x.Addr].After(lately) {
