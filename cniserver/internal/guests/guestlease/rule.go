@@ -127,8 +127,8 @@ func (f leaseFacts) decideUse() (leaseStep, watcher.Ending) {
 	switch {
 	case slices.Contains(f.requests, granted):
 		return takeLease, ""
-	case len(f.requests) == 0 && !f.standing.IsVoid() && !f.standing.HasLapsed():
-		return askServer, "" // The server probably still has the lease.
+	case len(f.requests) == 0 && f.standing != standing.Void && !f.standing.HasLapsed():
+		return askServer, "" // The server probably still has the lease, or the guest may use the address whatever it says.
 	case f.otherHost == nil && f.looksForRival():
 		return askOtherHosts, ""
 	case f.otherHost != nil && f.otherHost.Answer == probe.Yes:
@@ -162,6 +162,8 @@ func (f leaseFacts) looksForRival() bool {
 		return false
 	case f.isRunning():
 		return f.ending.IsByServer()
+	case f.standing == standing.Rejected:
+		return true
 	}
 	return !slices.Contains(f.requests, refused)
 }

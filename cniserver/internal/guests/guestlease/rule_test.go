@@ -61,6 +61,11 @@ func TestDecideLease(t *testing.T) {
 		{name: "an unused lease has expired", lease: unused, guest: guestSilent, want: endUse, why: byGuest},
 		{name: "the node can't ask the guest", lease: unused, guest: guestUnasked, want: askServer},
 
+		{name: "after a NAK, the server is asked first", lease: rejected, guest: guestReplies, want: askServer},
+		{name: "it grants the address after its NAK", lease: rejected, guest: guestReplies, requests: []serverAnswer{granted}, want: takeLease},
+		{name: "it repeats its NAK", lease: rejected, guest: guestReplies, requests: refusal, want: askOtherHosts},
+		{name: "another host has a rejected address", lease: rejected, guest: guestReplies, requests: refusal, otherHost: rival, want: endUse, why: byConflict},
+
 		{name: "use after a RELEASE", lease: released, guest: guestReplies, want: askOtherHosts},
 		{name: "nobody else has a released address", lease: released, guest: guestReplies, otherHost: nobody, want: askServer},
 		{name: "another host has a lost address", lease: lost, guest: guestReplies, otherHost: rival, want: endUse, why: byConflict},
