@@ -277,10 +277,10 @@ func (s *simulation) measureCost() (broadcasts, ports int) {
 }
 
 func compareOutageCosts(t *testing.T, cost func(t *testing.T, guests int, repair func(*simulation)) (broadcasts, ports int)) {
-	fewBroadcasts, fewPorts := cost(t, 4, (*simulation).replaceServer)
+	fewBroadcasts, fewPorts := cost(t, 9, (*simulation).replaceServer) // One turn asks for that many.
 	broadcasts, ports := cost(t, 60, func(s *simulation) { s.DHCP.LoseLeases() })
-	if broadcasts > 2*fewBroadcasts || ports > 2*fewPorts {
-		t.Error("60 guests cost more than twice as much as 4")
+	if 2*broadcasts > 3*fewBroadcasts || 2*ports > 3*fewPorts {
+		t.Error("60 guests cost over half as much again as 9")
 	}
 }
 

@@ -31,6 +31,8 @@ const (
 	// RegainInUse is for an address whose guest answers pings, whether the lease has ended or not. It is RegainByRequest, and
 	// then a DISCOVER.
 	RegainInUse
+	// RegainByRequestOnly is RegainByRequest without the renewal before it, and so needs only one frame.
+	RegainByRequestOnly
 )
 
 // RenewForGuest tries once to extend a lease that a guest owns, on the link that KeeperConfig.Speak provides for key.
@@ -64,6 +66,10 @@ func (k *Keeper) renewOnce(ctx context.Context, cfg Config, lease Lease, how Reg
 		}
 		if how == RegainInUse {
 			renewed, err = k.renewInUse(ctx, c, cfg, lease, false)
+			return err
+		}
+		if how == RegainByRequestOnly {
+			renewed, err = regainByRequest(ctx, k.exchangeOptions().newExchange(c, cfg), lease, rawlink.ErrNoAnswer)
 			return err
 		}
 		renewed, err = renewByBroadcast(ctx, c, cfg, k.exchangeOptions(), lease, false)

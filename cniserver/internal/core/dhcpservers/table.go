@@ -209,6 +209,8 @@ const (
 	firstTurnGap, longestTurnGap = 4 * time.Second, 50 * time.Second
 	// headStart is how long a turn is reserved for the clients that have had none in this round.
 	headStart = 2 * time.Second
+	// waitingPerTurn is for how many waiting clients a turn sends a request besides its own.
+	waitingPerTurn = 8
 )
 
 // Turn says whether a client may send a request. While a server is silent, its clients take turns: only one asks at a time.
@@ -234,6 +236,8 @@ type outage struct {
 	hasAnsweredUnicast  bool
 	// hasTestForTurn says that the latest turn may still ask as a stranger, because the server may be back and ignore its client.
 	hasTestForTurn bool
+	// turnOf is the client of the latest turn until it has called ChooseWaiting. lastChosen is the last client that a call has returned.
+	turnOf, lastChosen string
 }
 
 // TakeTurn returns whether a client may send a request now. client is any name that is unique on the segment.
@@ -246,6 +250,28 @@ func (t *Table) TakeTurn(s Server, client string) (turn Turn) {
 func (t *Table) NextTurn(s Server, client string) (at time.Time) {
 	t.update(s, func(r *record, _ time.Time) { at = r.nextTurnOf(client) })
 	return at
+}
+
+// ChooseWaiting returns those of the waiting clients for which a client is to ask after its own request was unanswered. A server
+// may return and ignore both strangers and most of its former clients, and one turn for each of them would take many minutes.
+// The result is empty unless the client has the latest turn.
+func (t *Table) ChooseWaiting(s Server, client string, waiting []string) (chosen []string) {
+	t.update(s, func(r *record, _ time.Time) { chosen = r.chooseWaiting(client, waiting) })
+	return chosen
+}
+
+func (r *record) chooseWaiting(client string, waiting []string) []string {
+	if r.turnOf != client {
+		return nil
+	}
+	r.turnOf = ""
+	others := slices.DeleteFunc(slices.Sorted(slices.Values(waiting)), func(name string) bool { return name == client })
+	next := max(0, slices.IndexFunc(others, func(name string) bool { return name > r.lastChosen }))
+	chosen := slices.Concat(others[next:], others[:next])[:min(len(others), waitingPerTurn)]
+	if len(chosen) > 0 {
+		r.lastChosen = chosen[len(chosen)-1]
+	}
+	return chosen
 }
 
 func (r *record) takeTurn(now time.Time, client string) Turn {
@@ -263,6 +289,7 @@ func (r *record) takeTurn(now time.Time, client string) Turn {
 		return AskForAll
 	}
 	r.hasTestForTurn = r.IsSilent()
+	r.turnOf = client
 	if r.hadTurn == nil || r.hadTurn[client] {
 		r.hadTurn = map[string]bool{}
 	}

@@ -6,6 +6,7 @@ package dhcpservers
 import (
 	"context"
 	"net/netip"
+	"strings"
 	"testing"
 	"time"
 
@@ -95,4 +96,24 @@ func TestTable(t *testing.T) {
 			t.Errorf("%s: got the verdict %q, turn %d and %d returns, want %q, %d and %d", test.name, verdict, turn, s.returns, test.verdict, test.turn, test.returns)
 		}
 	}
+}
+
+func TestEachTurnAsksForOtherWaitingClients(t *testing.T) {
+	s := &site{server: Server{Addr: netip.MustParseAddr("192.0.2.1")}, clock: time.Unix(1e9, 0)}
+	s.Table = NewTable(func() time.Time { return s.clock })
+	s.Test(t.Context(), s.server, s.clock, func(context.Context) probe.Answer { return probe.No })
+	waiting := strings.Split("lkjihgfedcba", "")
+	check := func(client, want string) {
+		t.Helper()
+		if got := strings.Join(s.ChooseWaiting(s.server, client, waiting), ""); got != want {
+			t.Errorf("%s is to ask for the clients %q, want %q", client, got, want)
+		}
+	}
+	s.TakeTurn(s.server, "b")
+	check("a", "")
+	check("b", "acdefghi")
+	check("b", "")
+	s.clock = s.clock.Add(longestTurnGap)
+	s.TakeTurn(s.server, "k")
+	check("k", "jlabcdef")
 }

@@ -63,7 +63,7 @@ type guestPorts struct {
 	neighbor func(watcher.Observation)
 	// now returns the time by the keeper's clock.
 	now func() time.Time
-	// leaseOf is needed only for guests with stations or several NICs.
+	// leaseOf is needed only for guests that OVN answers, and for those with stations or several NICs.
 	leaseOf state.LeaseFunc
 	// askGuest is Prober.AskGuest. Only jobs call it.
 	askGuest func(context.Context, probe.GuestQuestion) (probe.Answers, error)

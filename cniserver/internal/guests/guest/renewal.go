@@ -123,7 +123,7 @@ func (g *guestPorts) advanceRenewal(p *guestPort, now time.Time) (next time.Time
 }
 
 func (g *guestPorts) checker() guestlease.Checker {
-	return guestlease.Checker{Asker: g.runner, AskGuest: g.askGuest, Attachments: g.attachments, Servers: g.servers, Now: g.now, Log: g.log}
+	return guestlease.Checker{Asker: g.runner, AskGuest: g.askGuest, Waiting: g.waitingClients, Attachments: g.attachments, Servers: g.servers, Now: g.now, Log: g.log}
 }
 
 // CheckAnswered is dhcp.KeeperConfig.CheckGuest. It checks the lease of a guest that OVN answers.
@@ -186,10 +186,10 @@ const longestReprieve = time.Hour
 
 var errMayBeMigrating = errors.New("the guest may be migrating to another node")
 
-// RenewLease asks from the node's port, and then through the guest's if no server has answered.
+// RenewLease asks from the node's port, and then through the guest's if no server has answered, unless it is to send one frame.
 func (g *Tracker) RenewLease(ctx context.Context, a state.Attachment, r leases.GuestRequest) (dhcp.Lease, error) {
 	lease, silence := g.leases.RenewForGuest(ctx, a, r, nil)
-	if !errors.Is(silence, rawlink.ErrNoAnswer) || !canAskAsGuest(a) {
+	if !errors.Is(silence, rawlink.ErrNoAnswer) || !canAskAsGuest(a) || r.Regain == dhcp.RegainByRequestOnly {
 		return lease, silence
 	}
 	// If the address depends on this attempt, it has to allow for a server that ignores the renewal of a forgotten lease.

@@ -6,6 +6,7 @@ package guest
 import (
 	"context"
 	"errors"
+	"net"
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/dhcpservers"
@@ -15,6 +16,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/duetime"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/dhcpreply"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
@@ -38,6 +40,35 @@ func (g *guestPorts) KnownClients(server dhcpservers.Server) (all []dhcpservers.
 				Granted: s.Lease.Acquired, Unanswered: p.describeClient(g.now(), client, s).Renewals.Count,
 				Renew: func(ctx context.Context) error { return g.renewEarly(ctx, key, client, g.runner.RenewLease) },
 			})
+		}
+	}
+	return all
+}
+
+// waitingClients is guestlease.Checker.Waiting.
+func (g *guestPorts) waitingClients(server dhcpservers.Server) map[string]guestlease.WaitingClient {
+	all := map[string]guestlease.WaitingClient{}
+	add := func(a state.Attachment, mac net.HardwareAddr, lease dhcp.Lease) {
+		if a.Segment() == server.Segment && lease.Server == server.Addr {
+			all[mac.String()] = guestlease.WaitingClient{Attachment: a, MAC: mac, Lease: lease}
+		}
+	}
+	for _, a := range g.attachments.All() {
+		if !a.IsLive() || !a.OVNAnswersGuest() {
+			continue
+		}
+		if lease, ok := g.leaseOf(a); ok && !lease.IsRefused() && duetime.IsDue(g.now(), lease.Renew) {
+			add(a, a.HardwareAddr(), lease)
+		}
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for key, p := range g.ports {
+		a, _ := g.attachments.Get(key)
+		for name, c := range p.leaseClients {
+			if c.HasChecks() && p.mayRenewEarly(g.now(), name) {
+				add(a, c.MAC, p.clients()[name].Lease)
+			}
 		}
 	}
 	return all

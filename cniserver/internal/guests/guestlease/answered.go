@@ -83,7 +83,7 @@ func (k Checker) checkKeptLease(ctx context.Context, a state.Attachment, c *Chec
 	}
 	c.guest = guestSilent
 	c.turn = k.takeTurn(c)
-	switch c.request(ctx, a) {
+	switch k.askServer(ctx, a, c) {
 	case granted:
 		k.Servers.NoteTakeover(c.server)
 	case refused:

@@ -21,6 +21,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/panics"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/dhcpreply"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/neigh"
@@ -62,10 +63,19 @@ type Asker interface {
 	AskServerAsStranger(ctx context.Context, a state.Attachment, server netip.Addr, repetitions int) probe.Answer
 }
 
+// WaitingClient is a guest or station that uses a lease which is due for renewal, and which nothing has called into question.
+type WaitingClient struct {
+	state.Attachment
+	MAC   net.HardwareAddr
+	Lease dhcp.Lease
+}
+
 // Checker runs checks.
 type Checker struct {
 	Asker
-	AskGuest    func(context.Context, probe.GuestQuestion) (probe.Answers, error)
+	AskGuest func(context.Context, probe.GuestQuestion) (probe.Answers, error)
+	// Waiting returns the clients whose renewals a server has not answered, by their MAC addresses.
+	Waiting     func(dhcpservers.Server) map[string]WaitingClient
 	Attachments *state.Store
 	Servers     *dhcpservers.Table
 	Now         func() time.Time
@@ -120,7 +130,7 @@ func (k Checker) checkLease(ctx context.Context, a state.Attachment, c *Check) (
 			found := k.FindOtherHost(ctx, a, c.mac, c.lease.Addr.Addr())
 			c.otherHost = &found
 		case askServer:
-			c.requests = append(c.requests, c.request(ctx, a))
+			c.requests = append(c.requests, k.askServer(ctx, a, c))
 		case testServer:
 			c.tests = append(c.tests, k.testServer(ctx, a, c))
 		case checkPod:
@@ -147,6 +157,27 @@ func (k Checker) takeTurn(c *Check) dhcpservers.Turn {
 		return dhcpservers.AskForAll
 	}
 	return turn
+}
+
+// askServer sends a check's request. If that is the unanswered one of a turn, it also sends one for some of the waiting clients.
+// Any reply to those ends the turns, and each client's own check then follows at once, so their results don't matter here.
+func (k Checker) askServer(ctx context.Context, a state.Attachment, c *Check) serverAnswer {
+	answer := c.request(ctx, a)
+	if answer != unanswered || c.turn != dhcpservers.AskForAll {
+		return answer
+	}
+	waiting := k.Waiting(c.server)
+	var requests panics.Group
+	for _, name := range k.Servers.ChooseWaiting(c.server, c.mac.String(), slices.Collect(maps.Keys(waiting))) {
+		requests.Go(func() {
+			if w := waiting[name]; !k.IsGuestGone(w.Attachment) {
+				request := leases.GuestRequest{MAC: w.MAC, Lease: w.Lease, Regain: dhcp.RegainByRequestOnly}
+				_, _ = k.RenewLease(framebudget.Once(w.WithFrameBudget(ctx)), w.Attachment, request)
+			}
+		})
+	}
+	requests.Wait()
+	return answer
 }
 
 func (k Checker) testServer(ctx context.Context, a state.Attachment, c *Check) probe.Answer {
