@@ -92,11 +92,8 @@ func (m *Monitor) examine(ctx context.Context, w workload, b background) (e exam
 	if e.Reply == outcome.Failed && !b.wasCutOff && !m.maySendFor(ctx, w, b) {
 		return e, errUnsound
 	}
-	if e.IsProxied { // A switch answers in the peer's place, and would answer the comparisons too.
-		return e, ctx.Err()
-	}
 	var tests panics.Group
-	if e.Reply == outcome.Failed {
+	if e.Reply == outcome.Failed && !e.IsProxied { // A switch would answer the neighbors' broadcasts too.
 		tests.Go(func() { e.Neighbor = m.askAsNeighbors(ctx, b) })
 	}
 	switch {
@@ -133,7 +130,6 @@ func (e *examination) askSite(ctx context.Context, s *sender, b background) {
 		e.Reply = outcome.Failed
 		e.IsProxied = true
 		e.HasAnswered = b.hasAnsweredItself
-		e.findResponder(ctx, s, b)
 	}
 	if e.Passes > 0 && e.Passes < e.MTU && !e.IsRouted {
 		e.compareSizes(ctx, s, b)
@@ -144,15 +140,6 @@ func (e *examination) setResponder(host probe.Neighbor) {
 	e.responder = host
 	e.Responder = host.Addr
 	e.OtherHosts = outcome.Passed
-}
-
-func (e *examination) findResponder(ctx context.Context, s *sender, b background) {
-	for _, addr := range b.otherHosts(e.HasAnswered) {
-		if host, ok := s.findItself(ctx, quick, addr); ok {
-			e.setResponder(host)
-			return
-		}
-	}
 }
 
 // compareSizes finds out whether other hosts have the peer's limit.
@@ -294,14 +281,22 @@ func (m *Monitor) runHostTest(ctx context.Context, t *hostTest) {
 }
 
 // compareAtUplink repeats a workload's request while it watches the uplinks, and asks the same peer and other hosts in other ways. It
-// adds nothing if the uplinks can't be watched.
+// adds nothing if the uplinks can't be watched. If a switch answers in the peer's place, it asks the peer only by unicast.
 func (m *Monitor) compareAtUplink(ctx context.Context, w workload, b background, e *examination) (err error) {
+	ask := func(s *sender) bool {
+		_, ok := s.reachesSite(ctx, comparing)
+		return ok
+	}
+	if e.IsProxied {
+		b.peer, b.known.HasAnswered = e.hop, e.HasAnswered
+		ask = func(s *sender) bool { return s.Poll(ctx, comparing, e.hop) }
+	}
 	var packets []probe.ARP
 	var probes siterules.Comparison
 	var isAnswered bool
 	askPeer := func() {
 		if e.Peer.IsValid() && err == nil && !isAnswered {
-			err = m.withSender(w, func(s *sender) { _, isAnswered = s.reachesSite(ctx, comparing) })
+			err = m.withSender(w, func(s *sender) { isAnswered = ask(s) })
 		}
 	}
 	others := m.hostTestsFor(ctx, w, b)
@@ -336,7 +331,9 @@ func (m *Monitor) compareAtUplink(ctx context.Context, w workload, b background,
 	e.OwnMAC = probes.OwnMAC
 	e.OtherMAC = probes.OtherMAC
 	e.Multicast = probes.Multicast
-	e.Received = outcome.Of(hasReplyArrived(packets, w, e.Peer))
+	if !e.IsProxied { // A reply may be the switch's, to a request of the workload itself.
+		e.Received = outcome.Of(hasReplyArrived(packets, w, e.Peer))
+	}
 	e.Sent, e.Retagged = hasRequestLeft(packets, w)
 	return nil
 }

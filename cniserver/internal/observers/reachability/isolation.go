@@ -47,6 +47,9 @@ func (m *Monitor) findIsolation(ctx context.Context, s *subnet, suspect member) 
 	m.locked(func() {
 		b = s.backgroundOf(suspect.workload)
 		isSubnetSilent = s.last != nil && s.last.Reply != outcome.Passed
+		if isSubnetSilent && (suspect.isolation.hasFailed || suspect.isAskedInVain(time.Now())) {
+			isSubnetSilent = !s.replacePeer(&suspect.workload, &b)
+		}
 	})
 	isPointless := isSubnetSilent && !suspect.isolation.hasFailed
 	if isPointless || !suspect.canSend() || !suspect.nextHop.IsValid() {
@@ -59,7 +62,7 @@ func (m *Monitor) findIsolation(ctx context.Context, s *subnet, suspect member) 
 	if result == outcome.Passed {
 		return none
 	}
-	if result == outcome.Untested || suspect.isolation.isConfirmed() {
+	if result == outcome.Untested || suspect.isolation.isConfirmed() && (!isSubnetSilent || b.known.HasAnswered) {
 		return suspect.isolation.problem
 	}
 	e, err := m.examine(ctx, suspect.workload, b)
@@ -71,6 +74,39 @@ func (m *Monitor) findIsolation(ctx context.Context, s *subnet, suspect member) 
 		return none
 	}
 	return siterules.IsolationProblem(e.Observation)
+}
+
+// replacePeer changes a workload's test so that it asks the host that answers another member in place of the silent peer, and
+// compares the workload with that member. It reports whether there is such a host.
+func (s *subnet) replacePeer(w *workload, b *background) bool {
+	e := s.last
+	if !e.Responder.IsValid() {
+		e = s.accepted
+	}
+	if e == nil || !e.Responder.IsValid() || e.sender == w.Key() || s.members[e.sender] == nil {
+		return false
+	}
+	answered := s.members[e.sender].workload
+	w.nextHop, answered.nextHop = e.Responder, e.Responder
+	b.peer, b.neighbors = e.responder, []workload{answered}
+	b.known.Peer, b.known.PeerRole, b.known.HasAnswered = e.Responder, "", true
+	return true
+}
+
+// suspectUnanswered has the members tested that a neighbor has asked for in vain, once the site answers another member. That
+// answer says nothing about them. The examination that has found the neighbor silent counts as their first failed test.
+// It reports whether there are such members.
+func (s *subnet) suspectUnanswered(now time.Time, e examination) (hasSuspects bool) {
+	if s.last == nil || s.last.Caller != outcome.Failed || e.Reply == outcome.Passed || !e.Responder.IsValid() {
+		return false
+	}
+	for key, m := range s.members {
+		if key != e.sender && m.isAskedInVain(now) {
+			m.isolation.hasFailed, m.isolation.due = true, now
+			hasSuspects = true
+		}
+	}
+	return hasSuspects
 }
 
 // recordIsolation notes the result of a member's test. The first member that is cut off makes all others suspects.

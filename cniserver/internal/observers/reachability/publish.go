@@ -61,7 +61,7 @@ func (m *Monitor) HasAnsweredSince(a state.Attachment, since time.Time) (has boo
 }
 
 func (s *subnet) resultOf(m *member) (r Result) {
-	isAskedInVain := m.askedInVain.isRecent(time.Now()) || m.published.Problem.Caller.IsValid()
+	isAskedInVain := m.isAskedInVain(time.Now())
 	r.Verdict, r.Problem = siterules.JudgeWorkload(siterules.WorkloadProbes{
 		Subnet: s.accepted.Observation, MTU: m.mtu, HasOwnPeer: m.hasOwnPeer(), CanSend: m.source.IsValid(), LacksRoute: m.lacksRoute, IsAskedInVain: isAskedInVain,
 		Isolation: m.isolation.problem, Conflict: m.conflictProblem(time.Now()), Server: s.serverProblem(m),

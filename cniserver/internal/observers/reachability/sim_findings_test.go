@@ -173,6 +173,21 @@ func TestLeafAnswersForSilentGateway(t *testing.T) {
 	})
 }
 
+// TestAddressIsRejectedBeyondLeaf has a gateway that drops all frames from a workload's address, while a leaf goes on answering the
+// workload's broadcasts in its place.
+func TestAddressIsRejectedBeyondLeaf(t *testing.T) {
+	onSimSite(t, func(s *simSite) {
+		s.SuppressARP(simnet.Leaf{DropsProbes: true}, s.node)
+		w := s.attach(asUsual)
+		s.restart()
+		time.Sleep(time.Minute)
+		rejected := w.Addr().AsSlice()
+		s.Gateway.Discard(func(frame []byte) bool { return bytes.Contains(frame, rejected) })
+		time.Sleep(time.Minute)
+		s.checkHarm(podevent.SiteUnreachable, "although it answers the node's probes; the cause is one of: (1) a switch or router rejects the IP address", w)
+	})
+}
+
 // TestOnlyGatewaysAnswerMakesItsSilenceAnOutage has a gateway that is silent from the ADD on.
 func TestOnlyGatewaysAnswerMakesItsSilenceAnOutage(t *testing.T) {
 	for name, test := range map[string]struct {
@@ -329,6 +344,43 @@ func TestBlockedWorkloadBesideOneWithoutGateway(t *testing.T) {
 		s.checkHarm(podevent.SiteUnreachable, "another workload", blocked)
 		s.checkVerdicts(sitereport.Reachable, local)
 	})
+}
+
+// TestBlockedWorkloadsWithoutWorkingGateway has a switch port that allows only the newest MAC address. The client's replies to that
+// workload must not end the outage of the others.
+func TestBlockedWorkloadsWithoutWorkingGateway(t *testing.T) {
+	for name, change := range map[string]func(*state.Attachment){"a silent gateway": asUsual, "no gateway": withoutGateway} {
+		t.Run(name, func(t *testing.T) {
+			onSimSite(t, func(s *simSite) {
+				blocked := []*simWorkload{s.attach(change), s.attach(change), s.attach(change)}
+				allowed := s.attach(change)
+				s.Gateway.SetPaused(true)
+				s.restart()
+				time.Sleep(time.Minute)
+				s.node.Drop(func(f simnet.Frame) bool { return f.IsOutgoing && !bytes.HasPrefix(f.Bytes[6:], allowed.MAC) })
+				client := s.AddHost(s.NewMAC(), s.NewAddr())
+				for began := time.Now(); time.Since(began) < 30*time.Second; {
+					for _, w := range blocked {
+						for range 4 {
+							client.Ping(w.Addr())
+						}
+					}
+				}
+				for range 180 {
+					s.checkHarm(podevent.SiteUnreachable, "", blocked...)
+					if time.Sleep(time.Second); s.t.Failed() {
+						return
+					}
+				}
+				s.checkHarm(podevent.SiteUnreachable, client.Addr().String()+" doesn't answer ARP requests from a workload's address, although it answers another", blocked...)
+				s.checkHarm("", "", allowed)
+
+				s.node.Drop(nil)
+				time.Sleep(time.Minute)
+				s.checkHarm("", "", blocked...)
+			})
+		})
+	}
 }
 
 // TestTraceAsksTheNeighborsGateway checks that trace knows as much about a workload without a gateway as its entry does.

@@ -137,6 +137,11 @@ func (m member) canSend() bool {
 	return m.source.IsValid() && !m.mayBeReplaced() && !m.hasLiveDouble(time.Now())
 }
 
+// isAskedInVain reports whether a neighbor has lately kept asking for the member's address, or its outage rests on that.
+func (m member) isAskedInVain(now time.Time) bool {
+	return m.askedInVain.isRecent(now) || m.published.Problem.Caller.IsValid()
+}
+
 func (m member) mayBeReplaced() bool { return !m.double.due.IsZero() }
 
 func (s *subnet) wakeUp() {
@@ -221,13 +226,14 @@ func (s *subnet) record(now time.Time, e examination) {
 	hasLostSize := s.last != nil && s.last.Passes > 0 && e.Reply == outcome.Passed && e.Passes == 0
 	s.alertSiblings(now, e)
 	s.noteSilence(now, e)
+	hasSuspects := s.suspectUnanswered(now, e) // Their outage stays until they have been tested.
 	s.last = &e
 	s.lastMeasured = now
 	s.isInDoubt = false
 	s.isUnconfirmed = false
 	s.steadyRounds = 0
 	s.learnFrom(e)
-	if (isGood || isRepeated) && !hasLostSize {
+	if (isGood || isRepeated) && !hasLostSize && !hasSuspects {
 		s.accepted = &e
 	}
 	needsOtherSender := s.rateSender(now, e, j.Verdict)
