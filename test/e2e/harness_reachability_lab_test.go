@@ -21,9 +21,12 @@ func (w *world) runInPhys(script string) {
 	w.must(runCommand(w.Lab.InPhys(w.t.Context(), "sh", "-ec", script)))
 }
 
-// filterAtSwitch makes the site's switch drop the frames that match at a hook of the nftables family bridge.
+// filterAtSwitch makes the node's switch port drop the frames that match at a hook of the nftables family bridge.
 func (h worldNode) filterAtSwitch(hook, match string) (undo func()) {
 	h.t.Helper()
+	if h.Lab.HasFabric() {
+		return h.filterAtLeaf(map[string]string{"prerouting": "ingress", "postrouting": "egress"}[hook], match)
+	}
 	port := "iifname"
 	if hook == "postrouting" {
 		port = "oifname"
@@ -31,6 +34,15 @@ func (h worldNode) filterAtSwitch(hook, match string) (undo func()) {
 	table := "bridge " + h.name() + hook
 	h.runInPhys(fmt.Sprintf("nft 'table %s { chain c { type filter hook %s priority 0; %s %s %s drop; }; }'", table, hook, port, h.name(), match))
 	return func() { h.runInPhys("nft delete table " + table) }
+}
+
+// filterAtLeaf uses a hook of the family netdev, because a leaf's own replies and the requests that it forwards bypass its bridge.
+func (h worldNode) filterAtLeaf(hook, match string) (undo func()) {
+	h.t.Helper()
+	nft := func(command string) { h.must(runCommand(h.Lab.InLeaves(h.t.Context(), "nft", command))) }
+	table := "netdev " + h.name() + hook
+	nft(fmt.Sprintf("table %s { chain c { type filter hook %s device %s priority -1; %s drop; }; }", table, hook, h.Lab.Nodes[h.node].LeafPort(), match))
+	return func() { nft("delete table " + table) }
 }
 
 // uplinkMAC returns the only MAC address that a hypervisor would know of a node.

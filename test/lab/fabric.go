@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"sync"
 
 	"github.com/vishvananda/netlink"
@@ -114,6 +115,14 @@ func (l *Lab) startFabric(o Options) (err error) {
 
 // HasFabric reports whether the nodes are behind the leaves of a Fabric.
 func (l *Lab) HasFabric() bool { return l.fabric != nil }
+
+// InLeaves returns a command that runs in the network namespace of the leaves, which the lab must have.
+func (l *Lab) InLeaves(ctx context.Context, name string, args ...string) *exec.Cmd {
+	return l.fabric.ns.command(ctx, name, args...)
+}
+
+// LeafPort returns the device there to which the node's cable leads.
+func (n *Node) LeafPort() string { return n.Name + "-access" }
 
 // insertLeaf puts a leaf into the node's cable to the physical network, if there are a fabric and such a cable. The port on
 // Phys.Bridge still has the node's name.

@@ -90,7 +90,7 @@ func (n *Node) plug(c cable) error {
 // SetCable sets the far end of the node's cable to the physical network "up" or "down". In a Fabric, that is a port of its leaf.
 func (n *Node) SetCable(ctx context.Context, state string) error {
 	if f := n.lab.fabric; f != nil {
-		return run(f.ns.command(ctx, "ip", "link", "set", n.Name+"-access", state))
+		return run(f.ns.command(ctx, "ip", "link", "set", n.LeafPort(), state))
 	}
 	return run(n.lab.InPhys(ctx, "ip", "link", "set", n.Name, state))
 }
