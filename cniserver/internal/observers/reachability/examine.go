@@ -92,8 +92,12 @@ func (m *Monitor) examine(ctx context.Context, w workload, b background) (e exam
 	if e.Reply == outcome.Failed && !b.wasCutOff && !m.maySendFor(ctx, w, b) {
 		return e, errUnsound
 	}
+	if e.IsProxied {
+		err = m.compareByUnicast(ctx, w, &e)
+		return e, cmp.Or(err, ctx.Err())
+	}
 	var tests panics.Group
-	if e.Reply == outcome.Failed && !e.IsProxied { // A switch would answer the neighbors' broadcasts too.
+	if e.Reply == outcome.Failed {
 		tests.Go(func() { e.Neighbor = m.askAsNeighbors(ctx, b) })
 	}
 	switch {
@@ -130,6 +134,7 @@ func (e *examination) askSite(ctx context.Context, s *sender, b background) {
 		e.Reply = outcome.Failed
 		e.IsProxied = true
 		e.HasAnswered = b.hasAnsweredItself
+		e.findResponder(ctx, s, b)
 	}
 	if e.Passes > 0 && e.Passes < e.MTU && !e.IsRouted {
 		e.compareSizes(ctx, s, b)
@@ -140,6 +145,15 @@ func (e *examination) setResponder(host probe.Neighbor) {
 	e.responder = host
 	e.Responder = host.Addr
 	e.OtherHosts = outcome.Passed
+}
+
+func (e *examination) findResponder(ctx context.Context, s *sender, b background) {
+	for _, addr := range b.otherHosts(e.HasAnswered) {
+		if host, ok := s.findItself(ctx, quick, addr); ok {
+			e.setResponder(host)
+			return
+		}
+	}
 }
 
 // compareSizes finds out whether other hosts have the peer's limit.
@@ -281,22 +295,14 @@ func (m *Monitor) runHostTest(ctx context.Context, t *hostTest) {
 }
 
 // compareAtUplink repeats a workload's request while it watches the uplinks, and asks the same peer and other hosts in other ways. It
-// adds nothing if the uplinks can't be watched. If a switch answers in the peer's place, it asks the peer only by unicast.
+// adds nothing if the uplinks can't be watched.
 func (m *Monitor) compareAtUplink(ctx context.Context, w workload, b background, e *examination) (err error) {
-	ask := func(s *sender) bool {
-		_, ok := s.reachesSite(ctx, comparing)
-		return ok
-	}
-	if e.IsProxied {
-		b.peer, b.known.HasAnswered = e.hop, e.HasAnswered
-		ask = func(s *sender) bool { return s.Poll(ctx, comparing, e.hop) }
-	}
 	var packets []probe.ARP
 	var probes siterules.Comparison
 	var isAnswered bool
 	askPeer := func() {
 		if e.Peer.IsValid() && err == nil && !isAnswered {
-			err = m.withSender(w, func(s *sender) { isAnswered = ask(s) })
+			err = m.withSender(w, func(s *sender) { _, isAnswered = s.reachesSite(ctx, comparing) })
 		}
 	}
 	others := m.hostTestsFor(ctx, w, b)
@@ -331,10 +337,31 @@ func (m *Monitor) compareAtUplink(ctx context.Context, w workload, b background,
 	e.OwnMAC = probes.OwnMAC
 	e.OtherMAC = probes.OtherMAC
 	e.Multicast = probes.Multicast
-	if !e.IsProxied { // A reply may be the switch's, to a request of the workload itself.
-		e.Received = outcome.Of(hasReplyArrived(packets, w, e.Peer))
-	}
+	e.Received = outcome.Of(hasReplyArrived(packets, w, e.Peer))
 	e.Sent, e.Retagged = hasRequestLeft(packets, w)
+	return nil
+}
+
+// compareByUnicast takes the place of compareAtUplink if a switch answers for the peer. It sends no broadcasts, whose replies from
+// that switch could be taken for a host's, also by the examination of another subnet.
+func (m *Monitor) compareByUnicast(ctx context.Context, w workload, e *examination) error {
+	if !w.source.Is4() {
+		return nil
+	}
+	var probes siterules.Comparison
+	// If the uplinks can't be watched, the probes stay untested.
+	_ = m.prober.WithCapture(ctx, w.Segment(), []netip.Addr{e.Peer}, func(c *probe.Capture) { probes = compareIdentities(ctx, c, e.hop) })
+	if !slices.Contains([]outcome.Result{probes.OwnMAC, probes.OtherMAC, probes.Multicast}, outcome.Passed) {
+		return nil
+	}
+	var isAnswered bool // The outage may have ended between the workload's last request and the probes.
+	if err := m.withSender(w, func(s *sender) { isAnswered = s.Poll(ctx, quick, e.hop) }); err != nil {
+		return err
+	}
+	if isAnswered {
+		return errRecovered
+	}
+	e.OwnMAC, e.OtherMAC, e.Multicast = probes.OwnMAC, probes.OtherMAC, probes.Multicast
 	return nil
 }
 
