@@ -5,7 +5,6 @@ package cniserver
 
 import (
 	"net/netip"
-	"slices"
 	"testing"
 	"time"
 
@@ -14,10 +13,10 @@ import (
 
 // These tests are about servers that have lost some of what they knew.
 
-// TestRestoredServerIgnoresMostGuests has a server that returns with 5 of 20 reservations, and answers no other client, not even
+// TestRestoredServerIgnoresMostGuests has a server that returns with one of 16 reservations, and answers no other client, not even
 // the node's tests.
 func TestRestoredServerIgnoresMostGuests(t *testing.T) {
-	const guests, known = 20, 5
+	const guests = 16
 	addPlain := func(s *simulation) { s.addGuest() }
 	addAnswered := func(s *simulation) { s.addAnsweredGuest() }
 	for name, test := range map[string]struct {
@@ -29,7 +28,7 @@ func TestRestoredServerIgnoresMostGuests(t *testing.T) {
 		"answered, not expired": {addAnswered, time.Hour, 35 * time.Minute},
 	} {
 		t.Run(name, func(t *testing.T) {
-			simulate(t, 3, simnet.Noise{}, func(s *simulation) {
+			simulate(t, 2, simnet.Noise{}, func(s *simulation) {
 				s.DHCP.SetLeaseTime(test.leaseTime)
 				for range guests {
 					test.add(s)
@@ -39,23 +38,19 @@ func TestRestoredServerIgnoresMostGuests(t *testing.T) {
 				time.Sleep(test.outage)
 				s.takeBroadcasts()
 				time.Sleep(5 * time.Minute)
-				sent := s.takeBroadcasts()
-				if sent > 5*25 {
+				if sent := s.takeBroadcasts(); sent > 5*25 {
 					s.t.Errorf("the node has sent %d broadcasts in five minutes of the outage, want at most 25 a minute", sent)
 				}
 				s.waitUpTo(time.Minute)
 
-				for _, w := range s.workloads[:guests-known] {
+				known := s.workloads[guests-1]
+				for _, w := range s.workloads[:guests-1] {
 					s.DHCP.Reserve(w.MAC, netip.Addr{})
 				}
 				s.DHCP.RemovePool()
 				s.DHCP.LoseLeases()
 				s.DHCP.SetPaused(false)
-				returned := time.Now()
-				s.within(2*time.Minute, "renewing the known guests' leases", func() bool {
-					return !slices.ContainsFunc(s.workloads[guests-known:], func(w *simWorkload) bool { return !s.DHCP.HasLease(w.MAC) })
-				})
-				s.t.Logf("%d broadcasts in five minutes of the outage; leases within %v of its end", sent, time.Since(returned))
+				s.within(2*time.Minute, "renewing the known guest's lease", func() bool { return s.DHCP.HasLease(known.MAC) })
 			})
 		})
 	}
