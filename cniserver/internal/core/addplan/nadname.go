@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/cnicall"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/panics"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -112,6 +113,37 @@ func (p *Preparer) checkNADName(ctx context.Context, pod *corev1.Pod, ifname str
 		}
 	}
 	return nil, nil
+}
+
+// readingNADAhead returns a Preparer for one ADD. It reads the NAD "namespace/name" at once, while the ADD reads its pod, and shares the
+// result among all checks. stop ends the read.
+func (p *Preparer) readingNADAhead(ctx context.Context, key string) (ahead *Preparer, stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var nad *unstructured.Unstructured
+	var err error
+	var reading panics.Group
+	isRead := make(chan struct{})
+	reading.Go(func() {
+		defer close(isRead)
+		namespace, name, _ := strings.Cut(key, "/")
+		nad, err = p.GetNAD(ctx, namespace, name)
+	})
+	ahead = new(*p)
+	ahead.GetNAD = func(ctx context.Context, namespace, name string) (*unstructured.Unstructured, error) {
+		if namespace+"/"+name != key {
+			return p.GetNAD(ctx, namespace, name)
+		}
+		select {
+		case <-isRead:
+			return nad, err
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+	return ahead, func() {
+		cancel()
+		reading.Wait()
+	}
 }
 
 // readStoredConfig returns the configuration in the NAD "namespace/name", whichever NAD that names. It is the zero value if the

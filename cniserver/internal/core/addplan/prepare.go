@@ -56,6 +56,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/trunk"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -95,6 +96,11 @@ type PortLimit interface {
 // Prepare does all that comes before the first side effect of an ADD: it reads the request, plans the attachment, and
 // checks that the node can create it. The caller closes the namespace, and releases the reservation of the port.
 func (p *Preparer) Prepare(ctx context.Context, c cnicall.Call, config nadconfig.Config) (*state.Add, *podif.Netns, error) {
+	if p.GetNAD != nil && config.Conf.NADName != "" && !trunk.IsVLAN(c.IfName) {
+		var stop func()
+		p, stop = p.readingNADAhead(ctx, config.Conf.NADName)
+		defer stop()
+	}
 	in, err := p.readInput(ctx, c, config)
 	if err != nil {
 		return nil, nil, err

@@ -36,6 +36,9 @@ func (s *Attacher) inquiryOfAdd(stage newaddress.Stage, a *state.Add, lease dhcp
 		q.facts.Router = router.Gateway
 	}
 	q.facts.Declined = a.Declined
+	if stage == newaddress.Published {
+		q.facts.Since = a.Published
+	}
 	q.facts.Node.InstallTime = a.Installed.Sub(a.Started)
 	return q
 }

@@ -102,8 +102,7 @@ func (s *Attacher) unplug(ctx context.Context, a state.Attachment) error {
 	return s.interfaces.Unplug(ctx, a)
 }
 
-// applyLease applies the lease to the pod's interface, unless the lease belongs to a guest, and writes the address to
-// Open vSwitch.
+// applyLease applies the lease to the pod's interface, unless the lease belongs to a guest.
 func (s *Attacher) applyLease(ctx context.Context, a *state.Add, netns *podif.Netns) error {
 	if !a.IsVM() {
 		routes, omitted, err := s.interfaces.Configure(a, netns, podif.EndOf(a.Lease, s.leases.Now()))
@@ -117,12 +116,17 @@ func (s *Attacher) applyLease(ctx context.Context, a *state.Add, netns *podif.Ne
 	s.pods.WarnLargeMTU(ctx, a.Attachment, dhcp.Lease{}, a.Lease)
 	s.pods.WarnIgnoredOptions(ctx, a.Attachment, dhcp.Lease{}, a.Lease)
 	s.pods.WarnOmittedOptions(ctx, a.Attachment, dhcp.Lease{}, a.Lease)
-	return s.vswitch.WriteRecord(ctx, a.Attachment, a.Lease.Addr)
+	return nil
 }
 
+// publishAddress writes the address into the entry. It copies the record to Open vSwitch afterwards, while OVN is at work.
 func (s *Attacher) publishAddress(ctx context.Context, a *state.Add) error {
 	a.Reachability = s.hooks.SiteReport(a)
-	return s.pods.PublishAddress(ctx, a)
+	if err := s.pods.PublishAddress(ctx, a); err != nil {
+		return err
+	}
+	a.Published = time.Now()
+	return s.vswitch.WriteRecord(ctx, a.Attachment, a.Lease.Addr)
 }
 
 // markRecordLive writes into the attachment's stored record that the ADD has succeeded. It leaves a as it is: if the ADD

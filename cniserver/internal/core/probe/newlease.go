@@ -31,6 +31,8 @@ type Replies struct {
 	Replier net.HardwareAddr
 	// To is neigh.Probe.To.
 	To net.HardwareAddr
+
+	sent time.Time
 }
 
 // Receive implements rawlink.Conn.
@@ -55,12 +57,14 @@ func (r *Replies) Receive(ctx context.Context) ([]byte, error) {
 
 // SendProbe sends one probe for the address, whose reply Await takes.
 func (r *Replies) SendProbe(ctx context.Context) error {
+	defer func() { r.sent = time.Now() }()
 	return rawlink.SendOnce(ctx, r.Link, ether.ARPRequest(r.HardwareAddr(), netip.IPv4Unspecified(), r.Addr))
 }
 
-// Await returns when a host has replied, or after wait.
+// Await returns when a host has replied, or has had the time wait for that. The caller has got the answer to a later frame. If that was
+// slow, the probe may have spent the time so far in a queue, so only up to half of wait counts as over.
 func (r *Replies) Await(ctx context.Context, wait time.Duration) error {
-	err := rawlink.Await(ctx, r, wait, func([]byte) bool { return r.Replier != nil })
+	err := rawlink.Await(ctx, r, wait-min(time.Since(r.sent), wait/2), func([]byte) bool { return r.Replier != nil })
 	if errors.Is(err, rawlink.ErrNoAnswer) {
 		return nil
 	}

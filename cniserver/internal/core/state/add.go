@@ -26,6 +26,8 @@ type Add struct {
 	Started time.Time
 	// Installed is when the wait for OVN to install the port ended.
 	Installed time.Time
+	// Published is when the ADD has written its address into the entry.
+	Published time.Time
 	// ReadPod is the pod as the ADD has last read it. It is nil once the ADD has written to it.
 	ReadPod *corev1.Pod
 	// CNIConfig and CNIArgs are the network configuration and CNI_ARGS as the runtime has sent them.
