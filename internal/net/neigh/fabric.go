@@ -114,7 +114,7 @@ func newTally(q Query) *tally {
 }
 
 func (t *tally) Send(frame []byte) error {
-	if bytes.Equal(frame, t.query.RequestFrame()) {
+	if t.query.To == nil && bytes.Equal(frame, t.query.RequestFrame()) {
 		t.broadcasts++
 	}
 	return t.Conn.Send(frame)

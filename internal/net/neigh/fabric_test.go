@@ -41,3 +41,18 @@ func TestStaleReplyHidesNoLiveHost(t *testing.T) {
 		})
 	}
 }
+
+// TestProbeOfOneHostEnds has a host that answers every request. No reply can be to a broadcast, so the first poll confirms the host.
+func TestProbeOfOneHostEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		always := replies{}
+		for n := range 100 {
+			always[1+n] = arpReply(otherMAC, addr4)
+		}
+		c := newConn(always)
+		got, err := DetectConflict(t.Context(), c, Probe{Addr: addr4, Sender: senderMAC, NextHop: gateway, To: otherMAC}, QuickCheck)
+		if err != nil || !bytes.Equal(got, otherMAC) || c.sent > 3 {
+			t.Errorf("got %q, %v after %d frames, want %q after at most 3", got, err, c.sent, otherMAC)
+		}
+	})
+}
