@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/insomniacslk/dhcp/dhcpv4"
+
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/testonly/simnet"
 )
 
@@ -35,4 +37,26 @@ func TestAnsweredGuestLeavesHostAlone(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestFailedADDLeavesHostAlone has a server that offers a static host's address, and never gets the REQUEST for it.
+func TestFailedADDLeavesHostAlone(t *testing.T) {
+	h := history{
+		policy: simnet.Policy{LeaseTime: time.Hour, HasPool: true}, hasRealCalls: true, hasNoObservers: true,
+		clients: []actor{{kind: ordinaryGuest}}, outsiders: []outsider{{isStatic: true}},
+	}
+	h.then(t, func(j *judge, c *client) {
+		hasReleased := false
+		j.nodes[0].node.Drop(func(f simnet.Frame) bool {
+			m := dhcpIn(f)
+			hasReleased = hasReleased || m != nil && m.MessageType() == dhcpv4.MessageTypeRelease
+			return m != nil && m.MessageType() == dhcpv4.MessageTypeRequest
+		})
+		j.start(c, j.nodes[0])
+		j.elapse(2 * time.Minute)
+		j.nodes[0].node.Drop(nil)
+		if attempts := c.home.sandboxes; hasReleased || attempts < 2 {
+			j.t.Errorf("the node has released the host's address: %t, in %d ADDs", hasReleased, attempts)
+		}
+	})
 }

@@ -56,6 +56,7 @@ func (s *Attacher) checkMAC(ctx context.Context, q *inquiry) error {
 func (s *Attacher) acquireLease(ctx context.Context, a *state.Add) error {
 	a.Inherited = a.Lease.Addr.Addr()
 	var early *probe.Replies
+	hadReply := false // whether a host has lately replied for the offered address
 	closeEarly := func() {
 		if sent := early; sent != nil {
 			s.closing.Go(func() { _ = sent.Close() })
@@ -67,18 +68,29 @@ func (s *Attacher) acquireLease(ctx context.Context, a *state.Add) error {
 		if err := s.checkMAC(ctx, s.inquiryOfAdd(newaddress.Offered, a, offer)); err != nil {
 			return err
 		}
+		hadReply = s.hosts.Replier(a.Segment(), offer.Addr.Addr()) != nil
 		early = s.sendEarlyProbe(ctx, a, offer)
 		return nil
 	}
 	defer closeEarly()
 	if err := s.declines.Explain(a, s.leases.Acquire(s.ovn.allowForLag(ctx), a)); err != nil {
-		return err
+		return errors.Join(err, s.forgetOfferInUse(context.WithoutCancel(ctx), a, hadReply, early))
 	}
 	if early != nil && early.Addr == a.Lease.Addr.Addr() && early.Await(ctx, probePolicy(a).WaitAfterNextHop) == nil {
 		a.Probe = state.AddressProbe{IsSent: true, HasReply: early.Replier != nil}
 		s.hosts.SetReplier(a.Segment(), early.Addr, early.Replier)
 	}
 	return nil
+}
+
+// forgetOfferInUse keeps a failed ADD from releasing an offer for which a host has replied. The RELEASE would come from that host's
+// address, and take its traffic. early may be nil.
+func (s *Attacher) forgetOfferInUse(ctx context.Context, a *state.Add, hadReply bool, early *probe.Replies) error {
+	hasReply := early != nil && early.Await(ctx, neigh.QuickCheck.WaitAfterNextHop) == nil && early.Replier != nil
+	if !hadReply && !hasReply {
+		return nil
+	}
+	return s.leases.Forget(ctx, a.Key())
 }
 
 // sendEarlyProbe returns nil if the probe is left to ProbeAddress.
@@ -114,13 +126,15 @@ func (s *Attacher) ProbeAddress(ctx context.Context, a *state.Add) error {
 	if s.needsNodePort(a, a.Lease) {
 		withLink = s.withNodePort
 	}
+	hadReply := s.hosts.Replier(a.Segment(), a.Lease.Addr.Addr()) != nil
 	d := q.decideOn(ctx, withLink)
 	a.Probe = state.AddressProbe{IsSent: q.facts.NeedsProbe, HasReply: q.facts.Host.HasReply, Host: q.facts.Host.MAC}
-	if d.Outcome == newaddress.Fail && q.facts.Host.MAC != nil {
-		// A RELEASE would come from the other host's address, and take its traffic.
-		return errors.Join(q.refusal(ctx, d), s.leases.Forget(context.WithoutCancel(ctx), a.Key()))
+	err := s.carryOut(ctx, q, d)
+	if err != nil && (hadReply || q.facts.Host.HasReply) {
+		// The ADD may have ended before its DECLINE. A RELEASE would come from the other host's address, and take its traffic.
+		return errors.Join(err, s.leases.Forget(context.WithoutCancel(ctx), a.Key()))
 	}
-	return s.carryOut(ctx, q, d)
+	return err
 }
 
 // IsLaterLeaseInUse is dhcp.KeeperConfig.IsInUse. It checks the new address of a workload whose ADD is over.
