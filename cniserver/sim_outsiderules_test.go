@@ -21,6 +21,8 @@ const (
 	arpCacheTime = time.Minute
 	// promptTime is how long a newcomer may wait for a working address. After an outage, it may first wait as long for its next attempt.
 	promptTime = 70 * time.Second
+	// exchangeTime is how much earlier a lease may end for its client, which counts from its first REQUEST (RFC 2131, 4.4.1).
+	exchangeTime = 45 * time.Second
 	// holderTime is how much of a holder's lease a newcomer may have to wait for.
 	holderTime = 5 * time.Minute
 )
@@ -119,7 +121,7 @@ func (j *judge) checkPodLease(c *client) {
 	if late := time.Since(l.grants[addr].Expires); addr.IsValid() && late > writeTime {
 		j.fail("no pod keeps an address after its lease has ended", "%s still has %s after %v", c.name, j.nameOf(addr), late.Round(time.Second))
 	}
-	if left := time.Until(l.grants[before].Expires); before.IsValid() && !addr.IsValid() && c.home.node.isDown && left > rounding {
+	if left := time.Until(l.grants[before].Expires); before.IsValid() && !addr.IsValid() && c.home.node.isDown && left > exchangeTime {
 		j.fail("a pod loses no leased address to a stopped daemon", "%s has lost %s with %v left", c.name, j.nameOf(before), left.Round(time.Second))
 	}
 }

@@ -246,7 +246,8 @@ func (j *judge) checkDecline(c *client, x simnet.Exchange) {
 		isUndecided := isAway || j.mayBeRecovering[server] || j.recovered[server].After(lately) || g.Server != x.Server || j.history.learnsAll
 		// If the server has a pool, an ADD takes another address instead of waiting, as a host that probes would. "Move a reservation" in
 		// docs/guides/fixed-address.md warns of that.
-		if hasChosen := j.history.learnsAll && !wasGranted; j.hasRealCalls && (hasChosen || j.dhcp.HasPool) && l.listed[x.Addr].After(lately) {
+		hasChosen, isUser := j.history.learnsAll && !wasGranted, l.listed[x.Addr].After(lately) || other.Addr() == x.Addr && other.works()
+		if j.hasRealCalls && (hasChosen || j.dhcp.HasPool) && isUser {
 			return true
 		}
 		return wasGranted && !isGone && (j.hasLease(other, x.Addr, lately) || lately.Before(l.given) || isUndecided || !x.IsReserved && other.Addr() == x.Addr)
