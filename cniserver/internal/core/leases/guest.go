@@ -106,7 +106,7 @@ const serverWait = 10 * time.Second
 // the network allows that. Otherwise it keeps asking until the ADD times out.
 func (m *Manager) askServerOrStartWithoutIt(ctx context.Context, a *state.Add, source guestSource) error {
 	hints := m.readControllerHints(ctx, a)
-	a.Preferred = hints.Former
+	a.Prefer(hints.Former)
 	if !hints.FormerUnused {
 		a.Former = hints.Former
 	}

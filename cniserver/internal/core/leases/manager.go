@@ -113,7 +113,8 @@ func (m *Manager) Acquire(ctx context.Context, a *state.Add) error {
 }
 
 // readControllerHints returns what the controller has written into the pod's annotation before it created the logical
-// port: the address that the pod had before, maybe on another node, and a VM's stored lease.
+// port: the address that the pod had before, maybe on another node, and a VM's stored lease. An ADD that has declined an address gets
+// no stored lease, which may be for that address.
 func (m *Manager) readControllerHints(ctx context.Context, a *state.Add) podnet.DHCPStatus {
 	if !a.IsVM() || a.ReadPod == nil { // the previous step has read a VM's pod
 		pod, err := m.pods.GetPod(ctx, a.Namespace, a.Pod)
@@ -125,6 +126,9 @@ func (m *Manager) readControllerHints(ctx context.Context, a *state.Add) podnet.
 	e, _, _ := m.pods.Annotation().Entry(a.ReadPod, a.NADKey) // an unreadable entry counts as none
 	if !dhcp.IsHost(e.DHCP.Former) {
 		return podnet.DHCPStatus{}
+	}
+	if a.Declined.IsValid() {
+		e.DHCP.Stored = nil
 	}
 	return e.DHCP
 }

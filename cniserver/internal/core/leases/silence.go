@@ -143,7 +143,7 @@ func (m *Manager) reportWhileUnanswered(ctx context.Context, add *state.Add) (ex
 		if a.PlannedKind() == state.PodExternalDHCP || backoff.Sleep(reporting, patience) != nil { // The node sees no replies to a plugin.
 			return
 		}
-		a.Preferred = m.readControllerHints(reporting, &a).Former
+		a.Prefer(m.readControllerHints(reporting, &a).Former)
 		for reporting.Err() == nil {
 			waiting := m.describeUnanswered(&a)
 			budget := framebudget.From(ctx)

@@ -34,7 +34,7 @@ func (s podDHCPSource) acquire(ctx context.Context, a *state.Add) error {
 	cfg.Probe = s.m.probe
 	cfg.RequiredAddr = a.RequiredAddr
 	if !a.Lease.Addr.IsValid() {
-		a.Preferred = s.m.readControllerHints(ctx, a).Former
+		a.Prefer(s.m.readControllerHints(ctx, a).Former)
 		cfg.RequestedAddr = a.Preferred
 	}
 	cfg.Selected = func(offer dhcp.Lease) error { return checkOffer(a, offer) }

@@ -161,3 +161,11 @@ type Workload struct {
 	// Migrating says that the VM still runs elsewhere with this NIC, and will migrate to the pod.
 	Migrating bool
 }
+
+// Prefer sets Preferred, unless the ADD has declined an address. The server has then refused the former address, or another host has
+// taken that, and dnsmasq would lease it again if asked.
+func (a *Add) Prefer(former netip.Addr) {
+	if !a.Declined.IsValid() {
+		a.Preferred = former
+	}
+}
