@@ -121,7 +121,32 @@ func TestLaterAddressOfOutsideHost(t *testing.T) {
 	stop()
 }
 
-// TestProxyARP has a router that answers for every address. That is no reason to decline one, but a printer behind it still is.
+// TestFormerAddressOfOutsideHost has a printer take the address of a pod that is then recreated. dnsmasq leases a declined address
+// again to a client that asks for it.
+func TestFormerAddressOfOutsideHost(t *testing.T) {
+	t.Parallel()
+	w := newServiceWorld(t, 1, lab.ServiceConfig{Kind: lab.ServerDnsmasq})
+	w.scope = lab.Scope{LeaseTime: time.Hour, Pools: []lab.Pool{{First: w.Lab.Phys.Host(100), Last: w.Lab.Phys.Host(150)}}}
+	w.startServer(0)
+	start := func(uid string) (site.Call, netip.Prefix) {
+		pod := w.Pod("default", "db-0", 0, uid)
+		w.must(w.PutPod(pod))
+		call := w.Attach("ADD", pod, w.lan, w.addNetns(uid))
+		_, addr := resultAddresses(t, w.callCNI(0, call))
+		return call, addr
+	}
+	call, former := start("first")
+	call.Command = "DEL"
+	w.callCNI(0, call)
+	w.must(w.Delete("pod", "default", "db-0"))
+	w.addSiteHost("printer", "02:70:00:00:00:01", former)
+	if _, got := start("second"); got == former || !strings.Contains(w.service.Log(0), "DHCPDECLINE") {
+		t.Errorf("the pod has %s, want another address than %s after a DECLINE:\n%s", got, former, w.service.Log(0))
+	}
+}
+
+// TestProxyARP has a router that answers for every address. That is no reason to decline one, but a host behind it still is, even if
+// that has an address in each half of the subnet.
 func TestProxyARP(t *testing.T) {
 	t.Parallel()
 	w := newServiceWorld(t, 1, lab.ServiceConfig{Kind: lab.ServerKea})
@@ -132,7 +157,8 @@ func TestProxyARP(t *testing.T) {
 		Reservations: []lab.Reservation{{MAC: macOfPod("web"), Addr: free.Addr()}, {MAC: macOfPod("db"), Addr: taken.Addr()}},
 	}
 	w.startServer(0)
-	w.addSiteHost("printer", "02:70:00:00:00:01", taken)
+	printer := w.addSiteHost("printer", "02:70:00:00:00:01", taken)
+	w.runIn(printer, "ip", "address", "add", w.hostPrefix(51+128).String(), "dev", "eth0")
 	proxy := w.addSiteHost("proxy", "02:70:00:00:00:02", w.hostPrefix(40))
 	// Linux answers a probe for each local address, and no other request from one.
 	w.runIn(proxy, "sh", "-ec", fmt.Sprintf("ip link set lo up; ip route add local %s dev lo", w.Lab.Phys.Subnet))

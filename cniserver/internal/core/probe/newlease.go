@@ -83,17 +83,25 @@ func (r *Replies) FindHost(ctx context.Context, nextHop netip.Addr, policy neigh
 	return host, err
 }
 
-// AskIfProxy asks a host that answers for a lease's address whether it answers for the ControlAddress too.
+// AskIfProxy asks a host that answers for a lease's address whether it also answers for one in each other quarter of the subnet. A load
+// balancer with many addresses may well have one of these.
 func AskIfProxy(ctx context.Context, link *rawlink.Link, lease dhcp.Lease, host net.HardwareAddr) Answer {
-	q := neigh.NewProbeQuery(link, link.HardwareAddr(), ControlAddress(lease.Addr, lease.Gateway, lease.Server))
-	q.To = host
-	switch err := q.ResolveWith(ctx, neigh.Proxy); {
-	case bytes.Equal(q.TargetMAC, host):
-		return Yes
-	case err == nil, errors.Is(err, rawlink.ErrNoAnswer):
-		return No
+	inOtherHalf := ControlAddress(lease.Addr, lease.Gateway, lease.Server)
+	inNextQuarter := func(addr netip.Addr) netip.Addr {
+		return ControlAddress(netip.PrefixFrom(addr, min(lease.Addr.Bits()+1, 32)), lease.Gateway, lease.Server)
 	}
-	return Unknown
+	for _, control := range []netip.Addr{inOtherHalf, inNextQuarter(inOtherHalf), inNextQuarter(lease.Addr.Addr())} {
+		q := neigh.NewProbeQuery(link, link.HardwareAddr(), control)
+		q.To = host
+		switch err := q.ResolveWith(ctx, neigh.Proxy); {
+		case bytes.Equal(q.TargetMAC, host):
+		case err == nil, errors.Is(err, rawlink.ErrNoAnswer):
+			return No
+		default:
+			return Unknown
+		}
+	}
+	return Yes
 }
 
 // ControlAddress returns a host's address in the other half of a subnet, but none of those in taken. A host that answers for both that
