@@ -470,7 +470,8 @@ func (k *Keeper) rediscover(lock *keyLock, r leaseRecord) error {
 		return nil
 	}
 	silence, unanswered := errors.AsType[*SilenceError](err)
-	if unanswered && silence.Conflict != "" {
+	hasDeclined := unanswered && silence.Conflict != ""
+	if hasDeclined {
 		started = k.Now().Add(declineWait) // this attempt may have ended before the wait after its DECLINE was over
 	}
 	_, nak := errors.AsType[*rejectionError](err)
@@ -478,7 +479,7 @@ func (k *Keeper) rediscover(lock *keyLock, r leaseRecord) error {
 	if nak || other || unanswered && silence.SendErr == nil {
 		k.setUnsent(lock.entry, unsentRenewal{}) // whatever kept the renewal from being sent has ended
 	}
-	if rejected := nak || other; rejected != lock.entry.retry.rejected {
+	if rejected := nak || other || hasDeclined; rejected != lock.entry.retry.rejected {
 		lock.entry.retry.rejected, lock.entry.retry.failures = rejected, 0
 	}
 	lock.entry.recordFailure(started)

@@ -35,7 +35,7 @@ type retryState struct {
 	failures     int
 	// firstFailure is when the first of these exchanges began.
 	firstFailure time.Time
-	// rejected is true if the last of these exchanges failed because a server rejected the request.
+	// rejected is true if the last of these exchanges failed because a server rejected the request, or the client declined the address.
 	rejected bool
 	// renewSoon is true if the last of them was a renewal that could not be sent, although the interface exists. It ends
 	// with the failures, whereas keyState.unsent outlasts the lease to explain its loss.

@@ -53,8 +53,14 @@ func (q *inquiry) askOffer(ctx context.Context) {
 	q.facts.Addr, q.facts.IsOfferAsked = q.lease.Addr, true
 }
 
-// askPool asks for an offer to the node's own port.
+// askPool asks for an offer to the node's own port. A running workload is decided on again and again, so it shares an answer for a while.
 func (q *inquiry) askPool(ctx context.Context) (answer probe.Answer) {
+	if q.facts.Stage == newaddress.Running {
+		if known, ok := q.s.hosts.HasPool(q.a.Segment()); ok {
+			return known
+		}
+	}
+	defer func() { q.s.hosts.SetHasPool(q.a.Segment(), answer) }()
 	// The answer stays Unknown if there is no port to ask from.
 	_ = q.s.withNodePort(ctx, q.a, func(link *dhcp.Link) error {
 		answer = probe.No
@@ -95,6 +101,7 @@ func (q *inquiry) askProxy(ctx context.Context) {
 	h := &q.facts.Host
 	h.IsProxy = newaddress.Answer{IsAsked: true, Answer: probe.AskIfProxy(ctx, (*rawlink.Link)(q.link), q.lease, h.MAC)}
 	if h.IsProxy.Answer == probe.Yes {
+		q.s.log.Info("a host answers ARP for unrelated addresses, as with proxy ARP; ignoring its replies to probes", "mac", h.MAC.String(), "network", q.a.Network)
 		q.s.hosts.AddProxy(q.a.Segment(), h.MAC)
 		q.s.hosts.SetReplier(q.a.Segment(), q.facts.Addr.Addr(), nil)
 	}
