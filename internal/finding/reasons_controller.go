@@ -25,7 +25,7 @@ var portEvents = []Row{{
 	Place: PlacePort, Rechecked: ByController, Traits: LacksAddress, breaks: thePort | theRow | theIdentity,
 	Meaning:     "The pod can't use the network, because its MAC address belongs to another pod or host.",
 	Remedy:      "Change or remove `mac` in the pod's annotation `k8s.v1.cni.cncf.io/networks`. If a rolling update duplicated the MAC address, set the Deployment's `strategy.type` to `Recreate`.",
-	GuestRemedy: "Change or remove `macAddress` in the VM, and in the template of its VirtualMachinePool if it has one. Then restart the VM.",
+	GuestRemedy: "Change or remove `macAddress` in the VM, and in the template of its VirtualMachinePool if it has one. Then restart the VM. If the VM is a copy that replaces a running host, stop that host instead.",
 }, {
 	Reason: podevent.DHCPClientIDInUse, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
 	Place: PlacePort, Rechecked: ByController, breaks: thePort | theRow | theIdentity,

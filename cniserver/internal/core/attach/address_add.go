@@ -159,7 +159,7 @@ func (s *Attacher) carryOut(ctx context.Context, q *inquiry, d newaddress.Decisi
 
 func (s *Attacher) noteDecline(a state.Attachment, lease dhcp.Lease, conflict *conflicts.Error) {
 	s.log.Warn("the DHCP server has leased an address that another host has; declining it",
-		"pod", a.Namespace+"/"+a.Pod, "address", conflict.Addr, "server", conflict.Server)
+		"pod", a.Namespace+"/"+a.Pod, "address", conflict.Addr, "server", conflict.Server, "reason", conflict.Error())
 	s.declines.Add(a, lease, conflict)
 	if conflict.Host != nil {
 		s.hosts.AddDecline(a.Segment(), conflict.Host, conflict.Addr)

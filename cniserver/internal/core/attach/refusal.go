@@ -32,7 +32,7 @@ func (q *inquiry) refusal(ctx context.Context, d newaddress.Decision) error {
 		return scopeError(f, d.Reason, q.add.Node, q.a.Segment().IsLayer3)
 	case newaddress.HostHasMAC:
 		// Remedy: Give the pod or VM another MAC address. If the other host is the original of a copied VM, stop that.
-		err := cnierr.WithCode(types.ErrTryAgainLater, fmt.Errorf("MAC address %s is in use on %s by a running host, which has the address %s", f.MAC, q.a.Segment(), f.Addr.Addr()))
+		err := cnierr.WithCode(types.ErrTryAgainLater, fmt.Errorf("MAC address %s is in use by a running host with the address %s on %s", f.MAC, f.Addr.Addr(), q.a.Segment()))
 		return cnierr.Taken(cnierr.WithReason(podevent.MACAddressInUse, err))
 	case newaddress.HostHasAddress:
 		conflict := q.conflict()

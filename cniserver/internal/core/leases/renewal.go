@@ -130,6 +130,9 @@ func (u *Updater) OnLost(ctx context.Context, key string, lease dhcp.Lease) erro
 		return err
 	}
 	cause := fmt.Sprintf("DHCP server %s did not renew the lease before it expired", lease.Server)
+	if u.keeper.Renewals(key).Unanswered == 0 {
+		cause = fmt.Sprintf("the lease from DHCP server %s has expired, perhaps while the node daemon was down or stuck", lease.Server)
+	}
 	if lease.Expires.IsZero() || u.keeper.Now().Before(lease.Expires) {
 		cause = "a DHCP server rejected the lease before its end"
 	}
