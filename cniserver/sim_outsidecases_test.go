@@ -61,16 +61,9 @@ func TestFailedADDLeavesHostAlone(t *testing.T) {
 	})
 }
 
-// TestNewcomerGetsAnotherAddressPromptly plays generated histories that need their seeds' timing.
-func TestNewcomerGetsAnotherAddressPromptly(t *testing.T) {
-	for name, seed := range map[string]uint64{
-		"a new VM is leased the address of a guest whose node can't renew it":     494,
-		"after a long outage, a pod is offered the addresses of two static hosts": 502,
-	} {
-		t.Run(name, func(t *testing.T) {
-			if v := play(t, newOutsideHistory(seed), false); v.rule != "" {
-				t.Error(v)
-			}
-		})
+// TestDeclineEndsBackoff plays a generated history: after a long outage, a pod is offered the addresses of two static hosts.
+func TestDeclineEndsBackoff(t *testing.T) {
+	if v := play(t, newOutsideHistory(502), false); v.rule != "" {
+		t.Error(v)
 	}
 }

@@ -53,14 +53,8 @@ func (q *inquiry) askOffer(ctx context.Context) {
 	q.facts.Addr, q.facts.IsOfferAsked = q.lease.Addr, true
 }
 
-// askPool asks for an offer to the node's own port. A running workload is decided on again and again, so it shares an answer for a while.
+// askPool asks for an offer to the node's own port.
 func (q *inquiry) askPool(ctx context.Context) (answer probe.Answer) {
-	if q.facts.Stage == newaddress.Running {
-		if known, ok := q.s.hosts.HasPool(q.a.Segment()); ok {
-			return known
-		}
-	}
-	defer func() { q.s.hosts.SetHasPool(q.a.Segment(), answer) }()
 	// The answer stays Unknown if there is no port to ask from.
 	_ = q.s.withNodePort(ctx, q.a, func(link *dhcp.Link) error {
 		answer = probe.No

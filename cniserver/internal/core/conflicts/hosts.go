@@ -10,7 +10,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 )
 
@@ -19,17 +18,14 @@ const (
 	proxyMemory = 10 * time.Minute
 	// replierMemory is longer than the ten seconds within which a second broadcast probe makes dhcpcd give its address up.
 	replierMemory = 15 * time.Second
-	// poolMemory keeps the questions about a server's pool rare.
-	poolMemory = 10 * time.Minute
 )
 
-// Hosts remembers what the hosts and servers of a segment have answered to the questions about new leases. The zero value is ready for use.
+// Hosts remembers the hosts that have answered the probes for new leases. The zero value is ready for use.
 type Hosts struct {
 	proxies memory[host, struct{}]
 	// declined has the last address that the node has declined because of a host.
 	declined memory[host, netip.Addr]
 	repliers memory[address, net.HardwareAddr]
-	pools    memory[state.Segment, probe.Answer]
 }
 
 type host struct {
@@ -74,14 +70,6 @@ func (h *Hosts) Replier(on state.Segment, addr netip.Addr) net.HardwareAddr {
 	mac, _ := h.repliers.get(address{on, addr})
 	return mac
 }
-
-// SetHasPool records whether a server offers an address to an unknown client.
-func (h *Hosts) SetHasPool(on state.Segment, answer probe.Answer) {
-	h.pools.keep(on, answer, poolMemory)
-}
-
-// HasPool returns what SetHasPool has lately recorded.
-func (h *Hosts) HasPool(on state.Segment) (answer probe.Answer, ok bool) { return h.pools.get(on) }
 
 // memory is a map whose values expire.
 type memory[K comparable, V any] struct {

@@ -43,35 +43,31 @@ func byReport(f Facts) Decision {
 		return wait(f.Now.Add(serverPause), ServerSilent)
 	}
 	d := byHolder(f)
-	if d.Reason == HolderYielding && f.MayDecline && r.Holder.hasNoLeaseToLose(f) { // Waiting pays only if there is no other address.
-		if !f.HasPool.IsAsked {
-			return ask(AskPool)
-		}
-		if f.HasPool.Answer == probe.Yes {
-			d = Decision{}
-		}
-	}
 	if d.Outcome == undecided {
 		d = bySharedLease(f)
 	}
-	return orStartVM(f, d)
+	return byPool(f, d)
 }
 
-// orStartVM corrects an ADD's decision about a rejected address. A VM starts in any case, unless it gets another address now: without
-// a pool, a DECLINE would only make the server withhold its reservation. The stage Running goes on for it, and OVN keeps it from using
-// this address.
-func orStartVM(f Facts, d Decision) Decision {
+// byPool corrects an ADD's decision about a rejected address by whether the server has another one. If so, the ADD doesn't wait for a
+// holder that has no lease to lose. If not, a DECLINE would only make the server withhold the workload's reservation.
+//
+// A VM starts in any case, unless it gets another address now. The stage Running goes on for it, and OVN keeps it from using this one.
+func byPool(f Facts, d Decision) Decision {
+	waitsInVain := d.Reason == HolderYielding && f.MayDecline && f.Report.Holder.hasNoLeaseToLose(f)
+	mayStart := f.IsVM && f.MayDeclineLater
 	switch {
-	case f.Stage != Published, !f.IsVM, !f.MayDeclineLater, d.Outcome == Ask:
-		return d
-	case d.Outcome != Decline, f.Declined == f.Addr.Addr(): // ISC dhcpd offers a reserved address again after a DECLINE.
+	case f.Stage != Published, d.Outcome == Ask:
+	case mayStart && f.Declined == f.Addr.Addr(): // ISC dhcpd offers a reserved address again after a DECLINE.
 		return use()
-	case !f.HasPool.IsAsked:
+	case (waitsInVain || mayStart && d.Outcome == Decline) && !f.HasPool.IsAsked:
 		return ask(AskPool)
-	case f.HasPool.Answer == probe.Yes:
-		return d
+	case (waitsInVain || d.Outcome == Decline) && f.HasPool.Answer == probe.Yes:
+		return f.refuse(Rejected)
+	case mayStart:
+		return use()
 	}
-	return use()
+	return d
 }
 
 // byHolder waits for a holder that is about to give the address up.

@@ -85,7 +85,7 @@ func (h Holder) isAboutToYield(f Facts) (yields, isKnown bool) {
 	return hasTimeLeft || h.HasServerJustReturned, hasAsked
 }
 
-// hasNoLeaseToLose reports whether a new client would wait in vain for a guest. One that still answers may have set the address statically,
+// hasNoLeaseToLose reports whether an ADD would wait in vain for a guest. One that still answers may have set the address statically,
 // and a node that lets a lease run out while the server answers is cut off or down.
 func (h Holder) hasNoLeaseToLose(f Facts) bool {
 	stands := standing.OfEntry(f.Now, h.Guest)
