@@ -31,7 +31,11 @@ type leaseUser struct {
 }
 
 func simulateLeaseUser(t *testing.T, isStation bool, scenario func(leaseUser)) {
-	simulate(t, 1, usualNoise, func(s *simulation) {
+	simulateLeaseUserIn(t, usualNoise, isStation, scenario)
+}
+
+func simulateLeaseUserIn(t *testing.T, noise simnet.Noise, isStation bool, scenario func(leaseUser)) {
+	simulate(t, 1, noise, func(s *simulation) {
 		s.DHCP.SetLeaseTime(simLeaseTime)
 		u := leaseUser{simulation: s, vm: s.addGuest(func(a *state.Attachment) {
 			if one := (podnet.Privileges{Stations: 1}); isStation {

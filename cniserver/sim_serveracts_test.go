@@ -129,8 +129,12 @@ func TestPauseAfterNAKEndsNothing(t *testing.T) {
 	})
 }
 
+// TestRefusingServerGetsFewHarmlessDISCOVERs loses no frames. After two lost requests, the server would look like one that has forgotten
+// the lease and stays silent, and only a DISCOVER that names the address gets that back.
 func TestRefusingServerGetsFewHarmlessDISCOVERs(t *testing.T) {
-	simulateLeaseUser(t, false, func(u leaseUser) {
+	lossless := usualNoise
+	lossless.FrameGap = 0
+	simulateLeaseUserIn(t, lossless, false, func(u leaseUser) {
 		u.takeLongLease()
 		u.reserveOther()
 		u.node.TakeFrames()
