@@ -177,7 +177,7 @@ func (w *world) testWrongMask() {
 	w.waitForFinding("web", traceRow(assess.Warning, "scope", "new client has the wrong subnet mask"))
 	call := w.prepareAdd(w.podWithStaticAddresses("default", "wide", noGateway, "", ""), w.lan)
 	w.assertCallFails(noGateway, call, types.ErrInternal, "offers the netmask 255.255.0.0")
-	w.waitForFinding("wide", traceRow(assess.Failed, "lease", "correct the netmask"))
+	w.waitForFinding("wide", traceRow(assess.Failed, "scope", "offer has the wrong subnet mask"))
 }
 
 // testWrongRouter has a pod lease from a scope whose router doesn't exist.

@@ -207,8 +207,11 @@ func TestMACOfOutsideHost(t *testing.T) {
 			}'`, strings.ReplaceAll(fileServer, ":", ""), fileServer))
 			stop = func() { w.waitForPing(user, addr.Addr().String()) }
 		}
-		if log := w.service.Log(0); strings.Contains(log, "RELEASE") || strings.Contains(log, "DECLINE") || strings.Contains(log, "twin") {
-			w.t.Errorf("a pod has touched the host's lease:\n%s", log)
+		for line := range strings.Lines(w.service.Log(0)) {
+			isOnlyOffer := strings.Contains(line, "DISCOVER") || strings.Contains(line, "OFFER") // ISC dhcpd logs their host names.
+			if strings.Contains(line, "RELEASE") || strings.Contains(line, "DECLINE") || strings.Contains(line, "twin") && !isOnlyOffer {
+				w.t.Errorf("a pod has touched the host's lease: %s", line)
+			}
 		}
 
 		const fixed = "02:70:00:00:00:02"
