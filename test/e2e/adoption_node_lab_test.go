@@ -384,8 +384,8 @@ func TestAdoptionOnMixedNetwork(t *testing.T) {
 	w.testStaticGuestKeepsNoLease("serverless", w.hostPrefix(13))
 }
 
-// testLaterStartAsksNoServer restarts a VM with an adopted address. Not even the check of its MAC address may ask the
-// server, which would delay the start while that is down.
+// testLaterStartAsksNoServer restarts a VM with an adopted address. Waiting for the server would delay the start while that
+// is down. So only the brief search for a running DHCP client with the VM's MAC address may ask, from the node's own port.
 func (w *world) testLaterStartAsksNoServer(v *importedVM) {
 	w.t.Helper()
 	v.stop()
@@ -401,7 +401,7 @@ func (w *world) testLaterStartAsksNoServer(v *importedVM) {
 			return
 		}
 		d, ok := ether.ParseDatagram(frame)
-		if ok && d.To == 67 && (bytes.Contains(d.Payload, checker) || bytes.Contains(d.Payload, v.mac)) {
+		if ok && d.To == 67 && (bytes.Contains(d.Payload, checker) || bytes.Equal(frame[6:12], v.mac)) {
 			w.t.Fatalf("the start of a static guest has sent the DHCP message %x", frame)
 		}
 	}
@@ -529,13 +529,16 @@ func (w *world) testStaticGuestKeepsNoLease(name string, addr netip.Prefix) *imp
 	w.waitForGuestReachable(v.guest, addr)
 	v.stop()
 
-	asked := strings.Count(w.Lab.DHCP.Log(), v.mac.String())
+	before := len(w.Lab.DHCP.Log())
 	v = w.startImported(m, 0)
 	v.waitForAdopted(addr)
 	v.addAddress(addr)
 	w.waitForGuestReachable(v.guest, addr)
-	if log := w.Lab.DHCP.Log(); strings.Count(log, v.mac.String()) != asked {
-		w.t.Errorf("the second start of %s has asked the DHCP server:\n%s", name, log)
+	for line := range strings.Lines(w.Lab.DHCP.Log()[before:]) {
+		// The search for a running DHCP client with the same MAC address takes no offer.
+		if strings.Contains(line, v.mac.String()) && !strings.Contains(line, "DHCPDISCOVER") && !strings.Contains(line, "DHCPOFFER") {
+			w.t.Errorf("the second start of %s has asked for a lease: %s", name, line)
+		}
 	}
 	return v
 }
