@@ -174,15 +174,16 @@ func testAdoptedAtLaterStart(a, b worldNode) {
 	first.stop()
 	a.waitForAdoptionRecords("10.1.192.10 db stopped")
 
-	discovers := func() (n int) {
+	// Each start sends a DISCOVER to look for a running DHCP client with the same MAC address, and takes no offer.
+	requests := func() (n int) {
 		for line := range strings.Lines(a.Lab.DHCP.Log()) {
-			if strings.Contains(line, "DHCPDISCOVER") && strings.Contains(line, first.mac.String()) {
+			if strings.Contains(line, "DHCPREQUEST") && strings.Contains(line, first.mac.String()) {
 				n++
 			}
 		}
 		return n
 	}
-	before := discovers()
+	before := requests()
 	startPinned := func() *importedVM {
 		v := b.startImported(first.machine, b.node)
 		if !slices.Equal(v.result, []netip.Prefix{addr}) {
@@ -200,8 +201,8 @@ func testAdoptedAtLaterStart(a, b worldNode) {
 	startPinned().stop()
 	b.eraseNorthbound()
 	startPinned().stop()
-	if n := discovers() - before; n > 0 {
-		a.t.Errorf("the later starts have sent %d DISCOVERs", n)
+	if n := requests() - before; n > 0 {
+		a.t.Errorf("the later starts have asked for %d leases", n)
 	}
 }
 

@@ -188,23 +188,26 @@ func TestJumboFramesAreLost(t *testing.T) {
 	w.waitForReport(2, w.traceArgs(healthy.pod, 0), "answers packets of 9000 bytes", "all in order")
 }
 
-// TestPrinterInThePool has a host with a static address that the server leases too, before the pod's start or after it.
+// TestPrinterInThePool has a host with a static address that the server leases too. If it runs before the pod's start,
+// the pod gets another address. If it starts later, it is reported.
 func TestPrinterInThePool(t *testing.T) {
 	t.Parallel()
 	const first, second = "02:70:00:00:00:01", "02:70:00:00:00:02"
 	w := newWorld(t, site.Options{Lab: lab.Options{DNSMasqArgs: []string{"--dhcp-sequential-ip", "--no-ping"}}})
-	printer := w.addSiteHost("printer", first, w.hostPrefix(100))
+	w.addSiteHost("printer", first, w.hostPrefix(100))
 	late := w.attachMember("default", "late", 0, nil)
-	w.waitForReport(0, w.problemsArgs(), podevent.DuplicateAddress, first)
-	w.waitForReport(0, w.traceArgs(late.pod, 0), "FAILED   address", first)
-	w.waitForPodEvent(late.pod, podevent.DuplicateAddress, first)
-	w.runIn(printer, "ip", "link", "set", "eth0", "down")
+	if late.addr == w.hostPrefix(100).Addr() {
+		t.Fatalf("the pod has started with the printer's address %s", late.addr)
+	}
+	w.waitForServerLog("DHCPDECLINE", 1)
 
 	early := w.attachMember("default", "early", 0, nil)
 	w.waitForVerdict(status.Reachable, "late", "early")
 	w.waitForReport(0, w.traceArgs(early.pod, 0), "nobody else claims it")
 	w.addSiteHost("scanner", second, netip.PrefixFrom(early.addr, 24)) // It sends no ARP of its own.
 	w.waitForReport(0, w.problemsArgs(), podevent.DuplicateAddress, second)
+	w.waitForReport(0, w.traceArgs(early.pod, 0), "FAILED   address", second)
+	w.waitForPodEvent(early.pod, podevent.DuplicateAddress, second)
 }
 
 // TestOriginalIsSwitchedOnAgain has a host at the site with the MAC and IP address of a VM.
