@@ -280,7 +280,7 @@ func (p *Preparer) FindPod(ctx context.Context, c cnicall.Call) (*corev1.Pod, er
 	if err != nil {
 		return nil, err
 	}
-	pod, err := p.Pods.GetPod(ctx, name.Namespace, name.Name)
+	pod, err := p.Pods.GetPodFor(ctx, c.IfName, name.Namespace, name.Name)
 	switch {
 	case apierrors.IsNotFound(err):
 		// Remedy: If the pod was deleted, ignore the error. If the daemons run without Kubernetes, put the pod's manifest into their `--objects` directory.

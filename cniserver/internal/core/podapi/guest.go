@@ -34,7 +34,7 @@ func (r *Reader) FindGuest(ctx context.Context, pod *corev1.Pod, ifname string, 
 	if g.VM == "" {
 		return g, nil
 	}
-	pods, err := r.api.ListPods(ctx, pod.Namespace, podnet.VMLabels(pod))
+	pods, err := r.readsFor(ifname).ListPods(ctx, pod.Namespace, podnet.VMLabels(pod))
 	if err != nil {
 		return g, fmt.Errorf("list the other pods of virtual machine %s/%s: %w", pod.Namespace, g.VM, err)
 	}

@@ -21,13 +21,14 @@ type Reader struct {
 	annotation  podnet.AnnotationKey
 	clusterID   string
 	listing     singleflight.Group
+	vlanReads   trunkReads
 	tooManyPods sync.Map // namespace to the time when it had more than maxCandidates pods
 	adopted     sync.Map // namespace to its recent adoptedReader
 }
 
 // NewReader returns a Reader of the pods in api.
 func NewReader(api API, annotation podnet.AnnotationKey, clusterID string) *Reader {
-	return &Reader{api: resolveOptionalMethods(api), annotation: annotation, clusterID: clusterID}
+	return &Reader{api: resolveOptionalMethods(api), annotation: annotation, clusterID: clusterID, vlanReads: trunkReads{api: api}}
 }
 
 // MissingOptionalInterfaces returns the names, in package cniserver, of the optional interfaces that the API lacks.
@@ -44,6 +45,11 @@ func (r *Reader) GetPod(ctx context.Context, namespace, name string) (*corev1.Po
 	return r.api.GetPod(ctx, namespace, name)
 }
 
+// GetPodFor is GetPod for the CNI call about an interface.
+func (r *Reader) GetPodFor(ctx context.Context, ifname, namespace, name string) (*corev1.Pod, error) {
+	return r.readsFor(ifname).GetPod(ctx, namespace, name)
+}
+
 // ListAll returns the pods of all namespaces. Concurrent callers, such as the VLANs of a trunk, share one request.
 func (r *Reader) ListAll(ctx context.Context) ([]*corev1.Pod, error) {
 	list := func() ([]*corev1.Pod, error) { return r.api.ListPods(ctx, corev1.NamespaceAll, nil) }
@@ -56,7 +62,7 @@ func (r *Reader) ListAll(ctx context.Context) ([]*corev1.Pod, error) {
 
 // PodOf returns the pod of an attachment, or nil if it is gone, even if a new pod has its name.
 func (r *Reader) PodOf(ctx context.Context, a state.Attachment) (*corev1.Pod, error) {
-	pod, err := r.GetPod(ctx, a.Namespace, a.Pod)
+	pod, err := r.GetPodFor(ctx, a.IfName, a.Namespace, a.Pod)
 	if apierrors.IsNotFound(err) || err == nil && podnet.UID(pod) != a.UID {
 		return nil, nil
 	}
