@@ -144,6 +144,8 @@ type ledger struct {
 	hasWorked, wasHindered bool
 	// hasMetHolder says that another workload used the address of its ADD, and could be heard.
 	hasMetHolder bool
+	// hasMetUnnoticedOutage says that isHolderCutOffUnnoticed has held for it.
+	hasMetUnnoticedOutage bool
 	// listed has the last time at which its port was seen with each address.
 	listed map[netip.Addr]time.Time
 	// configured is the address that a pod had at the last look.

@@ -9,7 +9,9 @@ import (
 
 	"github.com/insomniacslk/dhcp/dhcpv4"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/newaddress"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/testonly/simnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
 // These are the judge's further rules for the histories with outside hosts and real CNI calls.
@@ -86,9 +88,22 @@ func (j *judge) checkNewcomer(c *client) {
 	if l.wasHindered {
 		limit *= 2
 	}
+	l.hasMetUnnoticedOutage = l.hasMetUnnoticedOutage || j.isHolderCutOffUnnoticed(c)
+	if l.hasMetUnnoticedOutage {
+		limit += newaddress.DecisionTime
+	}
 	if j.lasts(limit, rule, c, isDue) {
 		j.fail(rule, "%s has none after %v, although the server would grant it %s; its entry reports %v", c.name, limit, j.nameOf(free[0]), j.reasonsOf(c))
 	}
+}
+
+// isHolderCutOffUnnoticed reports whether a new guest's address is held by a guest whose node has lost its VLAN, and doesn't say so. No other
+// node can tell that from a node that is about to end the address. A pod's ADD doesn't wait for either.
+func (j *judge) isHolderCutOffUnnoticed(c *client) bool {
+	return c.kind != plainPod && j.other(c, func(other *client) bool {
+		isHolder := other.kind != plainPod && isListedFor(other, j.ledgers[c].latest)
+		return isHolder && other.home.node.isCutOff && !slices.Contains(j.reasonsOf(other), podevent.SiteUnreachable)
+	}) != nil
 }
 
 // mayWait reports whether a newcomer has a reason to go without a working address. No node can tell whether an address is reserved, so
