@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"reflect"
 	"sync"
@@ -72,11 +73,21 @@ func (f *Filters) installedFor(key string) *installed {
 	return in
 }
 
-// Install restricts what a pod sends, for an ADD. The ADD goes on without rules that can't be written.
+// Install restricts what a pod sends, for an ADD. It tolerates only the lack of rules that this kernel or this pod's user namespace is
+// known to reject. Apply follows the ADD, and reports that.
 func (f *Filters) Install(_ context.Context, a *state.Add, netns *podif.Netns) error {
 	defer f.lock(a.Key())()
-	_ = f.write(state.Port{Attachment: a.Attachment}, netns) // Apply follows the ADD, and reports a failure that lasts
-	clear(f.installedFor(a.Key()).untaken)                   // these are the drops of the interface's previous attachment
+	port := state.Port{Attachment: a.Attachment}
+	err := f.write(port, netns)
+	if err != nil {
+		err = f.write(port, netns) // Another program may just have changed the rules.
+	}
+	in := f.installedFor(a.Key())
+	if !in.isComplete {
+		// Remedy: Check that the node's kernel has nftables with the family `netdev`, and that no other program owns the table `ovn-dhcp-ipam`.
+		return fmt.Errorf("write the nftables rules that restrict what the pod sends: %w", err)
+	}
+	clear(in.untaken) // these are the drops of the interface's previous attachment
 	if !a.StandsBy() || a.HasVF() {
 		return nil
 	}
