@@ -15,12 +15,13 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/addplan"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/observer"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/sharing"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/trunk"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // Config is what a Server needs. All fields but AnnotationKey, ExternalDHCP, Probe, Learn, Representors,
-// MaxFrameRate, Allotted, Sysfs, Proc, AllowBorrowingManagedVFs, PluginDir, MaxPorts, OVNRunDir, TrunkNamespaces,
+// MaxFrameRate, Allotted, Sysfs, Proc, AllowBorrowingManagedVFs, PluginDir, MaxPorts, OVNRunDir, SharedNetworks, TrunkNamespaces,
 // UpdateNetworkStatus, PublishNodeAddresses, FollowNodes, GetNAD, NodeEvent, NodeResources, NoSiteProbes, DisabledObservers and Metrics are required.
 type Config struct {
 	// Socket is the path of the Unix socket to listen on. Its directory is created if need be, for root only.
@@ -86,7 +87,10 @@ type Config struct {
 	// GetNAD reads a NetworkAttachmentDefinition, and returns the API server's errors. If it is nil, no VM can have a trunk,
 	// and each configuration needs netAttachDefName.
 	GetNAD func(ctx context.Context, namespace, name string) (*unstructured.Unstructured, error)
-	// TrunkNamespaces are the namespaces whose NADs a VM's trunk may name besides those of its own. "*" stands for all.
+	// SharedNetworks are the NADs that the pods of all namespaces may use. An element is a namespace, "namespace/name", or "*" for all
+	// namespaces. If it is nil, the namespace "default" is shared, except for trunks.
+	SharedNetworks []string
+	// TrunkNamespaces are further namespaces whose NADs a VM's trunk may name. "*" stands for all.
 	TrunkNamespaces []string
 	// NodeEvent creates an Event on a Node. If it is nil, the Event about a segment is put on one of the pods there.
 	NodeEvent func(ctx context.Context, node, eventType, reason, message string) error
@@ -116,6 +120,9 @@ func (c Config) check() error {
 	}
 	if err := c.AnnotationKey.Validate(); err != nil {
 		return fmt.Errorf("CNI server: AnnotationKey: %w", err)
+	}
+	if err := sharing.List(c.SharedNetworks).Validate(); err != nil {
+		return fmt.Errorf("CNI server: SharedNetworks: %w", err)
 	}
 	if err := trunk.SharedNamespaces(c.TrunkNamespaces).Validate(); err != nil {
 		return fmt.Errorf("CNI server: TrunkNamespaces: %w", err)

@@ -187,11 +187,15 @@ func (s *Server) createCore(on datapath) error {
 		CheckGuestAttached: s.links.CheckGuestAttached, FilterFailure: on.filters.Failure,
 		LeaseProblems: s.leaseWatch.Problems, Declines: s.declines, WallClock: s.keeper.WallClock,
 	})
+	returns, err := addplan.OpenReturns(filepath.Join(cfg.StateDir, "returns"), cfg.Log)
+	if err != nil {
+		return err
+	}
 	preparer := &addplan.Preparer{
 		Node: cfg.NodeName, PluginType: cfg.PluginType, ExternalDHCP: cfg.ExternalDHCP, Learn: cfg.Learn, Proc: cfg.Proc,
 		AllowBorrowingManagedVFs: cfg.AllowBorrowingManagedVFs, TrunkNamespaces: cfg.TrunkNamespaces, Allotted: cfg.Allotted, GetNAD: cfg.GetNAD,
 		MissingCapabilities: s.missing, Attachments: s.attachments, Pods: s.pods, Devices: s.devices, Switch: on.vswitch,
-		MACChecker: macChecker, Ports: on.portLimit, OpenNetns: on.openNetns, Log: cfg.Log,
+		SharedNetworks: cfg.SharedNetworks, Returns: returns, MACChecker: macChecker, Ports: on.portLimit, OpenNetns: on.openNetns, Log: cfg.Log,
 	}
 	s.attacher = attach.New(attach.Config{
 		PluginType: cfg.PluginType, AddTimeout: cfg.AddTimeout, InstallTimeout: cfg.InstallTimeout, Postponed: wire.PostponedAt(cfg.Socket),

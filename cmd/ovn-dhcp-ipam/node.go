@@ -24,6 +24,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp/cnirpc"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/observer"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/sharing"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/trunk"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/wire"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
@@ -113,7 +114,11 @@ func addNodeFlags(flags *common) *cniserver.Config {
 		return err
 	})
 	flags.set.BoolVar(&cfg.UpdateNetworkStatus, "update-network-status", false, "keep the addresses in Multus' network-status annotation current. The daemon needs permission to write that annotation, so use the chart value updateNetworkStatus or the kustomize component network-status instead of this flag")
-	flags.set.Func("trunk-namespaces", "comma-separated `namespaces` whose NADs every virtual machine may add to a VLAN trunk, besides the NADs of its own namespace. Use the value of Multus' setting globalNamespaces, or * if Multus doesn't isolate namespaces", func(value string) (err error) {
+	flags.set.Func("shared-networks", "comma-separated `networks` that the pods of all namespaces may use: a namespace, NAMESPACE/NAME of one NAD, or * for all namespaces (default: the namespace default)", func(value string) (err error) {
+		cfg.SharedNetworks, err = sharing.Parse(value)
+		return err
+	})
+	flags.set.Func("trunk-namespaces", "comma-separated `namespaces`, or * for all, whose NADs every virtual machine may add to a VLAN trunk, besides those in --shared-networks and in its own namespace", func(value string) (err error) {
 		cfg.TrunkNamespaces, err = trunk.ParseSharedNamespaces(value)
 		return err
 	})

@@ -87,6 +87,10 @@ dhcpPlugin:
   # The CNI `dhcp` daemon's update strategy, as in `node.updateStrategy`.
   updateStrategy: {}
 
+# The networks that the pods of all namespaces may use. Each element is a namespace, `NAMESPACE/NAME` of one NetworkAttachmentDefinition,
+# or `*` for all namespaces. Without a list, the namespace `default` is shared. See docs/guides/networks.md.
+sharedNetworks: null
+
 vfio:
   # Gives the node daemon the host access that VMs with SR-IOV (`vfio-pci`) need. See docs/guides/sr-iov.md.
   enabled: false

@@ -71,6 +71,7 @@ node:
   --proc: directory
   --representor: PCI=IFNAME
   --scheduling: boolean
+  --shared-networks: networks
   --state-dir: directory
   --sysfs: directory
   --trunk-namespaces: namespaces

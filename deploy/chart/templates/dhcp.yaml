@@ -9,6 +9,9 @@
 {{- if (.Values.vfio).enabled }}
 {{- fail "vfio.enabled is for the node daemon, which the form dhcp doesn't have" }}
 {{- end }}
+{{- if kindIs "slice" .Values.sharedNetworks }}
+{{- fail "sharedNetworks is for the node daemon, which the form dhcp doesn't have" }}
+{{- end }}
 {{- if .Values.metricsCertificate }}
 {{- fail "metricsCertificate is for the node daemon, which the form dhcp doesn't have" }}
 {{- end }}

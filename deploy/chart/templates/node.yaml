@@ -125,6 +125,9 @@ spec:
         {{- if not (include "ovn-dhcp-ipam.hasRight" (list . "scheduling")) }}
         - --scheduling=false
         {{- end }}
+        {{- if kindIs "slice" .Values.sharedNetworks }}
+        - {{ printf "--shared-networks=%s" (join "," .Values.sharedNetworks) | quote }}
+        {{- end }}
         {{- with .Values.node.disabledObservers }}
         - --disable-observers={{ join "," . }}
         {{- end }}

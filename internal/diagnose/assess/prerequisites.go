@@ -37,11 +37,11 @@ func (i NamespaceIsolation) String() string {
 	case i.Enabled == nil:
 		return "not known: " + i.Unknown
 	case !*i.Enabled:
-		return "off, so any pod can use the NADs of any namespace"
+		return "off, so Multus lets any pod name the NADs of any namespace"
 	case len(i.Exempt) == 0:
 		return "on"
 	}
-	return "on, but any pod can use the NADs in " + strings.Join(i.Exempt, ", ")
+	return "on, but Multus lets any pod name the NADs in " + strings.Join(i.Exempt, ", ")
 }
 
 // PluginLookup says whether Multus finds a plugin that is not in the container runtime's directory.

@@ -55,6 +55,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/noderesource"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/sharing"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/trunk"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
@@ -67,11 +68,13 @@ type Preparer struct {
 	Node, PluginType, ExternalDHCP, Learn, Proc string
 	AllowBorrowingManagedVFs                    bool
 	TrunkNamespaces                             []string
+	SharedNetworks                              sharing.List
 	Allotted                                    func(ctx context.Context, namespace, pod, pci string) (bool, error)
 	GetNAD                                      func(ctx context.Context, namespace, name string) (*unstructured.Unstructured, error)
 
 	MissingCapabilities []string
 	Attachments         *state.Store
+	Returns             *Returns
 	Pods                *podapi.Writer
 	Devices             *podif.Devices
 	Switch              Switch
@@ -161,6 +164,12 @@ func (p *Preparer) readInput(ctx context.Context, c cnicall.Call, config nadconf
 	in.Conf, err = chooseNetConf(config, in.Guest, func(on state.Segment) bool { return p.Switch.NodeAccessTo(on).Check(ctx) == nil })
 	if err != nil {
 		return in, err
+	}
+	if err := p.checkAccess(ctx, in); err != nil {
+		if in.wrongNADName != nil { // The pod has not asked for that NAD.
+			return in, invalidRequest(in.Pod, in.wrongNADName)
+		}
+		return in, fmt.Errorf("pod %s/%s: %w", in.Pod.Namespace, in.Pod.Name, err)
 	}
 	err = p.checkDeviceOwner(ctx, in.Pod, in.Conf.DeviceID)
 	if errors.Is(err, ErrOwnerUnchecked) {

@@ -21,9 +21,14 @@ import (
 
 // ReadTrunk returns the configurations of the tagged VLANs that a pod asks for on a NIC, by their interfaces.
 func (p *Preparer) ReadTrunk(ctx context.Context, pod *corev1.Pod, nic state.Attachment) (map[string]nadconfig.Config, error) {
-	vlans, err := requestedVLANs(pod, nic, p.TrunkNamespaces)
+	vlans, err := requestedVLANs(pod, nic)
 	if err != nil {
 		return nil, invalidRequest(pod, err)
+	}
+	for _, v := range vlans {
+		if err := p.checkVLANAccess(ctx, pod.Namespace, v); err != nil {
+			return nil, fmt.Errorf("pod %s/%s: %w", pod.Namespace, pod.Name, err)
+		}
 	}
 	nads := make([]*unstructured.Unstructured, len(vlans))
 	reads, ctx := errgroup.WithContext(ctx)
@@ -68,7 +73,7 @@ func (p *Preparer) readNAD(ctx context.Context, v trunk.VLAN) (*unstructured.Uns
 }
 
 // requestedVLANs returns the VLANs that a pod asks for on a NIC. A mistake about any NIC is an error.
-func requestedVLANs(pod *corev1.Pod, nic state.Attachment, shared trunk.SharedNamespaces) (own []trunk.VLAN, err error) {
+func requestedVLANs(pod *corev1.Pod, nic state.Attachment) (own []trunk.VLAN, err error) {
 	vlans, err := trunk.Parse(pod.Annotations, pod.Namespace)
 	if len(vlans) == 0 || nic.IsTagged() {
 		return nil, err
@@ -83,8 +88,6 @@ func requestedVLANs(pod *corev1.Pod, nic state.Attachment, shared trunk.SharedNa
 		case !v.HasNICIn(selected) && guestRuns: // the NIC has been unplugged
 		case !v.HasNICIn(selected):
 			err = errors.New("the VM has no secondary network with this name in spec.networks; use the network's name there, not its NetworkAttachmentDefinition's")
-		case !shared.Allows(v, pod.Namespace):
-			err = fmt.Errorf("NetworkAttachmentDefinition %s is not in the VM's namespace; use one that is, or have an administrator add %s to the node daemon's --trunk-namespaces", v.NADKey, v.Namespace)
 		case v.IsNADIn(selected):
 			err = fmt.Errorf("the VM already has an interface on %s", v.NADKey)
 		case isOwn && nic.HasVF():

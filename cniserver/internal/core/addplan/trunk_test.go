@@ -23,7 +23,7 @@ func TestTrunkOfMissingNIC(t *testing.T) {
 		pod.Annotations[trunk.Annotation] = `{"gone": ["dmz"]}`
 		var nic state.Attachment
 		nic.VM = podnet.VMName(pod)
-		if vlans, err := requestedVLANs(pod, nic, nil); len(vlans) > 0 || (err != nil) != isMistake {
+		if vlans, err := requestedVLANs(pod, nic); len(vlans) > 0 || (err != nil) != isMistake {
 			t.Errorf("%s: got %v, %v", phase, vlans, err)
 		}
 	}

@@ -182,6 +182,7 @@ func (s *Attacher) rollBack(ctx context.Context, a state.Attachment, done []addS
 // through the pod's interface is sent from the bridge. The record is deleted when all is undone. It stays while the
 // lease still has to be released, which is no error.
 func (s *Attacher) undo(ctx context.Context, a state.Attachment, done []addStep) error {
+	s.preparer.NoteDetached(a)
 	a.State = state.Leaving
 	mark := func() error {
 		_, err := s.attachments.Keep(a.Key(), a) // even if the disk fails, the state in memory stops the background repairs

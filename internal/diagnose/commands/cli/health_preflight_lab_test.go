@@ -77,7 +77,7 @@ func testHealthRepeatsPreflight(t *testing.T) {
 	)
 	kubectl(multusOnK3s, create)
 	runDaemon("/opt/cni/bin")
-	says(health, "^AT RISK: "+directory+".* namespace isolation is on, but any pod can use the NADs in default, shared")
+	says(health, "^AT RISK: "+directory+".* namespace isolation is on, but Multus lets any pod name the NADs in default, shared")
 
 	kubectl(podWithoutPlugin, create)
 	kubectl(fmt.Sprintf(eventOfMissingPlugin, kubectl("", "-n k3s get pod web -o jsonpath={.metadata.uid}")), create)

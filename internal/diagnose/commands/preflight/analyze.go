@@ -73,6 +73,7 @@ func Analyze(c Cluster, o Options) Report {
 	a.multusIsolation()
 	a.crds()
 	a.networks()
+	a.sharedNetworks()
 	a.directory("CNI plugins", "paths.cniBin", c.cniBinDir(), defaultCNIBinDir)
 	a.directory("kubelet", "paths.kubelet", c.kubeletDir(), defaultKubeletDir)
 	a.directory("Open vSwitch socket", "paths.ovsRun", c.ovsRunDir(), defaultRunDir)

@@ -50,8 +50,8 @@ func clusterWithMultus(ds appsv1.DaemonSet, data map[string]string) Cluster {
 func TestNamespaceIsolation(t *testing.T) {
 	const (
 		dir      = defaultCNIBinDir
-		off      = "off, so any pod can use the NADs of any namespace"
-		on       = "on, but any pod can use the NADs in "
+		off      = "off, so Multus lets any pod name the NADs of any namespace"
+		on       = "on, but Multus lets any pod name the NADs in "
 		isolated = `{"namespaceIsolation": true}`
 	)
 	daemonConfig := func(content string) map[string]string { return map[string]string{"daemon-config.json": content} }

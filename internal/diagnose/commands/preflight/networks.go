@@ -26,6 +26,8 @@ type NAD struct {
 	Name, Config string
 	// IsLabelled says that it has cudn.ServeLabel.
 	IsLabelled bool
+	// IsGenerated says that it belongs to a ClusterUserDefinedNetwork.
+	IsGenerated bool
 }
 
 func readNADs(ctx context.Context, config *rest.Config) ([]NAD, error) {
@@ -45,6 +47,7 @@ func readNADs(ctx context.Context, config *rest.Config) ([]NAD, error) {
 	for _, item := range list.Items {
 		nad := NAD{Name: item.GetNamespace() + "/" + item.GetName(), IsLabelled: item.GetLabels()[cudn.ServeLabel] == "true"}
 		nad.Config, _, _ = unstructured.NestedString(item.Object, "spec", "config")
+		_, nad.IsGenerated = item.GetLabels()[cudn.Label]
 		nads = append(nads, nad)
 	}
 	return nads, nil

@@ -1,0 +1,118 @@
+//go:build lab
+
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package e2e
+
+import (
+	"fmt"
+	"io"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/containernetworking/cni/pkg/types"
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/cudn"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+)
+
+// intern returns the ADD of a new pod in the namespace "interns", which names a network in an annotation.
+func (w *world) intern(name, annotation string, network site.Network) (*corev1.Pod, site.Call) {
+	w.t.Helper()
+	pod := w.Pod("interns", name, 0, "uid-"+name)
+	pod.Annotations = map[string]string{annotation: network.Namespace + "/" + network.Name}
+	w.must(w.PutPod(pod))
+	ifname := "net1"
+	if annotation == selection.DefaultNetworkAnnotation {
+		ifname = selection.DefaultInterface
+	}
+	return pod, w.AttachAs("ADD", pod, network, w.addNetns(name), ifname)
+}
+
+// shareNetworks restarts the node daemons with a list of shared networks.
+func (w *world) shareNetworks(list string) {
+	w.t.Helper()
+	w.FurtherNodeArgs = []string{"--shared-networks=" + list}
+	for node := range w.Lab.Nodes {
+		w.must(w.StopNode(node, syscall.SIGTERM))
+		w.must(w.StartNode(w.t.Context(), node))
+	}
+}
+
+// TestNetworkBelongsToItsNamespace has pods that name the networks of other namespaces, as Multus lets them.
+func TestNetworkBelongsToItsNamespace(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, site.Options{Lab: lab.Options{Nodes: 2}})
+	payroll, printers := w.putFurtherNAD("finance", "payroll", nil), w.putFurtherNAD("finance", "printers", nil)
+	sensors := w.lanWith(nil)
+	sensors.Name = "sensors"
+	w.apply(fmt.Sprintf(`{apiVersion: k8s.cni.cncf.io/v1, kind: NetworkAttachmentDefinition, metadata: {namespace: default, name: sensors, labels: {%s: ""}}, spec: {config: %q}}`,
+		cudn.Label, sensors.Conf()))
+	assertRefused := func(name, annotation string, network site.Network, why string) {
+		t.Helper()
+		pod, call := w.intern(name, annotation, network)
+		w.assertCallFails(0, call, types.ErrInvalidNetworkConfig, why, "add "+network.Namespace+"/"+network.Name+" to the chart value sharedNetworks")
+		if _, ok := w.entry(pod, network.Namespace+"/"+network.Name); ok || strings.Contains(w.Lab.DHCP.Log(), name) {
+			t.Errorf("the refused pod %s has an entry, or has asked the DHCP server", name)
+		}
+	}
+	assertRefused("by-selection", podnet.SelectionAnnotation, payroll, "not shared with namespace interns")
+	assertRefused("by-default-network", selection.DefaultNetworkAnnotation, payroll, "not shared with namespace interns")
+	assertRefused("on-generated", podnet.SelectionAnnotation, sensors, "ClusterUserDefinedNetwork")
+	_, onLAN := w.intern("on-lan", podnet.SelectionAnnotation, w.lan)
+	w.callCNI(0, onLAN)
+
+	w.shareNetworks("finance/printers")
+	assertRefused("beside-shared", podnet.SelectionAnnotation, payroll, "not shared")
+	assertRefused("on-unlisted-default", podnet.SelectionAnnotation, w.lan, "not shared")
+	pod, onPrinters := w.intern("on-printers", podnet.SelectionAnnotation, printers)
+	w.callCNI(0, onPrinters)
+	w.lan = printers
+	v := w.startVM(kubevirt.New("interns", "vm", "finance/printers"), 0)
+
+	w.shareNetworks("")
+	assertRefused("too-late", podnet.SelectionAnnotation, printers, "not shared")
+	del := onPrinters
+	del.Command = "DEL"
+	w.callCNI(0, del)
+	w.shareNetworks("") // As in a reboot, the daemon doesn't last from the DEL to the next ADD.
+	next := w.AttachAs("ADD", pod, printers, w.addNetns("next-sandbox"), "net1")
+	w.callCNI(0, next)
+	w.waitForPing("next-sandbox", w.Lab.Phys.Gateway.String())
+	worldNode{w, 1}.attachTarget(v, "target")
+
+	// That a pod runs gives it no right to a further network.
+	w.must(w.ChangePod(pod.Namespace, pod.Name, func(p *corev1.Pod) { p.Annotations[podnet.SelectionAnnotation] += ",finance/payroll" }))
+	w.assertCallFails(0, w.AttachAs("ADD", pod, payroll, "next-sandbox", "net2"), types.ErrInvalidNetworkConfig, "not shared")
+}
+
+// TestPodStartsOnlyWithFilters has another program that owns our nftables table on the node, so that the kernel rejects our rules.
+func TestPodStartsOnlyWithFilters(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, site.Options{})
+	owner := w.Lab.Nodes[0].Command(t.Context(), "nft", "--interactive")
+	commands, err := owner.StdinPipe()
+	w.must(err)
+	w.must(owner.Start())
+	_, err = io.WriteString(commands, "add table netdev ovn-dhcp-ipam { flags owner; }\n")
+	w.must(err)
+	w.eventually(func() string {
+		if tables := w.runOnNode(0, "nft", "list", "tables"); !strings.Contains(tables, "ovn-dhcp-ipam") {
+			return "the node has only the tables " + tables
+		}
+		return ""
+	})
+	_, call := w.intern("web", podnet.SelectionAnnotation, w.lan)
+	w.assertCallFails(0, call, types.ErrInternal, "nftables rules")
+
+	w.must(commands.Close()) // The table goes with its owner.
+	w.must(owner.Wait())
+	w.callCNI(0, call)
+}
