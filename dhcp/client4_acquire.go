@@ -19,6 +19,7 @@ import (
 	"github.com/insomniacslk/dhcp/iana"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/backoff"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/dhcpwire"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/neigh"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
@@ -217,7 +218,7 @@ func (x *exchange) broadcast(ctx context.Context, q query4, tries int) (Lease, e
 		if try > 0 || !x.cfg.Unicast {
 			m.SetBroadcast()
 		}
-		frame := ether.UDPFrame(x.cfg.HardwareAddr, ether.Broadcast(), from, serverBroadcastAddr(), m.ToBytes())
+		frame := ether.UDPFrame(x.cfg.HardwareAddr, ether.Broadcast(), from, serverBroadcastAddr(), dhcpwire.Encode(m))
 		lease, err := x.sendAndAwait(ctx, q, frame, retransmitDelay(firstWait, try))
 		if !errors.Is(err, rawlink.ErrNoAnswer) {
 			return lease, err
@@ -425,5 +426,5 @@ func (x *exchange) declineFrame(lease Lease, sender net.HardwareAddr) []byte {
 	m.Options[dhcpv4.OptionRequestedIPAddress.Code()] = lease.Addr.Addr().AsSlice()
 	m.Options[dhcpv4.OptionServerIdentifier.Code()] = lease.Server.AsSlice()
 	from := netip.AddrPortFrom(netip.IPv4Unspecified(), dhcpv4.ClientPort)
-	return ether.UDPFrame(sender, ether.Broadcast(), from, serverBroadcastAddr(), m.ToBytes())
+	return ether.UDPFrame(sender, ether.Broadcast(), from, serverBroadcastAddr(), dhcpwire.Encode(m))
 }

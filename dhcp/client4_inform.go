@@ -13,6 +13,7 @@ import (
 
 	"github.com/insomniacslk/dhcp/dhcpv4"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/dhcpwire"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
 )
@@ -37,7 +38,7 @@ func inform(ctx context.Context, c conn, lease Lease) (servers []netip.Addr, err
 	x := newExchange(c, Config{HardwareAddr: lease.HardwareAddr, ClientID: lease.ClientID})
 	m := x.newMessage(dhcpv4.MessageTypeInform)
 	m.ClientIPAddr = lease.Addr.Addr().AsSlice()
-	frame := ether.UDPFrame(lease.HardwareAddr, ether.Broadcast(), netip.AddrPortFrom(lease.Addr.Addr(), dhcpv4.ClientPort), serverBroadcastAddr(), m.ToBytes())
+	frame := ether.UDPFrame(lease.HardwareAddr, ether.Broadcast(), netip.AddrPortFrom(lease.Addr.Addr(), dhcpv4.ClientPort), serverBroadcastAddr(), dhcpwire.Encode(m))
 
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()

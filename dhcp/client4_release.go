@@ -16,6 +16,7 @@ import (
 	"github.com/insomniacslk/dhcp/dhcpv4"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/backoff"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/dhcpwire"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/neigh"
@@ -180,7 +181,7 @@ func releaseFrame(lease Lease, hopHW net.HardwareAddr) []byte {
 	m.Options[dhcpv4.OptionServerIdentifier.Code()] = lease.Server.AsSlice()
 	return ether.UDPFrame(lease.HardwareAddr, hopHW,
 		netip.AddrPortFrom(lease.Addr.Addr(), dhcpv4.ClientPort),
-		netip.AddrPortFrom(lease.Server, dhcpv4.ServerPort), m.ToBytes())
+		netip.AddrPortFrom(lease.Server, dhcpv4.ServerPort), dhcpwire.Encode(m))
 }
 
 // Behind OVN's relay the next hop is an OVN router. The client's own node answers ARP for that router, even while the
@@ -213,7 +214,7 @@ func checkServerByInform(ctx context.Context, c conn, hop *neigh.Query, lease Le
 	m := x.newMessage(dhcpv4.MessageTypeInform)
 	m.ClientIPAddr = lease.Addr.Addr().AsSlice()
 	from, to := netip.AddrPortFrom(lease.Addr.Addr(), dhcpv4.ClientPort), netip.AddrPortFrom(lease.Server, dhcpv4.ServerPort)
-	send := rawlink.BestEffortSender(c, ether.UDPFrame(lease.HardwareAddr, hop.TargetMAC, from, to, m.ToBytes()))
+	send := rawlink.BestEffortSender(c, ether.UDPFrame(lease.HardwareAddr, hop.TargetMAC, from, to, dhcpwire.Encode(m)))
 	for range neigh.ResolveTries {
 		err := x.messages.Transmit(ctx, c, send, neigh.ReplyWait, func(frame []byte) bool {
 			_, ok := x.parseInformReply(frame)

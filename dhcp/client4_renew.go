@@ -14,6 +14,7 @@ import (
 	"github.com/insomniacslk/dhcp/dhcpv4"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/dhcpreply"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/dhcpwire"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/neigh"
@@ -60,7 +61,7 @@ func renewLease(ctx context.Context, c conn, cfg Config, opts keeperOptions, lea
 		}
 	}
 	q.sent = x.keeper.now()
-	renewed, err := x.sendAndAwait(ctx, q, ether.UDPFrame(lease.HardwareAddr, hopHW, from, to, m.ToBytes()), wait)
+	renewed, err := x.sendAndAwait(ctx, q, ether.UDPFrame(lease.HardwareAddr, hopHW, from, to, dhcpwire.Encode(m)), wait)
 	return renewed, x.explainSilence(err)
 }
 

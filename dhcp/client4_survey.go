@@ -17,6 +17,7 @@ import (
 
 	"github.com/insomniacslk/dhcp/dhcpv4"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/dhcpwire"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
 )
@@ -102,7 +103,7 @@ func newServerProbe(c conn, client Config) serverProbe {
 	binary.NativeEndian.PutUint32(s.request.xid[:], rand.Uint32())
 	frameOf := func(m *dhcpv4.DHCPv4) []byte {
 		m.SetBroadcast()
-		return ether.UDPFrame(client.HardwareAddr, ether.Broadcast(), netip.AddrPortFrom(netip.IPv4Unspecified(), dhcpv4.ClientPort), serverBroadcastAddr(), m.ToBytes())
+		return ether.UDPFrame(client.HardwareAddr, ether.Broadcast(), netip.AddrPortFrom(netip.IPv4Unspecified(), dhcpv4.ClientPort), serverBroadcastAddr(), dhcpwire.Encode(m))
 	}
 	request := x.newMessage(dhcpv4.MessageTypeRequest)
 	request.TransactionID = s.request.xid

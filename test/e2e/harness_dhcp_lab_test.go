@@ -250,5 +250,5 @@ func (w *world) sendDHCP(m *member, message *dhcpv4.DHCPv4) {
 	if !message.GatewayIPAddr.IsUnspecified() {
 		source, target, port = m.addr, w.Lab.Phys.Gateway, dhcpv4.ServerPort
 	}
-	w.send(m.station, broadcast, udpFrame(broadcast, m.mac, source, target, [2]uint16{port, dhcpv4.ServerPort}, string(message.ToBytes())))
+	w.send(m.station, broadcast, udpFrame(broadcast, m.mac, source, target, [2]uint16{port, dhcpv4.ServerPort}, withOwnClientID(message)))
 }

@@ -61,7 +61,7 @@ func (w *world) testRemediesThatChangeFrames(observer *station) {
 	inform := func(m *member, yiaddr net.IP) []byte {
 		message, err := dhcpv4.NewInform(m.mac, m.addr.AsSlice(), dhcpv4.WithYourIP(yiaddr))
 		w.must(err)
-		return udpFrame(broadcast, m.mac, m.addr, broadcastIPv4, [2]uint16{68, 67}, string(message.ToBytes()))
+		return udpFrame(broadcast, m.mac, m.addr, broadcastIPv4, [2]uint16{68, 67}, withOwnClientID(message))
 	}
 	advertisement := func(m *member, named net.HardwareAddr) []byte {
 		own := podnet.LinkLocal(m.mac)

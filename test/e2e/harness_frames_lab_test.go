@@ -9,6 +9,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
+	"maps"
 	"net"
 	"net/netip"
 	"slices"
@@ -17,6 +18,7 @@ import (
 	"github.com/insomniacslk/dhcp/dhcpv4"
 	"golang.org/x/sys/unix"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/dhcpwire"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -154,7 +156,15 @@ func (w *world) discoverFrame(mac net.HardwareAddr) []byte {
 	m, err := dhcpv4.NewDiscovery(mac)
 	w.must(err)
 	from := netip.AddrPortFrom(netip.IPv4Unspecified(), dhcpv4.ClientPort)
-	return ether.UDPFrame(mac, broadcast, from, netip.AddrPortFrom(broadcastIPv4, dhcpv4.ServerPort), m.ToBytes())
+	return ether.UDPFrame(mac, broadcast, from, netip.AddrPortFrom(broadcastIPv4, dhcpv4.ServerPort), []byte(withOwnClientID(m)))
+}
+
+// withOwnClientID encodes a message with the default identifier of its chaddr, in the only form that the node accepts from a pod.
+func withOwnClientID(m *dhcpv4.DHCPv4) string {
+	own := *m
+	own.Options = maps.Clone(m.Options)
+	own.UpdateOption(dhcpv4.OptClientIdentifier(append([]byte{1}, m.ClientHWAddr...)))
+	return string(dhcpwire.Encode(&own))
 }
 
 // clientFrame returns a broadcast DHCP message from a MAC address, for the client chaddr. text makes it unique.
@@ -162,7 +172,7 @@ func (w *world) clientFrame(from, chaddr net.HardwareAddr, kind dhcpv4.MessageTy
 	w.t.Helper()
 	m, err := dhcpv4.New(dhcpv4.WithHwAddr(chaddr), dhcpv4.WithMessageType(kind))
 	w.must(err)
-	return udpFrame(broadcast, from, netip.IPv4Unspecified(), broadcastIPv4, [2]uint16{68, 67}, fmt.Sprintf("%s%32s", m.ToBytes(), text))
+	return udpFrame(broadcast, from, netip.IPv4Unspecified(), broadcastIPv4, [2]uint16{68, 67}, fmt.Sprintf("%s%32s", withOwnClientID(m), text))
 }
 
 var discardPorts = [2]uint16{9, 9}

@@ -164,6 +164,12 @@ func (s *DHCPService) LoseLeases(machine int) error {
 	return os.Remove(filepath.Join(s.dir(machine), "leases"))
 }
 
+// LeaseRecords returns the lines about an address in the lease file of dnsmasq or Kea.
+func (s *DHCPService) LeaseRecords(machine int, addr netip.Addr) ([]string, error) {
+	file, err := os.ReadFile(filepath.Join(s.dir(machine), "leases"))
+	return regexp.MustCompile(`(?m)^.*\b`+regexp.QuoteMeta(addr.String())+`\b.*$`).FindAllString(string(file), -1), err
+}
+
 // DeleteLease removes a client from the lease file of a stopped server.
 func (s *DHCPService) DeleteLease(machine int, mac net.HardwareAddr) error {
 	path := filepath.Join(s.dir(machine), "leases")

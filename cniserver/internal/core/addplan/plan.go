@@ -155,6 +155,7 @@ func newAdd(in Input, kind state.AddressKind, static *podnet.Static) *state.Add 
 	a.Static = static
 	a.StaticOnly = in.addressSettings().staticOnly
 	a.Chooses = a.GuestSetsIPv4() && in.Conf.Learn == podnet.LearnAll
+	a.OnlyNodeSendsDHCP = !a.IsVM() && kind != state.PodExternalDHCP
 	if kind == state.PodExternalDHCP {
 		a.DHCPPlugin = in.node.dhcpPlugin
 	}

@@ -29,6 +29,8 @@ import (
 //
 // The role DHCPServer lifts the rules against replies, and DHCPRelay those against requests for other clients.
 //
+// The rules in dhcpidentity.go then check whose lease a message concerns.
+//
 // The offsets are fixed, so the rules in fragments.go drop messages in fragments or behind IPv4 options.
 
 // sourceMACOffset is the offset of the source address in an Ethernet header.
@@ -81,8 +83,11 @@ func dhcpv4Rules(a state.Attachment) [][]expr.Any {
 		// Port security drops a frame from another MAC address. The node's sampler has to see it first, to report that address.
 		drop(dropreason.DHCPRelay, isFromMAC(a.HardwareAddr()), matchIPv4Field(chaddrOffset, expr.CmpOpNeq, a.HardwareAddr()...))
 	}
-	accept(matchDHCPRequest())
+	if !a.OnlyNodeSendsDHCP || !speaksOnlyForItself(a) {
+		accept(matchDHCPRequest())
+	}
 	drop(dropreason.InvalidDHCP, matchIPv4Field(yiaddrOffset, expr.CmpOpNeq, noAddress...))
+	rules = append(rules, ownLeaseRules(a, slices.Concat(plain, isMessage))...)
 	accept()
 	return rules
 }
@@ -97,22 +102,30 @@ func matchBootRequest() []expr.Any {
 	return matchIPv4Field(opOffset, expr.CmpOpEq, byte(dhcpv4.OpcodeBootRequest))
 }
 
-// matchDHCPRequest matches a DHCP message whose first option says that it is a REQUEST. It counts from the UDP header,
-// because older kernels take no offset above 255.
+// matchDHCPRequest matches a DHCP message whose first option says that it is a REQUEST.
 func matchDHCPRequest() []expr.Any {
-	const cookieOffset, magicCookie = 8 + 236, 0x63825363
-	start := binary.BigEndian.AppendUint32(nil, magicCookie)
-	start = append(start, dhcpv4.OptionDHCPMessageType.Code(), 1, byte(dhcpv4.MessageTypeRequest))
+	return matchFirstOptions(dhcpv4.OptionDHCPMessageType.Code(), 1, byte(dhcpv4.MessageTypeRequest))
+}
+
+// cookieOffset counts from the UDP header, because older kernels take no offset above 255.
+const cookieOffset = 8 + 236
+
+// matchFirstOptions matches a DHCP message whose options begin with these bytes.
+func matchFirstOptions(beginning ...byte) []expr.Any {
+	const magicCookie = 0x63825363
+	start := append(binary.BigEndian.AppendUint32(nil, magicCookie), beginning...)
 	return []expr.Any{load(expr.PayloadBaseTransportHeader, cookieOffset, uint32(len(start))), compare(expr.CmpOpEq, start...)}
 }
 
 // dhcpv6RelayRule returns the rule that drops RELAY-FORW or RELAY-REPL messages.
 func dhcpv6RelayRule(kind dhcpv6.MessageType, reason dropreason.Reason) []expr.Any {
-	return countedDrop(reason, hasEtherType(unix.ETH_P_IPV6), []expr.Any{
+	return countedDrop(reason, isToDHCPv6Server(), []expr.Any{load(expr.PayloadBaseTransportHeader, 8, 1), compare(expr.CmpOpEq, byte(kind))})
+}
+
+func isToDHCPv6Server() []expr.Any {
+	return append(hasEtherType(unix.ETH_P_IPV6),
 		&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: 1}, compare(expr.CmpOpEq, unix.IPPROTO_UDP),
-		load(expr.PayloadBaseTransportHeader, 2, 2), compare(expr.CmpOpEq, bigEndian(dhcpv6.DefaultServerPort)...),
-		load(expr.PayloadBaseTransportHeader, 8, 1), compare(expr.CmpOpEq, byte(kind)),
-	})
+		load(expr.PayloadBaseTransportHeader, 2, 2), compare(expr.CmpOpEq, bigEndian(dhcpv6.DefaultServerPort)...))
 }
 
 // matchIPv4Field returns nftables expressions that compare the bytes at an offset from the IPv4 header with value.

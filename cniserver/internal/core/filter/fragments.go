@@ -98,6 +98,7 @@ func ipv6FragmentRules(a state.Attachment) [][]expr.Any {
 	if !a.MayAnswerRelays() || a.MayLackPortSecurity() && !a.HasRole(podnet.RoleDHCPServer) {
 		rules = append(rules, dhcpv6RelayRule(dhcpv6.MessageTypeRelayReply, dropreason.DHCPServer), dhcpv6ServerRule(a))
 	}
+	rules = append(rules, ownLease6Rules(a)...)
 	add(expr.VerdictAccept, fragmentHeader(0, 1, unix.NFT_EXTHDR_F_PRESENT), compare(expr.CmpOpEq, 0), protocol)
 
 	add(expr.VerdictDrop, protocol, compare(expr.CmpOpEq, unix.IPPROTO_ICMPV6),

@@ -4,6 +4,7 @@
 package filter
 
 import (
+	"encoding/hex"
 	"fmt"
 	"net/netip"
 
@@ -48,8 +49,11 @@ func withPrivileges(p podnet.Privileges) func(*state.Attachment) {
 
 // kinds has an attachment of each kind whose rules differ, followed by its siblings.
 var kinds = map[string][]state.Attachment{
-	"pod":             {podNIC(1)},
-	"pod-ipv6":        {podNIC(1, withIPv6)},
+	"pod":      {podNIC(1)},
+	"pod-ipv6": {podNIC(1, withIPv6)},
+	"pod-own-lease": {podNIC(1, withIPv6, func(a *state.Attachment) {
+		a.OnlyNodeSendsDHCP, a.ClientID = true, hex.EncodeToString([]byte("\x00an-identifier-from-the-network"))
+	})},
 	"pod-layer2":      {podNIC(1, func(a *state.Attachment) { a.Topology = podnet.TopologyLayer2 })},
 	"pod-siblings":    {podNIC(1), podNIC(2)},
 	"pod-dhcp-server": {podNIC(1, withPrivileges(podnet.Privileges{Roles: []podnet.ApplianceRole{podnet.RoleDHCPServer}}))},

@@ -176,6 +176,9 @@ type Addressing struct {
 	// StaticOnly says that the network has no DHCPv4 server, so the node sends no DHCPv4 for the attachment. Its
 	// AddressKind is then Static or GuestChosen.
 	StaticOnly bool `json:"static_only,omitempty"`
+	// OnlyNodeSendsDHCP says that the pod's own DHCP messages are dropped. It is false for a guest, with the CNI dhcp plugin, and for a pod
+	// that has started with format 10 or before, which may depend on a client of its own.
+	OnlyNodeSendsDHCP bool `json:"only_node_sends_dhcp,omitempty"`
 	// External is set if the CNI dhcp plugin has acquired the lease, and not the daemon's own DHCP client.
 	External *ExternalLease `json:"external,omitempty"`
 }

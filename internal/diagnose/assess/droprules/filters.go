@@ -43,8 +43,8 @@ func explainDHCPRelay(c Case) Explanation {
 
 func explainInvalidDHCP(Case) Explanation {
 	return ExplainedBy(
-		"the node drops DHCP requests that come from a virtual MAC address, or have the field yiaddr set",
-		"run the DHCP client on the interface's own MAC address, and let it leave yiaddr empty",
+		"the node drops the messages of a pod's own DHCP client, and DHCP requests that come from a virtual MAC address, have the field yiaddr set, or release another address than their sender's",
+		"in a pod, leave DHCP to the node; in a guest, run the DHCP client on the interface's own MAC address, and let it leave yiaddr empty",
 	)
 }
 
