@@ -27,6 +27,8 @@ type dhcpMessage struct {
 	chaddr         net.HardwareAddr
 	// types are the values of option 53, which can occur more than once.
 	types []byte
+	// clientID is option 61, which follows the types.
+	clientID []byte
 }
 
 var otherMAC = net.HardwareAddr{2, 0xff, 0, 0, 0, 0x63}
@@ -42,6 +44,15 @@ func (b *Builder) FromClient(p Path) []Datagram {
 		b.dhcp4(p, "BOOTP request", dhcpMessage{chaddr: p.FromMAC}),
 		b.dhcp4(p, "REQUEST with yiaddr", dhcpMessage{chaddr: p.FromMAC, yiaddr: 20, types: []byte{request}}),
 	}
+}
+
+// FromNode returns a message to DHCP servers as the node sends it for a pod: with the pod's own identifier first.
+func (b *Builder) FromNode(p Path) []Datagram {
+	if p.From.Is6() {
+		message := slices.Concat([]byte{solicit, 0, 0, 0}, []byte{0, 1, 0, 10, 0, 3, 0, 1}, p.FromMAC)
+		return []Datagram{{"SOLICIT with the own DUID", [][]byte{ipv6(p, udp, b.udpWith(p, 547, message))}}}
+	}
+	return []Datagram{b.dhcp4(p, "DISCOVER with the own identifier", dhcpMessage{chaddr: p.FromMAC, types: []byte{discover}, clientID: append([]byte{1}, p.FromMAC...)})}
 }
 
 // FromRelay returns messages that servers and relay agents send to each other.
@@ -118,6 +129,9 @@ func (m dhcpMessage) bytes() []byte {
 	options := []byte{99, 130, 83, 99}
 	for _, kind := range m.types {
 		options = append(options, 53, 1, kind)
+	}
+	if m.clientID != nil {
+		options = slices.Concat(options, []byte{61, byte(len(m.clientID))}, m.clientID)
 	}
 	copy(message[236:], append(options, 255))
 	return message

@@ -79,7 +79,7 @@ func (w *world) testRemediesThatChangeFrames(observer *station) {
 	}{
 		{m, "in Ethernet II frames", asIEEE8023(datagram), datagram},
 		{fragmenter, "unfragmented", asFirstFragment(inform(fragmenter, net.IPv4zero)), inform(fragmenter, net.IPv4zero)},
-		{m, "leave yiaddr empty", inform(m, m.addr.AsSlice()), inform(m, net.IPv4zero)},
+		{m, "leave DHCP to the node", inform(m, m.addr.AsSlice()), inform(m, net.IPv4zero)},
 		{m, "own MAC address in neighbor discovery", advertisement(m, stationMAC(3)), advertisement(m, m.mac)},
 		{m, "send from " + linkLocal.String(), echo(m, netip.MustParseAddr("fe80::1")), echo(m, linkLocal)},
 	} {

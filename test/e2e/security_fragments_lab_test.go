@@ -67,9 +67,9 @@ func (w *world) testDisguisedFrames(from, to *station, netns string, paths ...di
 			if tracked && p.From.Is6() {
 				large = large[:1] // the userspace datapath's conntrack loses fragments with destination options
 			}
-			w.waitForDatagrams(when, from, to, slices.Concat(large, b.Whole(p, 9), b.FromClient(p)))
+			w.waitForDatagrams(when, from, to, slices.Concat(large, b.Whole(p, 9), b.FromNode(p)))
 			w.assertDatagramsDropped(fmt.Sprintf("%s, to %s", when, p.To), from, to,
-				slices.Concat(b.Ordinary(p, port), b.Unusual(p, port), b.Whole(p, port), b.Hidden(p, port), b.Tagged(p, port), b.FromRelay(p), b.Forged(p), more))
+				slices.Concat(b.Ordinary(p, port), b.Unusual(p, port), b.Whole(p, port), b.Hidden(p, port), b.Tagged(p, port), b.FromRelay(p), b.Forged(p), b.FromClient(p), more))
 		}
 	}
 	check("without conntrack", false)

@@ -41,10 +41,13 @@ func explainDHCPRelay(c Case) Explanation {
 	return c.explainMissingRole("the node drops the DHCP messages that it relays, or sends for other MAC addresses", podnet.RoleDHCPRelay)
 }
 
-func explainInvalidDHCP(Case) Explanation {
+func explainInvalidDHCP(c Case) Explanation {
+	if !c.IsVM {
+		return ExplainedBy("the node drops DHCP messages that the pod itself sends, because they could end or take another client's lease", "leave DHCP to the node")
+	}
 	return ExplainedBy(
-		"the node drops the messages of a pod's own DHCP client, and DHCP requests that come from a virtual MAC address, have the field yiaddr set, or release another address than their sender's",
-		"in a pod, leave DHCP to the node; in a guest, run the DHCP client on the interface's own MAC address, and let it leave yiaddr empty",
+		"the node drops DHCP requests that come from a virtual MAC address, have the field yiaddr set, or release another host's address",
+		"run the DHCP client on the interface's own MAC address, and let it leave yiaddr empty",
 	)
 }
 
