@@ -461,6 +461,7 @@ spec:
         - --metrics-bind-address=127.0.0.1:9411
         # Prometheus scrapes this port. See docs/operations/prometheus.md.
         - --metrics-secure-bind-address=:9412
+        - --update-network-status
         terminationMessagePolicy: FallbackToLogsOnError
         env:
         - {name: INSTALLATION_FORM, value: in-place}
@@ -906,9 +907,9 @@ spec:
   # These accounts may annotate the pods of all nodes. The other accounts may annotate only the pods of their own node.
   - name: everywhere
     expression: '["system:serviceaccount:ovn-dhcp-ipam:ovn-dhcp-ipam-controller"]'
-  # Further annotations that the node daemon may write, for optional features.
+  # Further annotations that the node daemon may write.
   - name: nodeKeys
-    expression: '[]'
+    expression: '["k8s.v1.cni.cncf.io/network-status"]'
   - name: keys
     expression: >-
       ["k8s.ovn.org/pod-networks", "ovn-dhcp-ipam/pod-networks"] +

@@ -112,7 +112,7 @@ func addNodeFlags(flags *common) *cniserver.Config {
 		_, err := observer.Parse(cfg.DisabledObservers)
 		return err
 	})
-	flags.set.BoolVar(&cfg.UpdateNetworkStatus, "update-network-status", false, "keep the addresses in Multus' network-status annotation current. The daemon needs permission to write that annotation, so use the chart value updateNetworkStatus or the kustomize component network-status instead of this flag")
+	flags.set.BoolVar(&cfg.UpdateNetworkStatus, "update-network-status", false, "keep the addresses in Multus' network-status annotation current. The chart and the kustomize overlays set this flag, and give the daemon permission to write that annotation")
 	flags.set.Func("trunk-namespaces", "comma-separated `namespaces` whose NADs every virtual machine may add to a VLAN trunk, besides the NADs of its own namespace. Use the value of Multus' setting globalNamespaces, or * if Multus doesn't isolate namespaces", func(value string) (err error) {
 		cfg.TrunkNamespaces, err = trunk.ParseSharedNamespaces(value)
 		return err

@@ -93,7 +93,7 @@ vfio:
 
 # Keeps the addresses in Multus' `network-status` annotation current, and lets the node daemon write that annotation.
 # See docs/guides/pod-interfaces.md.
-updateNetworkStatus: false
+# updateNetworkStatus: true
 
 # Each `rights.*` value gives the node daemon the permissions for one feature. Set the `rights.*` values of features that you don't use to `false`.
 rights:

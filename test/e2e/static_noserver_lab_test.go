@@ -30,7 +30,6 @@ func TestNetworkWithoutServer(t *testing.T) {
 		Lab:            lab.Options{Nodes: 2},
 		ControllerArgs: []string{"--static-ranges", lanRanges},
 		NodeArgs:       []string{"--update-network-status"},
-		Components:     []string{"network-status"},
 	})
 	serverLog := w.Lab.DHCP.Log()
 	w.lan = w.lanWith(map[string]any{"learn": podnet.LearnAll})

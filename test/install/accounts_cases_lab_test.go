@@ -69,7 +69,6 @@ var forbiddenWrites = map[string]func(form string) []attempt{
 			all = append(all, []attempt{
 				{account, "patch", nearPod, annotated(ownAnnotation), ""},
 				{account, "patch", nearPod, annotated("other"), "of the annotations only"},
-				{account, "patch", nearPod, annotated(networkStatus), "of the annotations only"},
 				{account, "patch", nearPod, `metadata: {annotations: {kept: null}}`, "of the annotations only"},
 				{account, "patch", nearPod, `metadata: {labels: {a: b}}`, "nor labels"},
 				{account, "patch", nearPod, `metadata: {finalizers: [a.example/b]}`, "nor finalizers"},
@@ -81,7 +80,10 @@ var forbiddenWrites = map[string]func(form string) []attempt{
 				{account, "patch", nearPod, `status: {phase: Failed}`, "neither status"},
 			}...)
 		}
-		return all
+		return append(all,
+			attempt{"node", "patch", nearPod, annotated(networkStatus), ""},
+			attempt{"controller", "patch", nearPod, annotated(networkStatus), "of the annotations only"},
+		)
 	},
 	"The daemons can't write OVN-Kubernetes' pod annotation if the manifests [name the daemons' own](../installation/ovn-kubernetes.md#the-annotations-key).": func(form string) []attempt {
 		refusal := "only the annotation " + ownAnnotation
@@ -100,6 +102,7 @@ var forbiddenWrites = map[string]func(form string) []attempt{
 		}
 		return []attempt{
 			{"node", "patch", farPod, annotated(ownAnnotation), "another node"},
+			{"node", "patch", farPod, annotated(networkStatus), "another node"},
 			{"controller", "patch", farPod, annotated(ownAnnotation), refusal},
 		}
 	},

@@ -98,14 +98,12 @@ func testForbiddenWrites(t *testing.T, plane *kube.ControlPlane) {
 	}
 
 	c.check(optionalRights("")...)
-	c.install("rights.dra=false,rights.kubevirt=false,rights.scheduling=false,updateNetworkStatus=true,controller.args={--plugin-type=lan}")
+	c.install("rights.dra=false,rights.kubevirt=false,rights.scheduling=false,updateNetworkStatus=false,controller.args={--plugin-type=lan}")
 	c.check(append(optionalRights(byRole),
 		attempt{"node", "patch", ownNode, `status: {capacity: {ovn-dhcp-ipam.io/physnet.7: 1}}`, "scheduling are turned off"},
 		attempt{"node", "patch", ownNode, annotated("ovn-dhcp-ipam/network-resources"), "scheduling are turned off"},
 		attempt{"node", "patch", ownNode, annotated("ovn-dhcp-ipam/node-addresses"), ""},
-		attempt{"node", "patch", nearPod, annotated(networkStatus), ""},
-		attempt{"node", "patch", farPod, annotated(networkStatus), "another node"},
-		attempt{"controller", "patch", nearPod, annotated(networkStatus), "of the annotations only"},
+		attempt{"node", "patch", nearPod, annotated(networkStatus), "of the annotations only"},
 		attempt{"controller", "create", nads, generatedNAD("new", "lan"), ""},
 		attempt{"controller", "create", nads, generatedNAD("new", "ovn-k8s-cni-overlay"), "of the plugin type lan"},
 	)...)

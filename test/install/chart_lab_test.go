@@ -63,7 +63,7 @@ func TestValuesTakeEffect(t *testing.T) {
 			{node, `..volumes[?(@.name=="pod-resources")].hostPath.path`, "/srv/kubelet/pod-resources"},
 			{node, `..volumes[?(@.name=="ovs")].hostPath.path`, "/runtime/ovs"},
 			{node, `..volumeMounts[?(@.name=="ovs")].mountPath`, "/host/ovs"},
-			{node, "..containers[0].args[4:]", "--ovs-db=unix:/host/ovs/db.sock --cluster-id=site: east --annotation-key=k8s.ovn.org/pod-networks --probe"},
+			{node, "..containers[0].args[4:]", "--update-network-status --ovs-db=unix:/host/ovs/db.sock --cluster-id=site: east --annotation-key=k8s.ovn.org/pod-networks --probe"},
 			{node, "..nodeSelector", `{"kubernetes.io/os":"linux","lan":"true"}`},
 			{node, "..tolerations[*].key", "lan"},
 			{node, "..affinity..key", "rack " + dpuLabels},
@@ -131,6 +131,9 @@ func TestValuesTakeEffect(t *testing.T) {
 			{node, "..limits.cpu", "2"},
 			{"Deployment ovn-dhcp-ipam/ovn-dhcp-ipam-crd", "..limits.cpu", "3"},
 			{zone, "..updateStrategy", `{"type":"OnDelete"}`},
+		},
+		"--set updateNetworkStatus=false": {
+			{node, "..containers[0].args[-1]", "--metrics-secure-bind-address=:9412"},
 		},
 		"--set paths.ovsRun=/run/ovs/": {
 			{node, "..containers[0].args[-1]", "--ovs-db=unix:/var/run/ovs/db.sock"},

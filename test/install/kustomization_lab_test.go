@@ -31,7 +31,7 @@ func TestKustomizationMatchesChart(t *testing.T) {
 		flags := "--set imagePullSecrets[0].name=registry,image.repository=" + repository + ",image.tag=" + tag + ",overlay=" + overlay
 		if overlay != "dhcp" {
 			variables = append(variables, "COMPONENTS=network-status no-dra no-kubevirt no-scheduling metrics-certificate non-root-sockets services vfio vm-labels")
-			flags += ",updateNetworkStatus=true,nonRootSockets=true,vfio.enabled=true,services.enabled=true,vmLabelPrefixes={vsphere.forklift.konveyor.io/}" +
+			flags += ",nonRootSockets=true,vfio.enabled=true,services.enabled=true,vmLabelPrefixes={vsphere.forklift.konveyor.io/}" +
 				",rights.dra=false,rights.kubevirt=false,rights.scheduling=false,metricsCertificate=ovn-dhcp-ipam-metrics-tls"
 		}
 		bin := t.TempDir()

@@ -135,3 +135,8 @@ result is empty unless it is known where the daemon listens, since a probe of an
 {{- $isDisabled := has (last .) ($values.node.disabledObservers | default list) }}
 {{- if and (dig (last .) true ($values.rights | default dict)) (not $isDisabled) }}true{{ end }}
 {{- end }}
+
+{{/* "true" unless the values keep the node daemon from updating Multus' network-status. */}}
+{{- define "ovn-dhcp-ipam.updatesNetworkStatus" -}}
+{{- if ne (toString .Values.updateNetworkStatus) "false" }}true{{ end }}
+{{- end }}

@@ -26,9 +26,9 @@ spec:
     {{- else }}
     expression: '["system:serviceaccount:{{ $namespace }}:ovn-dhcp-ipam-controller"]'
     {{- end }}
-  # Further annotations that the node daemon may write, for optional features.
+  # Further annotations that the node daemon may write.
   - name: nodeKeys
-    expression: '[{{ if .Values.updateNetworkStatus }}"k8s.v1.cni.cncf.io/network-status"{{ end }}]'
+    expression: '[{{ if include "ovn-dhcp-ipam.updatesNetworkStatus" . }}"k8s.v1.cni.cncf.io/network-status"{{ end }}]'
   - name: keys
     expression: >-
       ["k8s.ovn.org/pod-networks", "ovn-dhcp-ipam/pod-networks"] +

@@ -104,6 +104,9 @@ spec:
         - --metrics-bind-address=127.0.0.1:{{ $localPort }}
         # Prometheus scrapes this port. See docs/operations/prometheus.md.
         - --metrics-secure-bind-address=:9412
+        {{- if include "ovn-dhcp-ipam.updatesNetworkStatus" . }}
+        - --update-network-status
+        {{- end }}
         {{- if ne (include "ovn-dhcp-ipam.form" .) "in-place" }}
         - --plugin-type=ovn-dhcp
         {{- end }}
@@ -118,9 +121,6 @@ spec:
         {{- end }}
         {{- if (.Values.dhcpPlugin).enabled }}
         - --dhcp=external
-        {{- end }}
-        {{- if .Values.updateNetworkStatus }}
-        - --update-network-status
         {{- end }}
         {{- if not (include "ovn-dhcp-ipam.hasRight" (list . "scheduling")) }}
         - --scheduling=false

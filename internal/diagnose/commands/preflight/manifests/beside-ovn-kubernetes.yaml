@@ -211,6 +211,7 @@ spec:
         - --metrics-bind-address=127.0.0.1:9413
         # Prometheus scrapes this port. See docs/operations/prometheus.md.
         - --metrics-secure-bind-address=:9412
+        - --update-network-status
         - --plugin-type=ovn-dhcp
         terminationMessagePolicy: FallbackToLogsOnError
         env:

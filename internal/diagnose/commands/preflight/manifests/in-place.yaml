@@ -208,6 +208,7 @@ spec:
         - --metrics-bind-address=127.0.0.1:9411
         # Prometheus scrapes this port. See docs/operations/prometheus.md.
         - --metrics-secure-bind-address=:9412
+        - --update-network-status
         terminationMessagePolicy: FallbackToLogsOnError
         env:
         - {name: INSTALLATION_FORM, value: in-place}
