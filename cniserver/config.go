@@ -19,7 +19,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// Config is what a Server needs. All fields but AnnotationKey, ExternalDHCP, Probe, Learn, Representors,
+// Config is what a Server needs. All fields but AnnotationKey, ExternalDHCP, Probe, PlainHostNames, Learn, Representors,
 // MaxFrameRate, Allotted, Sysfs, Proc, AllowBorrowingManagedVFs, PluginDir, MaxPorts, OVNRunDir, TrunkNamespaces,
 // UpdateNetworkStatus, PublishNodeAddresses, FollowNodes, GetNAD, NodeEvent, NodeResources, NoSiteProbes, DisabledObservers and Metrics are required.
 type Config struct {
@@ -52,6 +52,9 @@ type Config struct {
 	// Probe makes the server's own DHCP client probe for a pod's address for half a second, in addition to the brief probe that
 	// every new lease gets: see dhcp.Config.
 	Probe bool
+	// PlainHostNames leaves the namespace out of the DHCP host names of pods. Pods of one name in different namespaces then
+	// compete for one DNS name.
+	PlainHostNames bool
 	// MaxFrameRate caps the frames a second that the server sends to each physical network. It is
 	// at least 5, or 0 to limit only retransmissions.
 	MaxFrameRate int

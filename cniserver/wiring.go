@@ -161,7 +161,7 @@ func (s *Server) createCore(on datapath) error {
 	s.leases = leases.NewManager(leases.Config{
 		Keeper: s.keeper, Keeper6: s.keeper6, Attachments: s.attachments, Pods: s.pods, Sync: s.syncer.SyncEventually, Hooks: &s.hooks.Add,
 		Switch: s.vswitch, Interfaces: on.interfaces, Handoffs: s.handoffs, Prober: s.prober, Probe: cfg.Probe, NoTests: s.disabled.Has(observer.SiteProbes),
-		Log: cfg.Log,
+		PlainHostNames: cfg.PlainHostNames, Log: cfg.Log,
 	})
 	s.declines = new(conflicts.History)
 	waits, err := conflicts.OpenWaits(filepath.Join(cfg.StateDir, "waits"), cfg.Log)
@@ -188,7 +188,7 @@ func (s *Server) createCore(on datapath) error {
 		LeaseProblems: s.leaseWatch.Problems, Declines: s.declines, WallClock: s.keeper.WallClock,
 	})
 	preparer := &addplan.Preparer{
-		Node: cfg.NodeName, PluginType: cfg.PluginType, ExternalDHCP: cfg.ExternalDHCP, Learn: cfg.Learn, Proc: cfg.Proc,
+		Node: cfg.NodeName, PluginType: cfg.PluginType, ExternalDHCP: cfg.ExternalDHCP, Learn: cfg.Learn, Proc: cfg.Proc, PlainHostNames: cfg.PlainHostNames,
 		AllowBorrowingManagedVFs: cfg.AllowBorrowingManagedVFs, TrunkNamespaces: cfg.TrunkNamespaces, Allotted: cfg.Allotted, GetNAD: cfg.GetNAD,
 		MissingCapabilities: s.missing, Attachments: s.attachments, Pods: s.pods, Devices: s.devices, Switch: on.vswitch,
 		MACChecker: macChecker, Ports: on.portLimit, OpenNetns: on.openNetns, Log: cfg.Log,

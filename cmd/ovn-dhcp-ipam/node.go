@@ -104,6 +104,7 @@ func addNodeFlags(flags *common) *cniserver.Config {
 	})
 	flags.addMaxFrameRate(&cfg.MaxFrameRate)
 	flags.set.BoolVar(&cfg.Probe, "probe", false, "probe for a pod's new address for half a second, which also finds hosts that answer too slowly for the usual probe; applies to pods, not to virtual machines")
+	flags.set.BoolVar(&cfg.PlainHostNames, "plain-host-names", false, "leave the namespace out of the DHCP host names of pods, so that pods of one name in different namespaces compete for one DNS name")
 	flags.set.BoolVar(&cfg.NoSiteProbes, "no-site-probes", false, "send no periodic probes to the physical network, so the node doesn't notice an unreachable network, even when a virtual machine migrates to it")
 	flags.set.Func("disable-observers", "comma-separated `names` of observers to turn off: "+observer.All().String()+". No pod or virtual machine needs an observer to get or keep its addresses", func(value string) error {
 		if value != "" {

@@ -62,6 +62,18 @@ func SendsFQDN(provide []Provide, args map[string]string) bool {
 	return false
 }
 
+// ReplacesHostName reports whether the options name the client in a call with these CNI_ARGS, so that it doesn't send its
+// default host name.
+func ReplacesHostName(provide []Provide, args map[string]string) bool {
+	for _, p := range provide {
+		p = p.In(args)
+		if code, err := Code(p.Option); err == nil && code == codes["host-name"] && (p.Value != "" || p.Hex != "") {
+			return true
+		}
+	}
+	return SendsFQDN(provide, args)
+}
+
 // Warning describes an option that is valid, but that servers will misread. It returns "" if there is none.
 func Warning(provide []Provide) string {
 	for i, p := range provide {

@@ -135,20 +135,29 @@ func TestReservationForRunningPod(t *testing.T) {
 	}
 }
 
-// testSameNameInNamespaces starts pods of one name in three namespaces, with addresses from the pool.
+// testSameNameInNamespaces starts pods of one name in several namespaces, with addresses from the pool. Each must have a
+// DNS name of its own.
 func (w *siteWorld) testSameNameInNamespaces() {
-	w.assertAddGives(0, w.preparePod(w.podWithSelection("shop", "web", ipsField(w.hostPrefix(150)))), w.hostPrefix(150))
-	w.waitForDNS("web", w.hostPrefix(150))
-	w.assertAddGives(0, w.preparePod(w.podWithSelection("blog", "web", ipsField(w.hostPrefix(151).Addr()))), w.hostPrefix(151))
-	renamed := w.podWithSelection("wiki", "web", ipsField(w.hostPrefix(152)))
-	renamed.Spec.Hostname = "web-wiki"
-	w.assertAddGives(0, w.preparePod(renamed), w.hostPrefix(152))
-	w.waitForDNS("web-wiki", w.hostPrefix(152))
-	owner := w.hostPrefix(150)
-	if w.config.Kind == lab.ServerDnsmasq {
-		owner = w.hostPrefix(151)
+	pods := []struct{ namespace, hostname, want string }{
+		{"default", "", "web"},
+		{"shop", "", "web-shop"},
+		{"blog", "web", "web-blog"}, // as in a StatefulSet
+		{"shop-eu", "", "web-shop-eu--d3b789ed"},
+		{"wiki", "docs", "docs"},
 	}
-	w.waitForDNS("web", owner)
+	for i, p := range pods {
+		addr := w.hostPrefix(byte(150 + i))
+		field := ipsField(addr)
+		if i%2 == 1 {
+			field = ipsField(addr.Addr())
+		}
+		pod := w.podWithSelection(p.namespace, "web", field)
+		pod.Spec.Hostname = p.hostname
+		w.assertAddGives(0, w.preparePod(pod), addr)
+	}
+	for i, p := range pods {
+		w.waitForDNS(p.want, w.hostPrefix(byte(150+i)))
+	}
 }
 
 // testChangedRequest deletes a pod, and creates it again with another address from the pool.

@@ -7,7 +7,10 @@ package e2e
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
@@ -28,6 +31,30 @@ func TestFQDN(t *testing.T) {
 
 	w.setIPAM(podnet.IPAM{Provide: []podnet.ProvideOption{{Option: "81", FromArg: "K8S_POD_NAME"}}})
 	w.waitForProblem("networkattachmentdefinition.default.lan", podevent.UnknownNetworkConfigKey, "ipam.provide[0]: option 81")
+}
+
+// TestPodHostName checks the name of a pod outside the namespace default, also after the node has lost the lease's record.
+func TestPodHostName(t *testing.T) {
+	t.Parallel()
+	for want, flags := range map[string][]string{"postgres-0-prod": nil, "postgres-0": {"--plain-host-names"}} {
+		t.Run(want, func(t *testing.T) {
+			t.Parallel()
+			w := newWorld(t, site.Options{NodeArgs: flags})
+			mac := w.attachMember("prod", "postgres-0", 0, nil).mac.String()
+			w.waitForLeaseName(mac, want)
+
+			w.must(w.StopNode(0, syscall.SIGKILL))
+			records, err := filepath.Glob(filepath.Join(w.StateDir(0), "leases", "*.json"))
+			if err != nil || len(records) != 1 {
+				t.Fatalf("the node has the records %v, want one; the error is %v", records, err)
+			}
+			w.must(os.WriteFile(records[0], make([]byte, 512), 0o600))
+			acknowledged := fmt.Sprintf("%s %s\n", mac, want)
+			before := strings.Count(w.Lab.DHCP.Log(), acknowledged)
+			w.must(w.StartNode(t.Context(), 0))
+			w.waitForServerLog(acknowledged, before+1)
+		})
+	}
 }
 
 // TestCNIDHCPFQDN is TestFQDN for the command dhcp.

@@ -64,6 +64,7 @@ node:
   --objects: directory
   --ovn-run-dir: directory
   --ovs-db: endpoint
+  --plain-host-names: boolean
   --plugin-type: type
   --pod-resources: socket
   --pprof: boolean

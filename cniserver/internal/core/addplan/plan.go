@@ -22,6 +22,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/vswitch"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/hostname"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -52,6 +53,8 @@ type nodeFacts struct {
 	missingCapabilities []string
 	// dhcpPlugin is the path of the CNI dhcp plugin, from Config.ExternalDHCP.
 	dhcpPlugin string
+	// plainHostNames leaves the namespace out of the host names of pods.
+	plainHostNames bool
 	// hasIPv6 says that the kernel supports IPv6. It is read only for a network with IPv6.
 	hasIPv6 bool
 }
@@ -146,7 +149,7 @@ func newAdd(in Input, kind state.AddressKind, static *podnet.Static) *state.Add 
 		Conf:       in.Conf,
 		Node:       in.node.name,
 		HWAddr:     in.MAC,
-		HostName:   leases.HostName(in.Pod, in.Guest.VM),
+		HostName:   hostname.Of(in.Pod, in.Guest.VM, in.node.plainHostNames),
 		Guest:      in.Guest,
 	}
 	a.Limits = new(state.Limits(in.Request.bandwidth))

@@ -65,6 +65,7 @@ import (
 type Preparer struct {
 	// These settings are those of cniserver.Config.
 	Node, PluginType, ExternalDHCP, Learn, Proc string
+	PlainHostNames                              bool
 	AllowBorrowingManagedVFs                    bool
 	TrunkNamespaces                             []string
 	Allotted                                    func(ctx context.Context, namespace, pod, pci string) (bool, error)
@@ -136,7 +137,7 @@ func (p *Preparer) Prepare(ctx context.Context, c cnicall.Call, config nadconfig
 
 // readInput reads what the plan of an ADD depends on, from the API and from the node.
 func (p *Preparer) readInput(ctx context.Context, c cnicall.Call, config nadconfig.Config) (in Input, err error) {
-	in = Input{Call: c, node: nodeFacts{name: p.Node, missingCapabilities: p.MissingCapabilities, dhcpPlugin: p.ExternalDHCP}}
+	in = Input{Call: c, node: nodeFacts{name: p.Node, missingCapabilities: p.MissingCapabilities, dhcpPlugin: p.ExternalDHCP, plainHostNames: p.PlainHostNames}}
 	in.Pod, err = p.FindPod(ctx, c)
 	if err != nil {
 		return in, err

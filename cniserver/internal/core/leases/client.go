@@ -4,15 +4,10 @@
 package leases
 
 import (
-	"cmp"
 	"encoding/binary"
 	"fmt"
 	"maps"
 	"net"
-	"strings"
-
-	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
@@ -20,8 +15,8 @@ import (
 )
 
 // ClientConfig returns the DHCP client of an attachment. By default the client
-// identifier is 0x01 and the MAC address, and the host name is that of the pod, or of
-// the virtual machine in it: the guest's own client likely sends the same. The network's
+// identifier is 0x01 and the MAC address, and package hostname decides the
+// host name. For a virtual machine, the guest's own client likely sends the same. The network's
 // ipam.provide can change both and add options; an argument in CNI_ARGS takes precedence
 // over a configured value. ipam.request adds to the requested options, or replaces them.
 func ClientConfig(a *state.Add) (dhcp.Config, error) {
@@ -79,20 +74,3 @@ func NewClientConfig(mac net.HardwareAddr, hostName string, ipam *podnet.IPAM) (
 	}
 	return cfg, nil
 }
-
-// HostName returns a pod's host name as kubelet sets it. For a virtual machine it returns the one that KubeVirt sets:
-// spec.hostname, else the VM's name up to the first dot, or "" if that is no valid host name.
-func HostName(pod *corev1.Pod, vm string) string {
-	name := cmp.Or(pod.Spec.Hostname, pod.Name)
-	if vm != "" && pod.Spec.Hostname == "" {
-		name, _, _ = strings.Cut(vm, ".")
-	}
-	name = strings.TrimRight(name[:min(len(name), maxHostName)], "-.")
-	if vm != "" && len(validation.IsDNS1123Label(strings.ToLower(name))) > 0 {
-		return ""
-	}
-	return name
-}
-
-// maxHostName is the length to which kubelet cuts host names, one less than Linux allows.
-const maxHostName = 63

@@ -94,32 +94,6 @@ func TestClientConfigRefuses(t *testing.T) {
 	}
 }
 
-func TestHostName(t *testing.T) {
-	long := strings.Repeat("x", 60)
-	for _, test := range []struct{ vm, hostname, want string }{
-		{want: "pod"},
-		{hostname: "web", want: "web"},
-		{vm: "vm1", hostname: "web", want: "web"},
-		{vm: "VM1", want: "VM1"},
-		{vm: "db.vm1", want: "db"},
-		{vm: long + "-vm1", want: long + "-vm"},
-		{vm: long + "---1", want: long},
-		{vm: "my vm", want: ""},
-		{vm: "ns_vm1", want: ""},
-		{vm: ".vm1", want: ""},
-	} {
-		pod := cnitest.Launcher("pod", 0, "")
-		pod.Spec.Hostname = test.hostname
-		got := HostName(pod, test.vm)
-		if got != test.want {
-			t.Errorf("%q in a pod with host name %q: %q, want %q", test.vm, test.hostname, got, test.want)
-		}
-		if _, err := ClientConfig(&state.Add{Conf: &podnet.NetConf{}, HWAddr: net.HardwareAddr{2, 0, 0, 0, 0, 1}, HostName: got}); err != nil {
-			t.Error(err)
-		}
-	}
-}
-
 func TestClientOnSegment(t *testing.T) {
 	for _, test := range []struct {
 		topology       string

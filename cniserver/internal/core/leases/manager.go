@@ -49,6 +49,8 @@ type Manager struct {
 	exchanges state.Pacer
 	// renewals paces the renewals for guests, each of which needs a port in Open vSwitch.
 	renewals state.Pacer
+
+	plainHostNames bool
 }
 
 // Config is what a Manager needs.
@@ -67,6 +69,8 @@ type Config struct {
 	Hooks *hooks.Add
 	// Probe makes the DHCP client check by ARP that an address is free before a pod uses it.
 	Probe bool
+	// PlainHostNames leaves the namespace out of the host names of pods.
+	PlainHostNames bool
 	// NoTests keeps TestServer from posing as an unknown client on a segment where the node has no VM.
 	NoTests bool
 	Log     *slog.Logger
@@ -91,6 +95,8 @@ func NewManager(cfg Config) *Manager {
 		log:         cfg.Log,
 		exchanges:   state.Pacer{AtOnce: exchangesAtOnce, LongestTurn: longestExchangeTurn},
 		renewals:    state.Pacer{AtOnce: renewalsAtOnce, LongestTurn: longestRenewalTurn},
+
+		plainHostNames: cfg.PlainHostNames,
 	}
 	m.Servers.AddOwner(m)
 	return m

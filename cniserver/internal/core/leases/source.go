@@ -7,10 +7,14 @@ import (
 	"context"
 	"fmt"
 
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/portsync"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/hostname"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -67,10 +71,11 @@ func (s baseSource) release(ctx context.Context, a state.Attachment) error {
 func (m *Manager) readLeaseFromAnnotation(ctx context.Context, a state.Attachment) (lease dhcp.Lease, hostName string) {
 	pod, err := m.pods.GetPod(ctx, a.Namespace, a.Pod)
 	if err != nil || podnet.UID(pod) != a.UID {
-		return dhcp.Lease{}, a.Pod
+		pod = &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: a.Namespace, Name: a.Pod}}
+		return dhcp.Lease{}, hostname.Of(pod, a.VM, m.plainHostNames)
 	}
 	entry, _, _ := m.pods.Annotation().Entry(pod, a.NADKey) // an unreadable entry counts as none
-	return podapi.LeaseFromEntry(entry, m.keeper.FromWallClock), HostName(pod, a.VM)
+	return podapi.LeaseFromEntry(entry, m.keeper.FromWallClock), hostname.Of(pod, a.VM, m.plainHostNames)
 }
 
 // clientFromRecord returns the DHCP client of an attachment whose ADD is over.

@@ -27,6 +27,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/leaserules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/backoff"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/hostname"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/neigh"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -179,7 +180,7 @@ func (g *Tracker) guestHostName(ctx context.Context, a state.Attachment) string 
 	if err != nil || pod == nil {
 		pod = &corev1.Pod{}
 	}
-	return leases.HostName(pod, a.VM)
+	return hostname.Plain(pod, a.VM)
 }
 
 // errNotGuestAddress reports that a guest which has migrated here doesn't have the address that a server offers.

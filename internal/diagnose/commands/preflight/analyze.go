@@ -78,6 +78,7 @@ func Analyze(c Cluster, o Options) Report {
 	a.directory("Open vSwitch socket", "paths.ovsRun", c.ovsRunDir(), defaultRunDir)
 	a.databases()
 	a.annotationKey()
+	a.hostNames()
 	a.admission()
 	a.installed()
 	a.unknown("physical networks", "the API doesn't have them; on a node: ovs-vsctl get Open_vSwitch . external_ids:ovn-bridge-mappings")

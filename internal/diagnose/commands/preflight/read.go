@@ -39,6 +39,10 @@ type Cluster struct {
 	AnnotationKey    podnet.AnnotationKey
 	AnnotationKeyErr error
 
+	// AttachedPods are read only if there are node daemons.
+	AttachedPods    []AttachedPod
+	AttachedPodsErr error
+
 	// Nodes counts the nodes that get a node daemon. It is 0 if they can't be listed.
 	Nodes int
 
@@ -118,6 +122,9 @@ func Read(ctx context.Context, config *rest.Config, o Options) (Cluster, error) 
 	}
 	if form := c.form(); form == installation.Beside || form == installation.Interconnect {
 		c.AnnotationKey, c.AnnotationKeyErr = installed.ExpectedAnnotationKey(ctx)
+	}
+	if c.nodeDaemons() != nil {
+		c.AttachedPods, c.AttachedPodsErr = readAttachedPods(ctx, client)
 	}
 	if c.Admission, err = c.readAdmission(ctx, client, o); err != nil {
 		return Cluster{}, err
