@@ -73,8 +73,4 @@ relative=$(relative_path "$dir" "$deploy")
 		    - {op: add, path: /spec/template/spec/imagePullSecrets, value: [{name: "$PULL_SECRET"}]}
 	END
 } >"$dir/kustomization.yaml"
-case "$OVERLAY ${COMPONENTS-} " in
-in-place* | dhcp* | *" own-annotation "*) ;;
-*) echo "Without the component own-annotation, the daemons may write OVN-Kubernetes' pod annotation: see docs/installation/ovn-kubernetes.md#the-annotations-key" ;;
-esac
 echo "To install it: kubectl apply -k $dir"

@@ -66,7 +66,7 @@ spec:
     message: neither status nor labels nor finalizers may be changed
 ---
 # Source: ovn-dhcp-ipam/templates/admission.yaml
-# If the installation's annotation is known, this policy keeps the daemons from writing the other one. OVN-Kubernetes keeps each
+# This policy keeps the daemons from writing the annotation that is not the installation's. OVN-Kubernetes keeps each
 # pod's primary network in k8s.ovn.org/pod-networks.
 #
 # Never give a policy a ConfigMap or another built-in kind as its parameter: every aggregated API server would have to list all
@@ -87,7 +87,7 @@ spec:
       "system:serviceaccount:ovn-dhcp-ipam:ovn-dhcp-ipam-node",
       "system:serviceaccount:ovn-dhcp-ipam:ovn-dhcp-ipam-controller"]
   variables:
-  # The installation's annotation, or "" if it is unknown. The chart or the component own-annotation sets it, and "health" reads it.
+  # The installation's annotation, or "" if the daemons may write both. The chart or a kustomize component sets it, and "health" reads it.
   - name: installationKey
     expression: '""'
   validations:
@@ -95,7 +95,8 @@ spec:
       ["k8s.ovn.org/pod-networks", "ovn-dhcp-ipam/pod-networks"].all(key, variables.installationKey in ["", key] ||
       object.metadata.?annotations[?key] == oldObject.metadata.?annotations[?key])
     messageExpression: >-
-      "the manifests let the daemons write only the annotation " + variables.installationKey + ", but this daemon uses the other one " +
+      "the manifests let the daemons write only the annotation " + variables.installationKey + ", but this daemon uses the other one. " +
+      "Set the chart value annotationKey to that one. With kustomize, the component shared-annotation allows k8s.ovn.org/pod-networks " +
       "(see The annotation's key in docs/installation/ovn-kubernetes.md of ovn-dhcp-ipam)"
 ---
 # Source: ovn-dhcp-ipam/templates/admission.yaml

@@ -60,7 +60,7 @@ paths:
 clusterID: ""
 
 # The pod annotation that stores the addresses: `k8s.ovn.org/pod-networks` or `ovn-dhcp-ipam/pod-networks`. By default, the controller chooses the annotation at
-# its first start. Alongside OVN-Kubernetes, set it to protect OVN-Kubernetes' annotation. Don't change `annotationKey` while pods run on DHCP networks.
+# its first start. Set it if an installation shares OVN-Kubernetes' annotation and you use `helm template` or Argo CD. Don't change `annotationKey` while pods run on DHCP networks.
 annotationKey: ""
 
 # Ranges of static addresses, such as `[{network: lan, range: 192.0.2.10-192.0.2.49, subnet: 192.0.2.0/24, gateway: 192.0.2.1, namespaces: [default]}]`. Changing

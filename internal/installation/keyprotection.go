@@ -55,10 +55,10 @@ func (p KeyProtection) Warning() string {
 	switch {
 	case p.Allowed == "" && p.Recorded == podnet.OwnAnnotation:
 		return fmt.Sprintf("Nothing keeps a compromised daemon from changing a pod's primary network in OVN-Kubernetes' annotation. "+
-			"Set the chart value annotationKey to %s, or add the kustomize component own-annotation.", p.Recorded)
+			"Set the chart value annotationKey to %s, or apply the kustomize overlay without the component shared-annotation.", p.Recorded)
 	case p.Allowed != "" && p.Recorded != "" && p.Allowed != p.Recorded:
 		return fmt.Sprintf("The daemons use the annotation %[1]s, but the admission policy %[2]s allows only %[3]s, so new pods can't start. "+
-			"Set the chart value annotationKey to %[1]s, or remove the kustomize component own-annotation.", p.Recorded, keyPolicy, p.Allowed)
+			"Set the chart value annotationKey to %[1]s, or add the kustomize component shared-annotation.", p.Recorded, keyPolicy, p.Allowed)
 	}
 	return ""
 }

@@ -85,7 +85,7 @@ var forbiddenWrites = map[string]func(form string) []attempt{
 			attempt{"controller", "patch", nearPod, annotated(networkStatus), "of the annotations only"},
 		)
 	},
-	"The daemons can't write OVN-Kubernetes' pod annotation if the manifests [name the daemons' own](../installation/ovn-kubernetes.md#the-annotations-key).": func(form string) []attempt {
+	"Alongside OVN-Kubernetes, the daemons can't write its pod annotation, unless the installation [shares it](../installation/ovn-kubernetes.md#the-annotations-key).": func(form string) []attempt {
 		refusal := "only the annotation " + ownAnnotation
 		if form == inPlace {
 			refusal = ""

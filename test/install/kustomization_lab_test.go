@@ -20,7 +20,7 @@ func makeKustomization(bin string, variables ...string) ([]byte, error) {
 	return exec.Command("make", args...).CombinedOutput()
 }
 
-// TestKustomizationMatchesChart gives both the user's image, a pull secret and all components but minimal and own-annotation, which have their own tests.
+// TestKustomizationMatchesChart gives both the user's image, a pull secret and all components but minimal and those for the annotation, which have their own tests.
 func TestKustomizationMatchesChart(t *testing.T) {
 	t.Parallel()
 	const repository = "registry.test:5000/net/ipam"

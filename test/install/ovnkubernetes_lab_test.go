@@ -80,7 +80,7 @@ func checkWriters(t *testing.T, plane *kube.ControlPlane) {
 		// Velero has all rights.
 		for _, who := range []*kubernetes.Clientset{tenant, plane.Client} {
 			restored := pod("restored", "", "")
-			restored.Annotations[key] = string(recorded)
+			restored.Annotations[key] = `{"shop/lan":{"ipam_mode":"dhcp"}}`
 			_, err := who.CoreV1().Pods("default").Create(t.Context(), restored, metav1.CreateOptions{})
 			if err := refusal(err, key, "--keep-annotations=false", "Velero"); err != nil {
 				t.Errorf("a restored pod: %v", err)

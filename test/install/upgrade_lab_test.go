@@ -45,6 +45,7 @@ func TestKeyProtection(t *testing.T) {
 	helm := kube.Tool(t, "helm")
 	t.Run("new with Helm", func(t *testing.T) { testNewRelease(c.of(t), helm) })
 	t.Run("wrapping chart", func(t *testing.T) { testWrappingChart(c.of(t), helm) })
+	t.Run("helm template", func(t *testing.T) { testRenderedChart(c.of(t), helm) })
 	t.Run("kustomize", func(t *testing.T) { testKustomizeUpgrade(c.of(t)) })
 }
 
@@ -116,28 +117,50 @@ func checkContains(t *testing.T, text, want string) {
 	}
 }
 
-// testNewRelease installs without annotationKey. The chart may assume our own annotation only if no earlier installation has left a trace.
+// testNewRelease installs without annotationKey. The daemons may write OVN-Kubernetes' annotation only if an earlier installation has used it.
 func testNewRelease(c *accountCluster, helm string) {
 	t := c.t
 	install := func(args ...string) string {
 		return c.run(helm, append([]string{"upgrade", "--install", "ipam", "chart", "--namespace", namespace, "--set", "form=interconnect"}, args...)...)
 	}
 	t.Cleanup(func() { c.run(helm, "uninstall", "ipam", "--namespace", namespace) })
-	const unprotected = "Until it is, a compromised daemon"
-	checkContains(t, install(), unprotected) // The cluster has a controller's Lease.
+	const shared = "The daemons share"
+	checkContains(t, install(), shared) // The cluster has a controller's Lease, without the label of our own annotation.
 	c.checkProtected(false)
 
-	c.must(attempt{"admin", "delete", leases + "/" + installation.Election, "", ""})
-	c.must(attempt{"admin", "create", nads, `{apiVersion: k8s.cni.cncf.io/v1, kind: NetworkAttachmentDefinition, metadata: {name: older}, spec: {config: '{"type": "ovn-dhcp"}'}}`, ""})
-	checkContains(t, install(), unprotected)
-
-	c.must(attempt{"admin", "delete", nads + "/older", "", ""})
-	checkContains(t, install(), "keeps the daemons from writing")
+	election := leases + "/" + installation.Election
+	c.must(attempt{"admin", "patch", election, `metadata: {labels: {ovn-dhcp-ipam/own-annotation: "true"}}`, ""})
+	install()
 	c.checkProtected(true)
 
+	c.must(attempt{"admin", "delete", election, "", ""})
+	c.must(attempt{"admin", "create", nads, `{apiVersion: k8s.cni.cncf.io/v1, kind: NetworkAttachmentDefinition, metadata: {name: early}, spec: {config: '{"type": "ovn-dhcp"}'}}`, ""})
+	if notes := install(); strings.Contains(notes, shared) {
+		t.Errorf("a network that is older than the installation has lifted the protection:\n%s", notes)
+	}
+	c.checkProtected(true)
+	c.must(attempt{"admin", "delete", nads + "/early", "", ""})
+
 	c.recordKey(annotation)
-	checkContains(t, install(), "The daemons share")
+	checkContains(t, install(), shared)
 	c.checkProtected(false)
+}
+
+// testRenderedChart applies what "helm template" prints, as Argo CD does. The chart can't look at the cluster then.
+func testRenderedChart(c *accountCluster, helm string) {
+	kubectl := kube.Tool(c.t, "kubectl")
+	manifest := filepath.Join(c.t.TempDir(), "manifest.yaml")
+	apply := func(values string) {
+		rendered := c.run(helm, "template", "ipam", "chart", "--namespace", namespace, "--set", values)
+		must(c.t, os.WriteFile(manifest, []byte(rendered), 0o644))
+		c.run(kubectl, "apply", "-f", manifest)
+	}
+	apply("form=interconnect")
+	c.t.Cleanup(func() { c.run(kubectl, "delete", "--wait=false", "-f", manifest) })
+	c.checkProtected(true)
+
+	apply("form=interconnect,annotationKey=" + annotation)
+	c.check(attempt{"node", "patch", nearPod, annotated(annotation), ""}, attempt{"controller", "patch", nearPod, annotated(annotation), ""})
 }
 
 // wrappingChart returns a chart that has another one as a dependency with an alias. condition is a line of that dependency.
@@ -208,22 +231,31 @@ func testKustomizeUpgrade(c *accountCluster) {
 	_, err = c.plane.Client.CoreV1().Pods(namespace).Create(t.Context(), daemon, metav1.CreateOptions{})
 	must(t, err)
 
-	c.run(kubectl, "apply", "-k", "overlays/interconnect")
-	c.checkProtected(false)
-	c.checkHealthSays(c.kubeconfig, "add the kustomize component own-annotation")
-
-	bin := t.TempDir()
-	if out, err := makeKustomization(bin, "IMAGE=registry.test/ipam:v1", "OVERLAY=interconnect", "COMPONENTS=own-annotation"); err != nil {
-		t.Fatalf("%v\n%s", err, out)
+	applyWith := func(component string) {
+		bin := t.TempDir()
+		if out, err := makeKustomization(bin, "IMAGE=registry.test/ipam:v1", "OVERLAY=interconnect", "COMPONENTS="+component); err != nil {
+			t.Fatalf("%v\n%s", err, out)
+		}
+		c.run(kubectl, "apply", "-k", filepath.Join(bin, "install"))
 	}
-	c.run(kubectl, "apply", "-k", filepath.Join(bin, "install"))
+	c.run(kubectl, "apply", "-k", "overlays/interconnect")
 	c.checkProtected(true)
 	if health := c.health(c.kubeconfig); strings.Contains(health, "annotation") {
-		t.Errorf("health still speaks of the annotation:\n%s", health)
+		t.Errorf("health speaks of the annotation:\n%s", health)
 	}
 
+	applyWith("shared-annotation")
+	c.checkProtected(false)
+	c.checkHealthSays(c.kubeconfig, "without the component shared-annotation")
+
+	applyWith("own-annotation")
+	c.checkProtected(true)
+
 	c.must(attempt{"admin", "update", settings, record(annotation), ""})
-	c.checkHealthSays(c.kubeconfig, "remove the kustomize component own-annotation")
+	c.checkHealthSays(c.kubeconfig, "add the kustomize component shared-annotation")
+	c.check(attempt{"node", "patch", nearPod, annotated(annotation), "the component shared-annotation"})
+	applyWith("shared-annotation")
+	c.checkProtected(false)
 
 	c.run(kubectl, "create", "clusterrole", "reader", "--verb=get,list", "--resource=pods")
 	c.run(kubectl, "create", "clusterrolebinding", "reader", "--clusterrole=reader", "--user=reader")

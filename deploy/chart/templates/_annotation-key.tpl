@@ -4,27 +4,21 @@
 {{- end }}
 
 {{- /*
-The key that the controller has recorded, or that it is going to choose in a cluster without a trace of an earlier installation.
-It is empty if the chart can't tell. With "helm template", lookup finds nothing, and Release.IsInstall is true even for an upgrade.
+"true" if the cluster has an installation that shares OVN-Kubernetes' annotation. If the record of that is lost, the controllers' Leases tell.
+With "helm template", lookup finds nothing, and Release.IsInstall is true even for an upgrade.
 */}}
-{{- define "ovn-dhcp-ipam.keyInCluster" -}}
+{{- define "ovn-dhcp-ipam.sharesKey" -}}
 {{- $namespace := include "ovn-dhcp-ipam.namespace" . }}
 {{- $key := dig "data" "annotation-key" "" (lookup "v1" "ConfigMap" $namespace "ovn-dhcp-ipam-installation") }}
-{{- if and (not $key) (lookup "v1" "Namespace" "" "kube-system") }}
-{{- $key = "ovn-dhcp-ipam/pod-networks" }}
+{{- $isElected := false }}
+{{- $hasOwnKey := false }}
+{{- if not $key }}
 {{- range (lookup "coordination.k8s.io/v1" "Lease" $namespace "").items }}
-{{- if hasPrefix "ovn-dhcp-ipam-controller" .metadata.name }}{{ $key = "" }}{{ end }}
-{{- end }}
-{{- /* Pods outlive the removal of an installation. Their networks stand in for them, since a cluster can have too many pods to list. */}}
-{{- if .Capabilities.APIVersions.Has "k8s.cni.cncf.io/v1/NetworkAttachmentDefinition" }}
-{{- $type := include "ovn-dhcp-ipam.flagValue" (list .Values.controller.args "--plugin-type") | default "ovn-dhcp" }}
-{{- range (lookup "k8s.cni.cncf.io/v1" "NetworkAttachmentDefinition" "" "").items }}
-{{- if contains (quote $type) (dig "spec" "config" "" .) }}{{ $key = "" }}{{ end }}
+{{- if hasPrefix "ovn-dhcp-ipam-controller" .metadata.name }}{{ $isElected = true }}{{ end }}
+{{- if eq (dig "metadata" "labels" "ovn-dhcp-ipam/own-annotation" "" .) "true" }}{{ $hasOwnKey = true }}{{ end }}
 {{- end }}
 {{- end }}
-{{- end }}
-{{- /* The key becomes part of an expression, so the ConfigMap's text is never passed on unchecked. */}}
-{{- if has $key (list "k8s.ovn.org/pod-networks" "ovn-dhcp-ipam/pod-networks") }}{{ $key }}{{ end }}
+{{- if or (eq $key "k8s.ovn.org/pod-networks") (and $isElected (not $hasOwnKey)) }}true{{ end }}
 {{- end }}
 
 {{- /*
@@ -33,8 +27,8 @@ Daemons that share OVN-Kubernetes' annotation get no limit from the cluster, so 
 */}}
 {{- define "ovn-dhcp-ipam.installationKey" -}}
 {{- $key := include "ovn-dhcp-ipam.annotationKey" . }}
-{{- if and (not $key) (include "ovn-dhcp-ipam.isBeside" .) }}
-{{- $key = include "ovn-dhcp-ipam.keyInCluster" . | replace "k8s.ovn.org/pod-networks" "" }}
+{{- if and (not $key) (include "ovn-dhcp-ipam.isBeside" .) (not (include "ovn-dhcp-ipam.sharesKey" .)) }}
+{{- $key = "ovn-dhcp-ipam/pod-networks" }}
 {{- end }}
 {{- $key }}
 {{- end }}

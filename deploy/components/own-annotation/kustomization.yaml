@@ -1,5 +1,5 @@
-# Keeps the daemons from writing OVN-Kubernetes' pod annotation. Add this component to a new installation alongside OVN-Kubernetes, and to one
-# whose ConfigMap ovn-dhcp-ipam-installation records ovn-dhcp-ipam/pod-networks: see docs/installation/ovn-kubernetes.md.
+# Keeps the daemons from writing OVN-Kubernetes' pod annotation. The overlays beside-ovn-kubernetes and interconnect include this
+# component, and shared-annotation undoes it: see docs/installation/ovn-kubernetes.md.
 #
 # It sets no flag. So if an installation still uses the other annotation, new pods fail to start, but running pods keep their ports.
 apiVersion: kustomize.config.k8s.io/v1alpha1

@@ -5,6 +5,8 @@ kind: Kustomization
 resources:
 - ../../base
 - labelled-networks.yaml
+components:
+- ../../components/own-annotation
 patches:
 - target: {kind: DaemonSet, name: ovn-dhcp-ipam-node}
   patch: |-

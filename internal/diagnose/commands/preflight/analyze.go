@@ -78,6 +78,7 @@ func Analyze(c Cluster, o Options) Report {
 	a.directory("Open vSwitch socket", "paths.ovsRun", c.ovsRunDir(), defaultRunDir)
 	a.databases()
 	a.annotationKey()
+	a.sharedAnnotation()
 	a.hostNames()
 	a.admission()
 	a.installed()

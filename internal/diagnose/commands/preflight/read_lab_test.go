@@ -20,6 +20,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 )
 
 func TestMain(m *testing.M) { lab.Main(m) }
@@ -90,13 +91,30 @@ func TestPrintedCommandInstalls(t *testing.T) {
 	cluster, err = Read(ctx, plane.Admin, options)
 	must(t, err)
 	contains(t, Analyze(cluster, options).Text(), "installed, interconnect", "former; MAC addresses", "2 nodes, where the node daemon won't run")
+	if text := Analyze(cluster, options).Text(); strings.Contains(text, "shared-annotation") {
+		t.Errorf("an installation with its own annotation needs no setting:\n%s", text)
+	}
 
 	recordedKey := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: installation.ConfigMap}, Data: map[string]string{"annotation-key": podnet.Annotation}}
 	_, err = plane.Client.CoreV1().ConfigMaps("dhcp").Create(ctx, recordedKey, metav1.CreateOptions{})
 	must(t, err)
+	sharing := &corev1.Pod{
+		ObjectMeta: metav1.ObjectMeta{Name: "web", Annotations: map[string]string{
+			podnet.Annotation: `{"default/lan":{"mac_address":"02:00:00:00:00:01","ip_addresses":["192.0.2.7/24"],"ipam_mode":"dhcp","dhcp":{"state":"bound"}}}`,
+		}},
+		Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "app", Image: "app"}}},
+	}
+	// The pod is older than the admission policy, which would reject its annotation.
+	must(t, plane.Client.AdmissionregistrationV1().ValidatingAdmissionPolicyBindings().Delete(ctx, "ovn-dhcp-ipam-annotation", metav1.DeleteOptions{}))
+	poll.Eventually(t, func() error {
+		_, err := plane.Client.CoreV1().Pods("default").Create(ctx, sharing, metav1.CreateOptions{})
+		return err
+	})
 	cluster, err = Read(ctx, plane.Admin, options)
 	must(t, err)
-	contains(t, Analyze(cluster, options).Command, "annotationKey="+podnet.Annotation)
+	report = Analyze(cluster, options)
+	contains(t, report.Command, "annotationKey="+podnet.Annotation)
+	contains(t, report.Text(), "on 1 pod: default/web", "add the component shared-annotation")
 }
 
 // TestKubeOVNIsRead checks that the setting comes from Kube-OVN's own Deployment, and not from a tenant's.
