@@ -105,6 +105,7 @@ func addNodeFlags(flags *common) *cniserver.Config {
 	})
 	flags.addMaxFrameRate(&cfg.MaxFrameRate)
 	flags.set.BoolVar(&cfg.Probe, "probe", false, "probe for a pod's new address for half a second, which also finds hosts that answer too slowly for the usual probe; applies to pods, not to virtual machines")
+	flags.set.BoolVar(&cfg.PlainHostNames, "plain-host-names", false, "leave the namespace out of the DHCP host names of pods, so that pods of one name in different namespaces compete for one DNS name")
 	flags.set.BoolVar(&cfg.NoSiteProbes, "no-site-probes", false, "send no periodic probes to the physical network, so the node doesn't notice an unreachable network, even when a virtual machine migrates to it")
 	flags.set.Func("disable-observers", "comma-separated `names` of observers to turn off: "+observer.All().String()+". No pod or virtual machine needs an observer to get or keep its addresses", func(value string) error {
 		if value != "" {
@@ -113,7 +114,7 @@ func addNodeFlags(flags *common) *cniserver.Config {
 		_, err := observer.Parse(cfg.DisabledObservers)
 		return err
 	})
-	flags.set.BoolVar(&cfg.UpdateNetworkStatus, "update-network-status", false, "keep the addresses in Multus' network-status annotation current. The daemon needs permission to write that annotation, so use the chart value updateNetworkStatus or the kustomize component network-status instead of this flag")
+	flags.set.BoolVar(&cfg.UpdateNetworkStatus, "update-network-status", false, "keep the addresses in Multus' network-status annotation current. The chart and the kustomize overlays set this flag, and give the daemon permission to write that annotation")
 	flags.set.Func("shared-networks", "comma-separated `networks` that the pods of all namespaces may use: a namespace, NAMESPACE/NAME of one NAD, or * for all namespaces (default: the namespace default)", func(value string) (err error) {
 		cfg.SharedNetworks, err = sharing.Parse(value)
 		return err
