@@ -75,10 +75,6 @@ type Cluster struct {
 	NADs    []NAD
 	NADsErr error
 
-	// ForeignAttachments are read only if a node daemon is installed.
-	ForeignAttachments    []ForeignAttachment
-	ForeignAttachmentsErr error
-
 	// Databases are the servers of OVN-Kubernetes' central databases.
 	Databases    []discoveryv1.EndpointSlice
 	DatabasesErr error
@@ -118,9 +114,6 @@ func Read(ctx context.Context, config *rest.Config, o Options) (Cluster, error) 
 	c.MutatesByPolicy = slices.Contains(admission, "mutatingadmissionpolicies")
 	c.MutatesByPolicyErr = err
 	c.NADs, c.NADsErr = readNADs(ctx, config)
-	if c.nodeDaemons() != nil {
-		c.ForeignAttachments, c.ForeignAttachmentsErr = readForeignAttachments(ctx, config)
-	}
 	if ovnkube := c.ovnkubeNode(); ovnkube != nil && c.OVNKubernetes.Zones == installation.SingleZone {
 		c.Databases, c.DatabasesErr = databases(ctx, client, ovnkube.Namespace)
 	}

@@ -30,7 +30,7 @@ func TestPrintedListSharesNetworks(t *testing.T) {
 		"spec": map[string]any{"config": `{"name":"lan","type":"ovn-dhcp","topology":"localnet","physicalNetworkName":"physnet","ipam":{"type":"dhcp"}}`},
 	}}))
 	must(t, plane.SeedPods(ctx, []*corev1.Pod{{ObjectMeta: metav1.ObjectMeta{
-		Namespace: "interns", Name: "web", Annotations: map[string]string{podnet.Annotation: `{"default/lan":{"mac_address":"02:00:00:00:00:01"}}`},
+		Namespace: "interns", Name: "web", Annotations: map[string]string{podnet.Annotation: `{"default/lan":{"mac_address":"02:00:00:00:00:01","ipam_mode":"dhcp","dhcp":{"state":"bound"}}}`},
 	}}}))
 	admin, err := plane.Kubeconfig("admin", "system:masters")
 	must(t, err)

@@ -4,7 +4,6 @@
 package preflight
 
 import (
-	"slices"
 	"strings"
 	"testing"
 
@@ -16,19 +15,17 @@ import (
 )
 
 func TestPodsOnNetworksOfOtherNamespaces(t *testing.T) {
-	const ours = `{"name":"lan","type":"ovn-dhcp","topology":"localnet","physicalNetworkName":"physnet","ipam":{"type":"dhcp"}}`
-	c := Cluster{NADs: []NAD{
-		{Name: "default/lan", Config: ours}, {Name: "default/sensors", Config: ours, IsGenerated: true}, {Name: "finance/payroll", Config: ours},
-		{Name: "finance/bridge", Config: `{"name":"bridge","type":"bridge"}`},
-	}}
+	c := Cluster{NADs: []NAD{{Name: "default/lan"}, {Name: "default/sensors", IsGenerated: true}, {Name: "finance/payroll"}}}
 	for pod, nads := range map[string][]string{
-		"interns/a": {"default/lan", "finance/payroll", "finance/payroll/1", "finance/bridge"}, "interns/b": {"finance/payroll"},
+		"interns/a": {"default/lan", "finance/payroll", "finance/payroll/1"}, "interns/b": {"finance/payroll"},
 		"shop/web": {"default/sensors"}, "finance/db": {"finance/payroll"},
 	} {
 		namespace, name, _ := strings.Cut(pod, "/")
-		entries := `{"` + strings.Join(nads, `":{"mac_address":"02:00:00:00:00:01"},"`) + `":{"mac_address":"02:00:00:00:00:01"}}`
-		meta := metav1.ObjectMeta{Namespace: namespace, Name: name, Annotations: map[string]string{podnet.Annotation: entries}}
-		c.ForeignAttachments = slices.Concat(c.ForeignAttachments, foreignAttachmentsOf(meta))
+		attached := AttachedPod{Pod: &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}}, Entries: map[string]podnet.Entry{}}
+		for _, nadKey := range nads {
+			attached.Entries[nadKey] = podnet.Entry{}
+		}
+		c.AttachedPods = append(c.AttachedPods, attached)
 	}
 	const flag = "--shared-networks=default,default/sensors,finance/payroll"
 	contains(t, Analyze(c, Options{}).Text(), "finance/payroll, which pods of other namespaces use: interns/a and 1 more\n",
