@@ -290,4 +290,34 @@ metadata:
 spec:
   policyName: ovn-dhcp-ipam-events
   validationActions: [Deny]
+---
+# No implementation applies a MultiNetworkPolicy that names no network, so its author would rely on a policy that blocks nothing.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: ovn-dhcp-ipam-policy-for
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+    - {apiGroups: [k8s.cni.cncf.io], apiVersions: ["*"], operations: [CREATE, UPDATE], resources: [multi-networkpolicies]}
+  matchConditions:
+  # A stored policy that already names no network can still be edited, and can lose its finalizers.
+  - name: new-or-in-use
+    expression: oldObject == null || oldObject.metadata.?annotations[?"k8s.v1.cni.cncf.io/policy-for"].orValue("").matches(r'[^,\s]')
+  validations:
+  - expression: object.metadata.?annotations[?"k8s.v1.cni.cncf.io/policy-for"].orValue("").matches(r'[^,\s]')
+    message: >-
+      a MultiNetworkPolicy blocks nothing unless its annotation k8s.v1.cni.cncf.io/policy-for names at least one NetworkAttachmentDefinition
+      (see docs/guides/policies.md of ovn-dhcp-ipam)
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: ovn-dhcp-ipam-policy-for
+  {{- include "ovn-dhcp-ipam.metadata" (list $) }}
+spec:
+  policyName: ovn-dhcp-ipam-policy-for
+  validationActions: [Deny]
 {{- end }}
