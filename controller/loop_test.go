@@ -412,7 +412,7 @@ spec: {podSelector: {}, policyTypes: [Ingress, Egress]}
 				b.db.made = func() {
 					for _, p := range b.db.rows.Ports {
 						groups := slices.DeleteFunc(slices.Clone(b.db.rows.PortGroups), func(g nbdb.PortGroup) bool { return !g.Ports.Has(p.Name) })
-						if p.Type == "" && len(groups) != 3 { // the policy's, and one for each direction
+						if p.Type == "" && len(groups) != 4 { // the policy's, one for each direction, and that for an unknown DHCP server
 							t.Errorf("port %s is in groups %v", p.Name, groups)
 						}
 					}

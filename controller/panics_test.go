@@ -153,7 +153,7 @@ func (b *panicBench) isolation() string {
 		kind, _, _ := strings.Cut(g.Owner, "/")
 		allows := kind == "policy" && slices.ContainsFunc(all.ACLs, func(a nbdb.ACL) bool { return a.Owner == g.Owner })
 		for port := range g.Ports.All() {
-			if kind == "deny" || allows {
+			if kind == "deny" && g.ExternalIDs["type"] == "" || allows {
 				lines = append(lines, strings.TrimPrefix(g.Owner, kind+"/net/ns/")+" "+strings.TrimPrefix(port, "ns.net_ns_"))
 			}
 		}

@@ -15,10 +15,11 @@ const (
 	matchNeighbour  = "(arp || nd)"
 	matchDHCPServer = "udp.src==67 && udp.dst==68" // RFC 2131, 4.1
 	matchDHCPClient = "udp.src==68 && udp.dst==67"
-	// RFC 8415, 7.2 fixes only the destination ports. Clients ask from a link-local address, which
-	// no host beyond the link can reach. So only there is any source port let in.
-	matchDHCPv6Server = "ip6 && udp.dst==546 && (udp.src==547 || ip6.dst == fe80::/64)"
-	matchDHCPv6Client = "ip6 && udp.src==546 && udp.dst==547"
+	// A DHCPv6 client sends from a link-local address to the group of all servers and relay agents, so neither its
+	// messages nor the replies cross a router. A client that a server has invited to use unicast gets no answer to that,
+	// and rebinds through the group. Replies can have any source port (RFC 8415, 7.2).
+	matchDHCPv6Server = "ip6.dst == fe80::/64 && udp.dst==546"
+	matchDHCPv6Client = "ip6.dst == ff02::1:2 && udp.src==546 && udp.dst==547"
 	// A switch that snoops stops a multicast stream unless the pod answers its queries. These messages go to a group,
 	// and no router forwards them (RFC 3376, 4; RFC 3810, 5). Most releases of OVN let MLD past all ACLs, but 23.03.0
 	// doesn't for egress policies.
@@ -32,7 +33,28 @@ func (n Network) DenyGroup(namespace string, d Direction) nbdb.PortGroup {
 	return n.portGroup(ownerNamespace, id{idName, namespace}, id{idDirection, string(d)})
 }
 
+// KnownDHCPServers returns the address set of the DHCP servers to which the ports of a namespace's DenyGroup for egress
+// may send by unicast. A server that is not in the set still gets the broadcast with which a client rebinds.
+func (n Network) KnownDHCPServers(namespace string) nbdb.AddressSet {
+	return n.addressSet(familyIPv4, ownerNamespace, id{idName, namespace}, id{idDirection, string(Egress)}, id{idType, "knownServers"})
+}
+
+// UnknownServerGroup returns the port group of those ports of a namespace's DenyGroup for egress whose DHCP server no
+// daemon reports.
+func (n Network) UnknownServerGroup(namespace string) nbdb.PortGroup {
+	return n.portGroup(ownerNamespace, id{idName, namespace}, id{idDirection, string(Egress)}, id{idType, "unknownServer"})
+}
+
+// UnknownServerRows returns the UnknownServerGroup, and the ACL that lets its ports renew and release a lease at any server.
+func (n Network) UnknownServerRows(namespace string) nbdb.Rows {
+	group := n.UnknownServerGroup(namespace)
+	ids := n.externalIDs(ownerNamespace, id{idName, namespace}, id{idDirection, string(Egress)}, id{idType, "unknownServerAllow"})
+	allow := policyACL(group.Name, Egress, priorityAllow, and(Egress.of(group.Name), "ip4", matchDHCPClient), actionAllow, ids)
+	return nbdb.Rows{PortGroups: []nbdb.PortGroup{group}, ACLs: []nbdb.ACL{allow}}
+}
+
 // DefaultDeny returns the DenyGroup and its ACLs, which drop everything but ARP, neighbour discovery, IGMP, MLD and DHCP.
+// For egress it also returns KnownDHCPServers, so that one transaction writes the set and the ACL that needs it.
 func (n Network) DefaultDeny(namespace string, d Direction) nbdb.Rows {
 	group := n.DenyGroup(namespace, d)
 	of := d.of(group.Name)
@@ -40,12 +62,17 @@ func (n Network) DefaultDeny(namespace string, d Direction) nbdb.Rows {
 		ids := n.externalIDs(ownerNamespace, id{idName, namespace}, id{idDirection, string(d)}, id{idType, kind})
 		return policyACL(group.Name, d, priority, match, action, ids)
 	}
-	dhcp, dhcpv6 := matchDHCPServer, matchDHCPv6Server
+	// Replies may come from any address, because no lease names the relay agents or a server's failover partner.
+	dhcp, dhcpv6 := and("ip4", matchDHCPServer), matchDHCPv6Server
+	var sets []nbdb.AddressSet
 	if d == Egress {
-		dhcp, dhcpv6 = matchDHCPClient, matchDHCPv6Client
+		servers := n.KnownDHCPServers(namespace)
+		sets = []nbdb.AddressSet{servers}
+		dhcp, dhcpv6 = and(fmt.Sprintf("ip4.dst == {255.255.255.255, $%s}", servers.Name), matchDHCPClient), matchDHCPv6Client
 	}
 	rows := nbdb.Rows{
-		PortGroups: []nbdb.PortGroup{group},
+		PortGroups:  []nbdb.PortGroup{group},
+		AddressSets: sets,
 		ACLs: []nbdb.ACL{
 			entry("defaultDeny", priorityDeny, of, actionDrop),
 			entry("arpAllow", priorityAllow, and(of, matchNeighbour), actionAllow),

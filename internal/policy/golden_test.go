@@ -158,6 +158,7 @@ func networkRows() map[string]nbdb.Rows {
 	return map[string]nbdb.Rows{
 		"default-deny-ingress":            testNetwork.DefaultDeny("ns", Ingress),
 		"default-deny-egress":             testNetwork.DefaultDeny("ns", Egress),
+		"unknown-server":                  testNetwork.UnknownServerRows("ns"),
 		"migrated-deny-ingress-one-way":   testNetwork.MigratedDeny("ns", Ingress, true),
 		"migrated-deny-egress":            testNetwork.MigratedDeny("ns", Egress, false),
 		"guard-pods":                      {ACLs: testNetwork.PodGuard(podnet.SwitchName(testNetwork.Name), "physical", false)},

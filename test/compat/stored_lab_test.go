@@ -51,6 +51,10 @@ var migrated = map[string][]*regexp.Regexp{
 // later OVN doesn't need it.
 var announcementGuard = regexp.MustCompile(`(^ACL|acls: \[uuid) 058bac31-`)
 
+// wideDHCPException matches the ACLs of a default deny in every format up to a27d11b5 that let DHCP pass with any host. They
+// are for IPv4 alone now, and for egress only with the known servers.
+var wideDHCPException = regexp.MustCompile(`^ACL \S+ match: (in|out)port == @\w+ && udp.src==6[78] && udp.dst==6[78]$`)
+
 // unusedRangeGuard matches the ACL with the static ranges of the network "imported", on which no guest chooses its address.
 var unusedRangeGuard = regexp.MustCompile(`(^ACL|acls: \[uuid) b936ab48-`)
 
@@ -277,7 +281,7 @@ var movedForRollback = regexp.MustCompile(`^state/leases-ipv6/\S+ \.told\.acquir
 // checkKept checks that each stored fact still holds, unless a pattern of replaced matches it. Additions are allowed.
 func (s testSite) checkKept(stored, now []string, replaced ...*regexp.Regexp) {
 	s.t.Helper()
-	replaced = append([]*regexp.Regexp{recordCopy, recomputeMark, endsWithRestart, movedForRollback}, replaced...)
+	replaced = append([]*regexp.Regexp{recordCopy, recomputeMark, endsWithRestart, movedForRollback, wideDHCPException}, replaced...)
 	for _, fact := range stored {
 		isReplaced := slices.ContainsFunc(replaced, func(r *regexp.Regexp) bool { return r.MatchString(fact) })
 		if !isReplaced && !slices.Contains(now, fact) {

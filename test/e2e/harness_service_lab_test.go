@@ -88,3 +88,12 @@ func (w *world) waitForPingAnsweredBy(addr netip.Addr, mac net.HardwareAddr) {
 	w.t.Helper()
 	poll.Eventually(w.t, func() error { return w.checkPingAnsweredBy(addr, mac) })
 }
+
+// startPair starts both servers as a pair, and waits until they work together.
+func (w *serviceWorld) startPair() {
+	w.t.Helper()
+	w.scope.Paired = true
+	w.startServer(0)
+	w.startServer(1)
+	w.must(w.service.AwaitPair(w.t.Context()))
+}

@@ -20,14 +20,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
-func (w *serviceWorld) startPair() {
-	w.t.Helper()
-	w.scope.Paired = true
-	w.startServer(0)
-	w.startServer(1)
-	w.must(w.service.AwaitPair(w.t.Context()))
-}
-
 // TestSiteKeaLoadBalancing tries what the manual says about a pair that chooses a client's server and pool by its client identifier.
 // Every guest must be reachable, whether or not it gets the ADD's address.
 func TestSiteKeaLoadBalancing(t *testing.T) {

@@ -43,7 +43,9 @@ func TestPolicyNamesItsNetwork(t *testing.T) {
 		_, err := plane.Dynamic.Resource(resource("v1beta1")).Namespace("default").Patch(t.Context(), name, types.MergePatchType, change, metav1.PatchOptions{})
 		return err
 	}
-	isRefusal := func(err error) bool { return err != nil && strings.Contains(err.Error(), policy.PolicyFor+" names at least one") }
+	isRefusal := func(err error) bool {
+		return err != nil && strings.Contains(err.Error(), policy.PolicyFor+" names at least one")
+	}
 
 	must(t, createPolicy("v1beta1", "older", nil))
 	admin, err := plane.Kubeconfig("admin", "system:masters")

@@ -39,7 +39,7 @@ func wantIsolated(t *testing.T, st *State, ports int) {
 	t.Helper()
 	for _, d := range policy.Directions() {
 		groups := st.desiredRows(rowgroup.Deny("net", "ns", d)).Rows.PortGroups
-		if len(groups) != 1 || groups[0].Ports.Len() != ports {
+		if len(groups) == 0 || groups[0].Ports.Len() != ports {
 			t.Errorf("the default deny for %s doesn't have %d ports", d, ports)
 		}
 	}

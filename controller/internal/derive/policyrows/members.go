@@ -4,6 +4,7 @@
 package policyrows
 
 import (
+	"net/netip"
 	"slices"
 	"strconv"
 
@@ -114,10 +115,24 @@ func (ps *Policies) portGroupMemberships(port Port, p *input.Pod, namespaceLabel
 		}
 		key, n := rowgroup.Deny(port.Network, p.Namespace, d), ps.networks.PolicyNetwork(port.Network)
 		out = append(out, nbrows.Membership{Group: key, Row: n.DenyGroup(p.Namespace, d).Name, Element: port.Name})
+		if d == policy.Egress {
+			out = append(out, dhcpServerMemberships(key, n, port)...)
+		}
 		if p.Launcher.Target {
 			migrated := n.MigratedDenyGroup(p.Namespace, d, !isolated[d.Opposite()])
 			out = append(out, nbrows.Membership{Group: key, Row: migrated.Name, Element: port.Name})
 		}
+	}
+	return out
+}
+
+// dhcpServerMemberships returns what lets a port reach its DHCP servers despite the default deny for egress with this key.
+func dhcpServerMemberships(deny rowgroup.Key, n policy.Network, port Port) (out []nbrows.Membership) {
+	if port.UnknownDHCPServer {
+		out = append(out, nbrows.Membership{Group: deny, Row: n.UnknownServerGroup(deny.Namespace()).Name, Element: port.Name})
+	}
+	for _, server := range port.DHCPServers {
+		out = append(out, nbrows.Membership{Group: deny, Row: n.KnownDHCPServers(deny.Namespace()).Name, Element: server.String()})
 	}
 	return out
 }
@@ -155,6 +170,9 @@ type Port struct {
 	Addrs []string
 	// UnknownAddresses means that the pod may use addresses that are not known.
 	UnknownAddresses bool
+	// DHCPServers are the servers of the port's leases. UnknownDHCPServer means that the port may have a lease from any other.
+	DHCPServers       []netip.Addr
+	UnknownDHCPServer bool
 	// Audited means that the port is in this zone, and in audit mode.
 	Audited bool
 	// Attaching means that the port belongs to a pod without a VM, and has yet to get its first address.

@@ -37,7 +37,11 @@ func (ps *Policies) DesiredDefaultDeny(k rowgroup.Key) derived.Outcome {
 		return derived.Outcome{}
 	}
 	n, d := ps.networks.PolicyNetwork(k.Network()), policy.Direction(k.Name())
-	return derived.Outcome{Rows: ps.withMigratedDenies(n.DefaultDeny(k.Namespace(), d), n, k.Namespace(), d)}
+	rows := n.DefaultDeny(k.Namespace(), d)
+	if d == policy.Egress && ps.members.HasMembers(n.UnknownServerGroup(k.Namespace()).Name) {
+		rows = withPortGroups(rows, n.UnknownServerRows(k.Namespace()))
+	}
+	return derived.Outcome{Rows: ps.withMigratedDenies(rows, n, k.Namespace(), d)}
 }
 
 // DesiredQoS returns the rules of a QoS as long as it selects at least one source address or port in audit mode.

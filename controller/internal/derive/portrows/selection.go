@@ -78,6 +78,10 @@ func (sel *PolicyMatcher) policyViewOf(k rowgroup.Key) policyrows.Port {
 			out.Addrs = sel.addressesInOtherZone(k, r.Network)
 		}
 	}
+	if e, ok := p.Entry(k); ok && e.Err == nil && out.Name != "" {
+		out.DHCPServers, out.UnknownDHCPServer = e.DHCPServers(), e.HasUnreportedDHCPServer()
+	}
+	out.UnknownDHCPServer = out.UnknownDHCPServer || out.UnknownAddresses
 	return out
 }
 
