@@ -92,9 +92,11 @@ func compile(u *unstructured.Unstructured) (Compiled, string) {
 	}
 	c := p.Compile(networkFor(u))
 	if u.GetLabels()["pods"] == "migrated" {
-		migrated := p.MigratedRows(networkFor(u), c, func(string) []int { return []int{8080} })
-		c.Rows.PortGroups = append(c.Rows.PortGroups, migrated.PortGroups...)
-		c.Rows.ACLs = append(c.Rows.ACLs, migrated.ACLs...)
+		for _, phase := range MigrationPhases() {
+			migrated := p.MigratedRows(networkFor(u), phase, c, func(string) []int { return []int{8080} })
+			c.Rows.PortGroups = append(c.Rows.PortGroups, migrated.PortGroups...)
+			c.Rows.ACLs = append(c.Rows.ACLs, migrated.ACLs...)
+		}
 	}
 	return withNumber(c, 8080), b.String()
 }
@@ -159,8 +161,9 @@ func networkRows() map[string]nbdb.Rows {
 		"default-deny-ingress":            testNetwork.DefaultDeny("ns", Ingress),
 		"default-deny-egress":             testNetwork.DefaultDeny("ns", Egress),
 		"unknown-server":                  testNetwork.UnknownServerRows("ns"),
-		"migrated-deny-ingress-one-way":   testNetwork.MigratedDeny("ns", Ingress, true),
-		"migrated-deny-egress":            testNetwork.MigratedDeny("ns", Egress, false),
+		"migrated-deny-ingress-one-way":   testNetwork.MigratedDeny("ns", Ingress, PickingUp, true),
+		"picked-up-deny-egress-one-way":   testNetwork.MigratedDeny("ns", Egress, PickedUp, true),
+		"migrated-deny-egress":            testNetwork.MigratedDeny("ns", Egress, PickingUp, false),
 		"guard-pods":                      {ACLs: testNetwork.PodGuard(podnet.SwitchName(testNetwork.Name), "physical", false)},
 		"dual-stack-default-deny-ingress": dualStack.DefaultDeny("ns6", Ingress),
 		"dual-stack-default-deny-egress":  dualStack.DefaultDeny("ns6", Egress),
@@ -176,7 +179,7 @@ func networkRows() map[string]nbdb.Rows {
 // TestIDPrefix checks that with another prefix, no row has the key by which OVN-Kubernetes finds its own rows.
 func TestIDPrefix(t *testing.T) {
 	n := Network{Name: "net", IDPrefix: "ovn-dhcp-ipam/"}
-	for _, rows := range []nbdb.Rows{n.DefaultDeny("ns", Ingress), n.MigratedDeny("ns", Egress, false)} {
+	for _, rows := range []nbdb.Rows{n.DefaultDeny("ns", Ingress), n.MigratedDeny("ns", Egress, PickingUp, false)} {
 		ids := rows.PortGroups[0].ExternalIDs
 		if _, ok := ids[nbdb.NetworkKey]; ok || ids["ovn-dhcp-ipam/network"] != "net" {
 			t.Errorf("external_ids %v", ids)

@@ -6,6 +6,7 @@
 package e2e
 
 import (
+	"encoding/binary"
 	"fmt"
 	"io"
 	"maps"
@@ -17,6 +18,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/policy"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
@@ -77,6 +79,76 @@ func TestMigrationRevivesCutConnection(t *testing.T) {
 	}
 }
 
+// TestForgedRepliesEndAfterMigration checks that segments which only look like replies stop passing some time after a
+// migration, and that the connections from before the migration outlast that time. The test moves the arrival into the past.
+func TestForgedRepliesEndAfterMigration(t *testing.T) {
+	testenv.Declare(t, testenv.OlderOVN)
+	t.Parallel()
+	w := newConnectedGuest(t)
+	w.guest.waitForIsolation(w.outside, true)
+	connections := w.connectAll()
+	silent := w.outside.connect(w.guest, guestPort)
+	w.migrateAndRestartController()
+	w.assertAllCarryData("after the migration", connections)
+	w.waitForForgedReplies("soon after the migration", true)
+
+	port := podnet.PortName("default/lan", "default", w.running.vm.pod.Name)
+	arrived := time.Now().Add(-policy.PickUpTime + 3*time.Second).UTC().Format(time.RFC3339)
+	w.nbctl("set", "Logical_Switch_Port", port, fmt.Sprintf("external_ids:ovn-dhcp-ipam/arrived=%q", arrived))
+	w.eventually(func() string {
+		w.assertAllCarryData("while the time runs out", connections)
+		if w.nbctl("--bare", "--columns=name", "find", "Port_Group", "external_ids:type=migrated") != "" {
+			return "the port still picks up connections"
+		}
+		return ""
+	})
+	w.waitForForgedReplies("long after the migration", false)
+	w.assertAllCarryData("long after the migration", connections)
+	if err := silent.exchange(waitTimeout); err != nil {
+		t.Errorf("a connection that has been silent until its client sends: %v", err)
+	}
+
+	w.apply(policyYAML("vm", "{"+selectVMs+", policyTypes: [Ingress]}"))
+	w.guest.waitForIsolation(w.outside, false)
+	w.waitForForgedSegment("under a policy for one direction", w.outside, w.guest, false)
+	w.assertMatchesParsed()
+}
+
+// waitForForgedReplies waits until the forged replies of the guest reach the outside host in both versions of IP, or don't.
+func (w *connectedGuest) waitForForgedReplies(when string, arrives bool) {
+	w.t.Helper()
+	w.waitForForgedSegment(when, w.guest, w.outside, arrives)
+	w.waitForForgedSegment(when, w.guest6, w.outside6, arrives)
+}
+
+// waitForForgedSegment sends segments with ACK from guestPort until one arrives, or until one doesn't. Each goes to a
+// new port, so that it has no conntrack entry.
+func (w *connectedGuest) waitForForgedSegment(when string, from, to socketHost, arrives bool) {
+	w.t.Helper()
+	var raw *net.IPConn
+	w.must(to.inNetns(func() (err error) {
+		raw, err = net.ListenIP("ip:tcp", &net.IPAddr{IP: to.addr.AsSlice()})
+		return err
+	}))
+	defer raw.Close()
+	w.eventually(func() string {
+		const ack = 0x10
+		w.forged++
+		port := closedPort + 100 + w.forged
+		from.sendSegment(guestPort, to, port, ack)
+		w.must(raw.SetReadDeadline(time.Now().Add(time.Second)))
+		segment := make([]byte, 1500)
+		var err error
+		for err == nil && binary.BigEndian.Uint16(segment[2:]) != port {
+			_, _, err = raw.ReadFrom(segment)
+		}
+		if (err == nil) != arrives {
+			return fmt.Sprintf("%s: a forged reply from the %s at %s arrives: %v", when, from.name, from.addr, !arrives)
+		}
+		return ""
+	})
+}
+
 const (
 	selectVMs   = "podSelector: {matchLabels: {kubevirt.io: virt-launcher}}"
 	selectPeers = "podSelector: {matchLabels: {app: peer}}"
@@ -87,6 +159,7 @@ type connectedGuest struct {
 	*world
 	running                 *dualGuest
 	migrations              int
+	forged                  uint16 // the number of forged segments
 	guest, outside, peer    socketHost
 	guest6, outside6, peer6 socketHost
 }

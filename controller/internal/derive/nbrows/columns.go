@@ -134,6 +134,10 @@ const IsolatedKey = "ovn-dhcp-ipam/isolated"
 // UplinkEditedKey is the key of external_ids that marks a port whose entry has yet to be told of an edit of its network's uplink.
 const UplinkEditedKey = "ovn-dhcp-ipam/uplink-edited"
 
+// ArrivedKey is the key of external_ids that holds the time at which a controller has first seen that a guest has migrated
+// to a port, in the form of RFC 3339.
+const ArrivedKey = "ovn-dhcp-ipam/arrived"
+
 // auditKey is the key of external_ids that marks a port in audit mode. It holds the elements that port_security would
 // otherwise have, separated by commas.
 const auditKey = "ovn-dhcp-ipam/audited-port-security"

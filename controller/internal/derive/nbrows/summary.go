@@ -34,6 +34,8 @@ type Summary struct {
 	Audited bool
 	// UplinkEdited means that the port has UplinkEditedKey.
 	UplinkEdited bool
+	// Arrived is the value of ArrivedKey.
+	Arrived string
 	// GrantedSources is what the port_security of an open port lists after AnyAddress, such as virtual IPs and routed prefixes.
 	GrantedSources string
 	// standby is read through AsForwarded. A port on standby counts as disabled.
@@ -136,6 +138,7 @@ func Summarize(k rowgroup.Key, owned nbdb.Rows) Summary {
 		h.Disabled = p.Enabled != nil && !*p.Enabled
 		guest = p.Options[OptionNoAnnouncement] != "" && p.ExternalIDs[AnnouncedByNodeKey] == ""
 		h.UplinkEdited = p.ExternalIDs[UplinkEditedKey] != ""
+		h.Arrived = p.ExternalIDs[ArrivedKey]
 		h.Audited = IsAudited(p)
 		security := OwnElements(p, PortSecurityOf(p))
 		own := slices.Concat(OwnElements(p, AddressesOf(p)), security)

@@ -102,8 +102,8 @@ func (ps *Policies) portGroupMemberships(port Port, p *input.Pod, namespaceLabel
 			continue
 		}
 		out = append(out, nbrows.Membership{Group: key, Row: group, Element: port.Name})
-		if p.Launcher.Target {
-			out = append(out, nbrows.Membership{Group: key, Row: c.policy().MigratedGroup(c.network).Name, Element: port.Name})
+		if port.Migration != "" {
+			out = append(out, nbrows.Membership{Group: key, Row: c.policy().MigratedGroup(c.network, port.Migration).Name, Element: port.Name})
 		}
 		for _, named := range c.compiled.NamedPorts {
 			out = append(out, namedPortMemberships(nbrows.Membership{Group: key, Row: named.Group.Name, Element: port.Name}, namedPorts, named.Port)...)
@@ -118,8 +118,8 @@ func (ps *Policies) portGroupMemberships(port Port, p *input.Pod, namespaceLabel
 		if d == policy.Egress {
 			out = append(out, dhcpServerMemberships(key, n, port)...)
 		}
-		if p.Launcher.Target {
-			migrated := n.MigratedDenyGroup(p.Namespace, d, !isolated[d.Opposite()])
+		if port.Migration != "" {
+			migrated := n.MigratedDenyGroup(p.Namespace, d, port.Migration, !isolated[d.Opposite()])
 			out = append(out, nbrows.Membership{Group: key, Row: migrated.Name, Element: port.Name})
 		}
 	}
@@ -180,6 +180,8 @@ type Port struct {
 	// Standby means that Addrs still belong to the source of a migration. They then count only for the sets that hold this
 	// zone's own ports, so that a QoS applies from the guest's first packet here.
 	Standby bool
+	// Migration is "" unless the port is in this zone, and its pod is or was the target of a migration.
+	Migration policy.MigrationPhase
 }
 
 // numbersListName returns the name of a member list that no database row uses. It lists the numbers that a named port has

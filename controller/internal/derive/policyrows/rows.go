@@ -105,23 +105,30 @@ func (c compiledPolicy) isQoSSourceSet(s policy.Set) bool {
 }
 
 // The port of a migration's target needs further ACLs, with which the guest's connections go on (see package policy). It
-// joins their port groups when it is created, so the switchover changes nothing here. The groups exist only while they
-// have ports.
+// joins their port groups when it is created, so the switchover changes nothing here. When its phase ends, it moves to the
+// groups of the next one in a single transaction. The groups exist only while they have ports.
 
 // withMigratedRules returns the rows of a policy together with those for the migration targets that it selects.
 func (ps *Policies) withMigratedRules(rows nbdb.Rows, c compiledPolicy) nbdb.Rows {
 	p := c.policy()
-	if p == nil || !ps.members.HasMembers(p.MigratedGroup(c.network).Name) {
+	if p == nil {
 		return rows
 	}
-	return withPortGroups(rows, p.MigratedRows(c.network, c.compiled, ps.numbersOf))
+	for _, phase := range policy.MigrationPhases() {
+		if ps.members.HasMembers(p.MigratedGroup(c.network, phase).Name) {
+			rows = withPortGroups(rows, p.MigratedRows(c.network, phase, c.compiled, ps.numbersOf))
+		}
+	}
+	return rows
 }
 
 // withMigratedDenies returns the rows of a default deny together with those for the migration targets that it isolates.
 func (ps *Policies) withMigratedDenies(rows nbdb.Rows, n policy.Network, namespace string, d policy.Direction) nbdb.Rows {
-	for _, oneWay := range []bool{false, true} {
-		if ps.members.HasMembers(n.MigratedDenyGroup(namespace, d, oneWay).Name) {
-			rows = withPortGroups(rows, n.MigratedDeny(namespace, d, oneWay))
+	for _, phase := range policy.MigrationPhases() {
+		for _, oneWay := range []bool{false, true} {
+			if ps.members.HasMembers(n.MigratedDenyGroup(namespace, d, phase, oneWay).Name) {
+				rows = withPortGroups(rows, n.MigratedDeny(namespace, d, phase, oneWay))
+			}
 		}
 	}
 	return rows

@@ -30,19 +30,20 @@ import (
 
 // Ports derives the logical switch ports of pods.
 type Ports struct {
-	failures   *derivation.Failures
-	objects    *input.Objects
-	rows       *nbrows.Existing
-	ports      *input.PortIndexes
-	networks   *netdef.Networks
-	ranges     *grants.Ranges
-	arbiter    *arbiter.Arbiter
-	learner    *learning.Learner
-	adoptions  *guests.Adoptions
-	migrations *guests.Migrations
-	previous   *guests.PreviousAddresses
-	answers    *guests.DHCPAnswers
-	policies   *policyrows.Policies
+	derivations *derivation.Graph
+	failures    *derivation.Failures
+	objects     *input.Objects
+	rows        *nbrows.Existing
+	ports       *input.PortIndexes
+	networks    *netdef.Networks
+	ranges      *grants.Ranges
+	arbiter     *arbiter.Arbiter
+	learner     *learning.Learner
+	adoptions   *guests.Adoptions
+	migrations  *guests.Migrations
+	previous    *guests.PreviousAddresses
+	answers     *guests.DHCPAnswers
+	policies    *policyrows.Policies
 
 	// derived caches the results of DesiredPort during one round of the controller's loop. A port is removed from it
 	// when something that its result depends on changes.
@@ -65,20 +66,21 @@ func New(
 	outcomes map[rowgroup.Key]derived.Outcome,
 ) *Ports {
 	return &Ports{
-		failures:   in.Failures,
-		objects:    in.Objects,
-		rows:       in.Rows,
-		ports:      in.Ports,
-		networks:   nets,
-		ranges:     ranges,
-		arbiter:    arb,
-		learner:    learner,
-		adoptions:  ad,
-		migrations: mig,
-		previous:   previous,
-		answers:    answers,
-		policies:   policies,
-		derived:    outcomes,
+		derivations: in.Derivations,
+		failures:    in.Failures,
+		objects:     in.Objects,
+		rows:        in.Rows,
+		ports:       in.Ports,
+		networks:    nets,
+		ranges:      ranges,
+		arbiter:     arb,
+		learner:     learner,
+		adoptions:   ad,
+		migrations:  mig,
+		previous:    previous,
+		answers:     answers,
+		policies:    policies,
+		derived:     outcomes,
 	}
 }
 

@@ -51,6 +51,7 @@ func (pp *Ports) portOutcome(port admittedPort, problems []problem.Problem) deri
 		out.Addrs = addrs
 	}
 	pp.prepareSwitchover(&out, port, migration)
+	pp.recordArrival(&out.Rows.Ports[0], port)
 	out.SurveyRelay = pp.migrations.SurveyToRelay(p, e)
 	pp.applyAuditMode(&out, port)
 	pp.stopARPAnswersForGuest(&out.Rows.Ports[0], port)

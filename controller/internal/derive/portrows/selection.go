@@ -60,6 +60,7 @@ func (sel *PolicyMatcher) policyViewOf(k rowgroup.Key) policyrows.Port {
 	if row.Present {
 		out.Network, out.Name = row.Network, k.PortName()
 	}
+	arrived := row.Arrived
 	switch d := sel.podPorts.DesiredPort(k); {
 	case len(d.Rows.Ports) > 0:
 		row := d.Rows.Ports[0]
@@ -68,6 +69,7 @@ func (sel *PolicyMatcher) policyViewOf(k rowgroup.Key) policyrows.Port {
 		out.Attaching = p.VM == "" && p.IsAttaching(e)
 		out.Audited = nbrows.IsAudited(row)
 		out.Standby = nbrows.IsOnStandby(row)
+		arrived = row.ExternalIDs[nbrows.ArrivedKey]
 	case d.Keep && row.Present:
 		out.Addrs = row.AllAddrs()
 		out.Audited = row.Audited
@@ -82,6 +84,9 @@ func (sel *PolicyMatcher) policyViewOf(k rowgroup.Key) policyrows.Port {
 		out.DHCPServers, out.UnknownDHCPServer = e.DHCPServers(), e.HasUnreportedDHCPServer()
 	}
 	out.UnknownDHCPServer = out.UnknownDHCPServer || out.UnknownAddresses
+	if p.Launcher.Target && out.Name != "" {
+		out.Migration = sel.migrationPhase(arrived)
+	}
 	return out
 }
 
