@@ -67,3 +67,10 @@ func TestDeclineEndsBackoff(t *testing.T) {
 		t.Error(v)
 	}
 }
+
+// TestLostVLANDoesNotFreeHostsAddress plays a generated history: the node loses its VLAN between two probes for a static host's address.
+func TestLostVLANDoesNotFreeHostsAddress(t *testing.T) {
+	if v := play(t, newOutsideHistory(787), false); v.rule != "" {
+		t.Error(v)
+	}
+}

@@ -81,10 +81,15 @@ func (q *inquiry) askHost(ctx context.Context) {
 		replies.Ignores, replies.Replier = q.s.isNoRival(q.a), q.s.hosts.Replier(on, replies.Addr)
 	}
 	mac, err := replies.FindHost(ctx, q.lease.NextHop(), q.policy)
+	h := &q.facts.Host
+	if mac == nil && err == nil && h.MAC != nil && h.IsProxy.Answer != probe.Yes {
+		if err = probe.ConfirmSilence(ctx, replies.Link, h.MAC, q.lease.NextHop()); err != nil {
+			mac = h.MAC
+		}
+	}
 	if q.facts.Stage == newaddress.Leased {
 		q.s.hosts.SetReplier(on, replies.Addr, mac)
 	}
-	h := &q.facts.Host
 	if !bytes.Equal(mac, h.MAC) {
 		*h = newaddress.Host{MAC: mac, HasCausedDecline: q.s.hosts.HasCausedDecline(on, mac, replies.Addr)}
 	}
