@@ -55,6 +55,24 @@ func (b *Builder) FromNode(p Path) []Datagram {
 	return []Datagram{b.dhcp4(p, "DISCOVER with the own identifier", dhcpMessage{chaddr: p.FromMAC, types: []byte{discover}, clientID: append([]byte{1}, p.FromMAC...)})}
 }
 
+// TooLong returns a client's DHCPv4 message whose IP header claims more bytes than the frame has. Raw sockets receive it all the same.
+func (b *Builder) TooLong(p Path) []Datagram {
+	if p.From.Is6() {
+		return nil
+	}
+	message := b.dhcp4(p, "RELEASE with a wrong length", dhcpMessage{chaddr: p.FromMAC, types: []byte{release}})
+	setTotalLength(message, 1000)
+	return []Datagram{message}
+}
+
+// setTotalLength changes the length in the IPv4 header of an unfragmented datagram.
+func setTotalLength(d Datagram, length uint16) {
+	header := d.Frames[0][14:][:20]
+	copy(header[2:], be(length))
+	copy(header[10:], be(0))
+	copy(header[10:], checksum(header))
+}
+
 // FromRelay returns messages that servers and relay agents send to each other.
 func (b *Builder) FromRelay(p Path) []Datagram {
 	if p.From.Is6() {
@@ -80,10 +98,7 @@ func (b *Builder) Forged(p Path) []Datagram {
 	}
 	echo := dhcpMessage{chaddr: p.FromMAC, yiaddr: 20, types: []byte{inform}}
 	short := b.dhcp4(p, "INFORM in the frame's padding", echo)
-	header := short.Frames[0][14:][:20]
-	copy(header[2:], be(20+8))
-	copy(header[10:], be(0))
-	copy(header[10:], checksum(header))
+	setTotalLength(short, 20+8)
 	messages := []Datagram{
 		b.dhcp4(p, "INFORM with yiaddr", echo),
 		short,

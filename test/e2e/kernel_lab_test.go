@@ -83,7 +83,7 @@ func TestRulesAtNodeEnd(t *testing.T) {
 		when := "to " + p.To.String()
 		w.waitForDatagrams(when, sender.station, receiver.station, slices.Concat(b.Ordinary(p, 9), b.FromNode(p)))
 		w.assertDatagramsDropped(when, sender.station, receiver.station,
-			slices.Concat(b.Ordinary(p, port), b.Unusual(p, port), b.Hidden(p, port), b.Tagged(p, port), b.FromRelay(p), b.Forged(p), b.FromClient(p)))
+			slices.Concat(b.Ordinary(p, port), b.Unusual(p, port), b.Hidden(p, port), b.Tagged(p, port), b.FromRelay(p), b.Forged(p), b.FromClient(p), b.TooLong(p)))
 	}
 	w.runOnNode(0, "nft", "flush", "ruleset")
 	poll.Eventually(t, poll.True("the advertisement to pass without any rules", arrives))

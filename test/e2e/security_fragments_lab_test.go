@@ -69,7 +69,7 @@ func (w *world) testDisguisedFrames(from, to *station, netns string, paths ...di
 			}
 			w.waitForDatagrams(when, from, to, slices.Concat(large, b.Whole(p, 9), b.FromNode(p)))
 			w.assertDatagramsDropped(fmt.Sprintf("%s, to %s", when, p.To), from, to,
-				slices.Concat(b.Ordinary(p, port), b.Unusual(p, port), b.Whole(p, port), b.Hidden(p, port), b.Tagged(p, port), b.FromRelay(p), b.Forged(p), b.FromClient(p), more))
+				slices.Concat(b.Ordinary(p, port), b.Unusual(p, port), b.Whole(p, port), b.Hidden(p, port), b.Tagged(p, port), b.FromRelay(p), b.Forged(p), b.FromClient(p), b.TooLong(p), more))
 		}
 	}
 	check("without conntrack", false)

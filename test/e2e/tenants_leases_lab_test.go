@@ -56,8 +56,7 @@ func (w *serviceWorld) waitForServerToCatchUp(m *member) {
 	w.waitForDHCPReply(m, discover, dhcpv4.MessageTypeOffer)
 }
 
-// TestMessagesAffectOnlyOwnLease has a pod and a guest that send generated DHCP messages with another client's identifier. The node can
-// stop only the RELEASE of a guest.
+// TestMessagesAffectOnlyOwnLease has a pod that sends generated DHCP messages with another client's identifier.
 func TestMessagesAffectOnlyOwnLease(t *testing.T) {
 	testenv.Declare(t, testenv.MoreCases)
 	t.Parallel()
@@ -65,8 +64,6 @@ func TestMessagesAffectOnlyOwnLease(t *testing.T) {
 		random := rand.New(rand.NewPCG(seed.FromEnv(w.t), 0))
 		w.startServer(0)
 		victim, pod := w.attachMember("default", "victim", 1, nil), w.attachMember("default", "forger", 0, nil)
-		v := w.newVM("guest", 0)
-		guest := &member{w.openStation(w.bootGuestOnline(v).Netns, "eth0", v.mac, v.addr.Addr()), v.pod}
 		records := func() []string {
 			lines, err := w.service.LeaseRecords(0, victim.addr)
 			w.must(err)
@@ -82,10 +79,8 @@ func TestMessagesAffectOnlyOwnLease(t *testing.T) {
 		kinds := []dhcpv4.MessageType{dhcpv4.MessageTypeRelease, dhcpv4.MessageTypeDecline, dhcpv4.MessageTypeRequest, dhcpv4.MessageTypeDiscover}
 		for range 60 { // That is within the burst of the rate limit.
 			w.send(pod.station, broadcast, w.forgeMessage(random, kinds[random.IntN(len(kinds))], pod.station, victim.station))
-			w.send(guest.station, broadcast, w.forgeMessage(random, dhcpv4.MessageTypeRelease, guest.station, victim.station))
 		}
 		w.waitForServerToCatchUp(pod)
-		w.waitForServerToCatchUp(guest)
 		w.eventually(func() string { // dnsmasq may just be rewriting its file.
 			if now := records(); !slices.Equal(now, before) {
 				return fmt.Sprintf("the records of the victim's lease are %q, and were %q", now, before)

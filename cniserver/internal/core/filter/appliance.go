@@ -176,18 +176,13 @@ func stationRules(a state.Attachment) (rules [][]expr.Any) {
 		matchIPv4Fragment(expr.CmpOpEq, 0), []expr.Any{load(expr.PayloadBaseNetworkHeader, fileOffset, 1)}, matchBootRequest(),
 	)
 	for i := range uint32(6) {
-		rules = append(rules, countedDrop(dropreason.DHCPRelay, isMessage, differsFromIPv4Byte(expr.PayloadBaseLLHeader, sourceMACOffset+i, chaddrOffset+i)))
+		rules = append(rules, countedDrop(dropreason.DHCPRelay, isMessage, []expr.Any{
+			&expr.Payload{DestRegister: unix.NFT_REG32_00, Base: expr.PayloadBaseLLHeader, Offset: sourceMACOffset + i, Len: 1},
+			&expr.Payload{DestRegister: unix.NFT_REG32_01, Base: expr.PayloadBaseNetworkHeader, Offset: chaddrOffset + i, Len: 1},
+			&expr.Lookup{SourceRegister: unix.NFT_REG32_00, SetName: equalBytesSet, Invert: true},
+		}))
 	}
 	return rules
-}
-
-// differsFromIPv4Byte matches if a byte of a header differs from the one at an offset from the IPv4 header.
-func differsFromIPv4Byte(base expr.PayloadBase, offset, ipv4Offset uint32) []expr.Any {
-	return []expr.Any{
-		&expr.Payload{DestRegister: unix.NFT_REG32_00, Base: base, Offset: offset, Len: 1},
-		&expr.Payload{DestRegister: unix.NFT_REG32_01, Base: expr.PayloadBaseNetworkHeader, Offset: ipv4Offset, Len: 1},
-		&expr.Lookup{SourceRegister: unix.NFT_REG32_00, SetName: equalBytesSet, Invert: true},
-	}
 }
 
 // equalBytesSetFor returns equalBytesSet if one of the rules needs it.

@@ -22,44 +22,34 @@ import (
 // decline or take over that client's lease.
 //
 // The node sends all DHCP messages of a pod, and puts the pod's identifier at a fixed place in them (package dhcpwire). Any other message
-// is dropped. A guest has a client of its own, whose options can be in any order. Only its RELEASE has the lease's address in a fixed field.
+// is dropped. A guest has a client of its own, whose options can be in any order. Nor does its ciaddr tell: systemd-networkd rebinds
+// from 0.0.0.0 with the host name as the first option, which looks like a forged RELEASE.
 
 const (
 	// clientIDOffset is where the option after the message type begins, from the UDP header.
 	clientIDOffset = cookieOffset + 4 + 3
 	// longestLoad is the size of nftables' registers together. Of a longer identifier, the rules check the length and the beginning.
 	longestLoad = 4 * unix.NFT_REG_SIZE
-	// sourceOffset and udpOffset are those of the source address and the UDP header, from an IPv4 header without options.
-	sourceOffset, udpOffset = 12, 20
 )
 
-// speaksOnlyForItself reports whether no privilege lets a workload use DHCP as it likes.
-func speaksOnlyForItself(a state.Attachment) bool {
-	return !a.MaySpeakForOtherClients() && !a.MayAnswerRelays() && !a.MayLackPortSecurity()
+// isLimitedToOwnLease reports whether a pod may send only the messages that the node sends for it.
+func isLimitedToOwnLease(a state.Attachment) bool {
+	return a.OnlyNodeSendsDHCP && !a.MaySpeakForOtherClients() && !a.MayAnswerRelays() && !a.MayLackPortSecurity()
 }
 
-// ownLeaseRules returns the rules that keep a DHCPv4 message from concerning another client's lease. isMessage matches the messages.
-func ownLeaseRules(a state.Attachment, isMessage []expr.Any) (rules [][]expr.Any) {
-	// Older kernels misplace the UDP header at the egress hook. They don't find the port there either, and so leave the check to the node's end.
-	isMessage = slices.Concat(isMessage, []expr.Any{load(expr.PayloadBaseTransportHeader, 2, 2), compare(expr.CmpOpEq, bigEndian(dhcpv4.ServerPort)...)})
-	switch {
-	case !speaksOnlyForItself(a):
-	case a.OnlyNodeSendsDHCP:
-		for _, id := range clientIDsOf(a) {
-			rules = append(rules, rule(expr.VerdictAccept, isMessage, matchTypeFirst(), matchClientID(id)))
-		}
-		rules = append(rules, countedDrop(dropreason.InvalidDHCP, isMessage))
-	case a.IsVM():
-		// Honest clients also send other messages from 0.0.0.0 with a ciaddr. Port security checks the source address.
-		isNoRelease := []expr.Any{load(expr.PayloadBaseTransportHeader, clientIDOffset-1, 1), compare(expr.CmpOpNeq, byte(dhcpv4.MessageTypeRelease))}
-		rules = append(rules,
-			rule(expr.VerdictAccept, isMessage, matchTypeFirst(), isNoRelease),
-			rule(expr.VerdictAccept, isMessage, matchIPv4Field(udpOffset+ciaddrOffset, expr.CmpOpEq, 0, 0, 0, 0)))
-		for i := range uint32(4) {
-			rules = append(rules, countedDrop(dropreason.InvalidDHCP, isMessage, differsFromIPv4Byte(expr.PayloadBaseNetworkHeader, sourceOffset+i, udpOffset+ciaddrOffset+i)))
-		}
+// ownLeaseRules returns the rules that drop a pod's DHCPv4 message unless it begins with the pod's identifier. isMessage matches the messages.
+func ownLeaseRules(a state.Attachment, isMessage []expr.Any) [][]expr.Any {
+	if !isLimitedToOwnLease(a) {
+		return nil
 	}
-	return rules
+	// Older kernels misplace the UDP header at the egress hook. They find another port there, and leave the check to the node's end.
+	isMisplaced := []expr.Any{load(expr.PayloadBaseTransportHeader, 2, 2), compare(expr.CmpOpNeq, bigEndian(dhcpv4.ServerPort)...)}
+	rules := [][]expr.Any{rule(expr.VerdictAccept, isMessage, isMisplaced)}
+	for _, id := range clientIDsOf(a) {
+		rules = append(rules, rule(expr.VerdictAccept, isMessage, matchFirstOptions(dhcpv4.OptionDHCPMessageType.Code(), 1), matchClientID(id)))
+	}
+	// The kernel finds no UDP header at all if the IP header's length is wrong, so this rule must not need one.
+	return append(rules, countedDrop(dropreason.InvalidDHCP, isMessage))
 }
 
 // clientIDsOf returns the identifiers that the node uses for a pod. Without a lease it uses the default one, even if the network sets another.
@@ -70,9 +60,6 @@ func clientIDsOf(a state.Attachment) [][]byte {
 	}
 	return ids
 }
-
-// matchTypeFirst matches a message whose first option is its type.
-func matchTypeFirst() []expr.Any { return matchFirstOptions(dhcpv4.OptionDHCPMessageType.Code(), 1) }
 
 // matchClientID matches a message that has a client identifier after its type.
 func matchClientID(id []byte) []expr.Any {
@@ -90,7 +77,7 @@ func matchClientID(id []byte) []expr.Any {
 // ownLease6Rules returns the rule that drops a pod's DHCPv6 message unless its first option is the DUID that the node uses. A router may
 // need a client of its own, to have a prefix delegated.
 func ownLease6Rules(a state.Attachment) [][]expr.Any {
-	if !a.OnlyNodeSendsDHCP || !speaksOnlyForItself(a) || a.HasRole(podnet.RoleIPv6Router) {
+	if !isLimitedToOwnLease(a) || a.HasRole(podnet.RoleIPv6Router) {
 		return nil
 	}
 	const optionsOffset = 8 + 4

@@ -83,7 +83,7 @@ func dhcpv4Rules(a state.Attachment) [][]expr.Any {
 		// Port security drops a frame from another MAC address. The node's sampler has to see it first, to report that address.
 		drop(dropreason.DHCPRelay, isFromMAC(a.HardwareAddr()), matchIPv4Field(chaddrOffset, expr.CmpOpNeq, a.HardwareAddr()...))
 	}
-	if !a.OnlyNodeSendsDHCP || !speaksOnlyForItself(a) {
+	if !isLimitedToOwnLease(a) {
 		accept(matchDHCPRequest())
 	}
 	drop(dropreason.InvalidDHCP, matchIPv4Field(yiaddrOffset, expr.CmpOpNeq, noAddress...))
