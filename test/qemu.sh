@@ -15,7 +15,7 @@ set -eu
 . "${0%/*}/debian13.sh"
 
 # The kernel's folders that have what the guest loads, and what that depends on.
-modules='drivers/dca drivers/i2c/algos drivers/net drivers/pci drivers/vfio net/802 net/8021q net/bridge net/core net/llc net/sched virt'
+modules='crypto drivers/dca drivers/i2c/algos drivers/net drivers/pci drivers/vfio lib net/802 net/8021q net/bridge net/core net/llc net/netfilter net/sched virt'
 
 fill() {
 	configure

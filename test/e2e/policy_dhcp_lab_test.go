@@ -8,6 +8,7 @@ package e2e
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -73,7 +74,9 @@ func TestQuarantinePassesOnlyDHCP(t *testing.T) {
 			{"to a distant port 547", inside, outside, at(global, 546), at(distant6, 547), false},
 			{"from a distant port 547", outside, inside, at(distant6, 547), at(global, 546), false},
 		} {
-			frames := map[string][]byte{c.name: ether.UDPFrame(c.from.mac, c.to.mac, c.src, c.dst, fmt.Appendf(nil, "%32s", c.name))}
+			// The node's filters pass a pod's DHCPv6 only with its own DUID, so each text begins with that, and the policy decides.
+			ownDUID := slices.Concat([]byte{1, 0, 0, 0, 0, 1, 0, 10, 0, 3, 0, 1}, c.from.mac)
+			frames := map[string][]byte{c.name: ether.UDPFrame(c.from.mac, c.to.mac, c.src, c.dst, fmt.Appendf(ownDUID, "%32s", c.name))}
 			marker := udpFrame(broadcast, c.from.mac, c.from.addr, broadcastIPv4, [2]uint16{9, 9}, fmt.Sprint("marker ", inside.addr, i))
 			var awaited []string
 			if c.arrives {

@@ -106,7 +106,8 @@ func writeImage(t *testing.T, file, modules string) {
 	m.Dir("/var/lib/misc")
 	m.Link("/var/run", "/run")
 	for _, err := range []error{
-		m.Modules(modules, "igb", "igbvf", "pci_stub", "vfio_pci", "vfio_iommu_type1", "virtio_net", "veth", "bridge", "tun", "sch_ingress", "cls_bpf"),
+		m.Modules(modules, "igb", "igbvf", "pci_stub", "vfio_pci", "vfio_iommu_type1", "virtio_net", "veth", "bridge", "tun", "sch_ingress", "cls_bpf",
+			"crc32c_generic", "nf_tables", "nft_limit", "nft_dup_netdev", "nft_fwd_netdev"),
 		m.Programs("busybox", "dnsmasq", "ethtool", "ip", "nsenter", "ping", "setpriv", "ovn-controller", "ovn-nbctl", "ovn-northd", "ovn-sbctl",
 			"ovs-appctl", "ovs-vsctl", "ovs-vswitchd", "ovsdb-server", "ovsdb-tool"),
 		m.Same("/usr/share/ovn/ovn-nb.ovsschema", "/usr/share/ovn/ovn-sb.ovsschema", "/usr/share/openvswitch/vswitch.ovsschema"),
