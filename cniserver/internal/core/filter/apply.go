@@ -19,6 +19,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/netdev"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/keylock"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/dropreason"
 )
@@ -26,6 +27,10 @@ import (
 // rewriteInterval is how often rules are written although they seem intact. That undoes the changes which leave their number
 // as it is.
 const rewriteInterval = 5 * time.Minute
+
+// installPause is the time before an ADD's second attempt to write its rules. At the first use after a boot, the kernel may still be
+// loading nf_tables for another caller, and BusyBox's modprobe doesn't wait for that.
+const installPause = time.Second
 
 // Filters writes the rules of a node's attachments. None of its methods needs an attachment's lock, so a lost lease is
 // filtered at once.
@@ -75,12 +80,12 @@ func (f *Filters) installedFor(key string) *installed {
 
 // Install restricts what a pod sends, for an ADD. It tolerates only the lack of rules that this kernel or this pod's user namespace is
 // known to reject. Apply follows the ADD, and reports that.
-func (f *Filters) Install(_ context.Context, a *state.Add, netns *podif.Netns) error {
+func (f *Filters) Install(ctx context.Context, a *state.Add, netns *podif.Netns) error {
 	defer f.lock(a.Key())()
 	port := state.Port{Attachment: a.Attachment}
 	err := f.write(port, netns)
-	if err != nil {
-		err = f.write(port, netns) // Another program may just have changed the rules.
+	if !f.installedFor(a.Key()).isComplete && backoff.Sleep(ctx, installPause) == nil {
+		err = f.write(port, netns)
 	}
 	in := f.installedFor(a.Key())
 	if !in.isComplete {

@@ -92,6 +92,9 @@ func readGeneration(socket *nl.NetlinkSocket) (uint32, error) {
 		return 0, err
 	}
 	for _, m := range messages {
+		if m.Header.Type == unix.NLMSG_ERROR {
+			return 0, fmt.Errorf("the kernel doesn't support it, or denies access to it: %w", unix.Errno(-int32(binary.NativeEndian.Uint32(m.Data))))
+		}
 		if m.Header.Type != unix.NFNL_SUBSYS_NFTABLES<<8|unix.NFT_MSG_NEWGEN {
 			continue
 		}
@@ -99,7 +102,7 @@ func readGeneration(socket *nl.NetlinkSocket) (uint32, error) {
 			return binary.BigEndian.Uint32(ids[0]), nil
 		}
 	}
-	return 0, errors.New("the kernel doesn't support it, or denies access to it")
+	return 0, errors.New("the kernel's answer lacks the generation of the rules")
 }
 
 // readRules returns the rules of a chain, and none if it is missing.
