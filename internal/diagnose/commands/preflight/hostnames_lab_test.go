@@ -30,13 +30,15 @@ func TestRenamedPodsAreListed(t *testing.T) {
 	}
 	const bound = `"ip_addresses":["192.0.2.7/24"],"dhcp":{"state":"bound"}`
 	for name, change := range map[string]func(*corev1.Pod){
-		"postgres-0":      func(p *corev1.Pod) { p.GenerateName, p.Spec.Hostname = "postgres-", "postgres-0" },
-		"same-in-default": func(p *corev1.Pod) { p.Namespace = "default" },
-		"same-chosen":     func(p *corev1.Pod) { p.Spec.Hostname = "db" },
-		"same-random":     func(p *corev1.Pod) { p.GenerateName = "same-" },
-		"same-vm":         func(p *corev1.Pod) { p.Labels = map[string]string{"kubevirt.io": "virt-launcher"} },
-		"same-provided":   func(p *corev1.Pod) { p.Annotations[podnet.Annotation] = entry("prod/named", bound) },
-		"same-foreign":    func(p *corev1.Pod) { p.Annotations[podnet.Annotation] = entry("prod/lan", `"role":"secondary"`) },
+		"postgres-0": func(p *corev1.Pod) { p.GenerateName, p.Spec.Hostname = "postgres-", "postgres-0" },
+		"same-in-default": func(p *corev1.Pod) {
+			p.Namespace, p.Annotations[podnet.Annotation] = "default", entry("default/lan", bound)
+		},
+		"same-chosen":   func(p *corev1.Pod) { p.Spec.Hostname = "db" },
+		"same-random":   func(p *corev1.Pod) { p.GenerateName = "same-" },
+		"same-vm":       func(p *corev1.Pod) { p.Labels = map[string]string{"kubevirt.io": "virt-launcher"} },
+		"same-provided": func(p *corev1.Pod) { p.Annotations[podnet.Annotation] = entry("prod/named", bound) },
+		"same-foreign":  func(p *corev1.Pod) { p.Annotations[podnet.Annotation] = entry("prod/lan", `"role":"secondary"`) },
 		"same-static": func(p *corev1.Pod) {
 			p.Annotations[podnet.Annotation] = entry("prod/lan", bound+`,"static":{"addresses":["192.0.2.7"]}`)
 		},
