@@ -145,6 +145,7 @@ func (s *Attacher) IsLaterLeaseInUse(ctx context.Context, key string, lease dhcp
 	}
 	q := s.newInquiry(newaddress.Leased, a, lease)
 	q.facts.NeedsProbe, q.facts.MayDecline = true, true
+	q.policy = neigh.NewLease4 // No ADD waits for this probe, and a single one through a new port can be lost or late.
 	switch d := q.decideOn(ctx, s.withNodePort); {
 	case d.Outcome == newaddress.Decline:
 		s.noteDecline(a, lease, q.conflict())
