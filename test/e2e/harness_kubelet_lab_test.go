@@ -87,8 +87,12 @@ func (w kubeWorld) keepProbing(pod, address string) {
 	var probing sync.WaitGroup
 	w.t.Cleanup(probing.Wait)
 	probing.Go(func() {
-		for failures := 0; backoff.Sleep(ctx, period) == nil; {
-			if !answersOK(ctx, address, "/livez") && ctx.Err() == nil {
+		for failures, livenessFailures := 0, 0; backoff.Sleep(ctx, period) == nil; {
+			livenessFailures++
+			if answersOK(ctx, address, "/livez") || ctx.Err() != nil {
+				livenessFailures = 0
+			}
+			if livenessFailures == failureThreshold { // A single probe can meet a daemon that the test is restarting.
 				w.t.Errorf("%s has failed its liveness probe", pod)
 			}
 			failures++
