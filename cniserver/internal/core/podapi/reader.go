@@ -7,7 +7,6 @@ import (
 	"context"
 	"sync"
 
-	"golang.org/x/sync/singleflight"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
@@ -20,15 +19,14 @@ type Reader struct {
 	api         resolvedAPI
 	annotation  podnet.AnnotationKey
 	clusterID   string
-	listing     singleflight.Group
-	vlanReads   trunkReads
+	shared      sharedPodReads
 	tooManyPods sync.Map // namespace to the time when it had more than maxCandidates pods
 	adopted     sync.Map // namespace to its recent adoptedReader
 }
 
 // NewReader returns a Reader of the pods in api.
 func NewReader(api API, annotation podnet.AnnotationKey, clusterID string) *Reader {
-	return &Reader{api: resolveOptionalMethods(api), annotation: annotation, clusterID: clusterID, vlanReads: trunkReads{api: api}}
+	return &Reader{api: resolveOptionalMethods(api), annotation: annotation, clusterID: clusterID, shared: sharedPodReads{api: api}}
 }
 
 // MissingOptionalInterfaces returns the names, in package cniserver, of the optional interfaces that the API lacks.
@@ -50,14 +48,9 @@ func (r *Reader) GetPodFor(ctx context.Context, ifname, namespace, name string) 
 	return r.readsFor(ifname).GetPod(ctx, namespace, name)
 }
 
-// ListAll returns the pods of all namespaces. Concurrent callers, such as the VLANs of a trunk, share one request.
+// ListAll returns the pods of all namespaces. Concurrent callers, such as the VLANs of a trunk, share their requests.
 func (r *Reader) ListAll(ctx context.Context) ([]*corev1.Pod, error) {
-	list := func() ([]*corev1.Pod, error) { return r.api.ListPods(ctx, corev1.NamespaceAll, nil) }
-	pods, err, shared := r.listing.Do("", func() (any, error) { return list() })
-	if err != nil && shared { // The first caller's context may have ended.
-		return list()
-	}
-	return pods.([]*corev1.Pod), err
+	return r.shared.ListPods(ctx, corev1.NamespaceAll, nil)
 }
 
 // PodOf returns the pod of an attachment, or nil if it is gone, even if a new pod has its name.

@@ -23,24 +23,24 @@ type podReads interface {
 // readsFor returns how the attachment with an interface reads pods.
 func (r *Reader) readsFor(ifname string) podReads {
 	if trunk.IsVLAN(ifname) {
-		return &r.vlanReads
+		return &r.shared
 	}
 	return r.api
 }
 
-// trunkReads lets the VLANs of a trunk, which all read the same pods at about the same time, share their requests.
-type trunkReads struct {
+// sharedPodReads lets callers that read the same pods at about the same time, such as the VLANs of a trunk, share their requests.
+type sharedPodReads struct {
 	api   podReads
 	pods  sharedReads[*corev1.Pod]
 	lists sharedReads[[]*corev1.Pod]
 }
 
-func (t *trunkReads) GetPod(ctx context.Context, namespace, name string) (*corev1.Pod, error) {
-	return t.pods.do(ctx, namespace+"/"+name, func() (*corev1.Pod, error) { return t.api.GetPod(ctx, namespace, name) })
+func (s *sharedPodReads) GetPod(ctx context.Context, namespace, name string) (*corev1.Pod, error) {
+	return s.pods.do(ctx, namespace+"/"+name, func() (*corev1.Pod, error) { return s.api.GetPod(ctx, namespace, name) })
 }
 
-func (t *trunkReads) ListPods(ctx context.Context, namespace string, having map[string]string) ([]*corev1.Pod, error) {
-	return t.lists.do(ctx, fmt.Sprint(namespace, having), func() ([]*corev1.Pod, error) { return t.api.ListPods(ctx, namespace, having) })
+func (s *sharedPodReads) ListPods(ctx context.Context, namespace string, having map[string]string) ([]*corev1.Pod, error) {
+	return s.lists.do(ctx, fmt.Sprint(namespace, having), func() ([]*corev1.Pod, error) { return s.api.ListPods(ctx, namespace, having) })
 }
 
 // sharedReads makes one read of a key at a time. The callers that arrive during a read share the next one, so each of them sees its own
