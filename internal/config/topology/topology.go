@@ -205,10 +205,19 @@ func (r Router) UplinkMACOn(node string) net.HardwareAddr {
 	return append(net.HardwareAddr{0x0a, 0x59}, sum[:4]...)
 }
 
-// MayBeRouterMAC reports whether a MAC address in lower case begins like those of routers.
-func MayBeRouterMAC(mac string) bool {
-	return strings.HasPrefix(mac, "0a:58:") || strings.HasPrefix(mac, "0a:59:")
+// RouterMACs returns the range in which MACOf and UplinkMACOn make MAC addresses.
+func RouterMACs() (first, last net.HardwareAddr) {
+	return net.HardwareAddr{0x0a, 0x58, 0, 0, 0, 0}, net.HardwareAddr{0x0a, 0x59, 0xff, 0xff, 0xff, 0xff}
 }
+
+// MayBeRouterMAC reports whether a MAC address in lower case is among RouterMACs.
+func MayBeRouterMAC(mac string) bool {
+	first, last := RouterMACs()
+	return first.String() <= mac && mac <= last.String()
+}
+
+// LearnerMAC returns the MAC address of the router that learns guests' addresses from ARP on a network. That router sends nothing.
+func LearnerMAC(network string) net.HardwareAddr { return podnet.DeriveMAC("learner", "", "", network) }
 
 // MACOf makes a MAC address of an IPv4 address, as OVN-Kubernetes does. It is as unique in a site as that is.
 func MACOf(a netip.Addr) net.HardwareAddr {

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/dropreason"
 )
 
@@ -63,12 +64,23 @@ func rateLimitRules(a state.Attachment) [][]expr.Any {
 	return append(rules, neighborRateRules(a, isICMPv6(neighborSolicitation), isICMPv6(neighborAdvertisement))...)
 }
 
-// neighborRateRules returns a rule that limits a port's questions, and one that limits its answers. Other hosts decide how
-// many answers it sends, so with one limit for both they could keep it from finding its gateway.
+// neighborRateRules returns the rules that limit a port's questions, and those of its answers that can reach ovn-controller.
+// Other hosts decide how many answers it sends. So an answer to one ordinary host has no limit, and each other destination has its own.
+// Otherwise a neighbor that keeps asking could stop the port from answering its gateway.
 func neighborRateRules(a state.Attachment, isQuestion, isAnswer []expr.Any) [][]expr.Any {
 	questions, answers := neighborLimitOf(a), neighborLimitOf(a)
 	answers.reason = dropreason.NeighborAnswerRate
-	return [][]expr.Any{questions.dropExcess(isQuestion), answers.dropExcess(isAnswer)}
+	firstRouter, lastRouter := topology.RouterMACs()
+	destination := load(expr.PayloadBaseLLHeader, 0, 6)
+	isMulticast := []expr.Any{load(expr.PayloadBaseLLHeader, 0, 1), mask(1), compare(expr.CmpOpEq, 1)}
+	isToRouter := []expr.Any{destination, &expr.Range{Op: expr.CmpOpEq, Register: 1, FromData: firstRouter, ToData: lastRouter}}
+	isToLearner := []expr.Any{destination, compare(expr.CmpOpEq, topology.LearnerMAC(a.Network)...)}
+	return [][]expr.Any{
+		questions.dropExcess(isQuestion),
+		answers.dropExcess(isAnswer, isMulticast),
+		answers.dropExcess(isAnswer, isToRouter),
+		answers.dropExcess(isAnswer, isToLearner),
+	}
 }
 
 // dhcpRateRule returns the rule that limits datagrams to the port of DHCP servers. Unicasts count too, since they can

@@ -20,13 +20,14 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/testonly/cnitest"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/disguise"
 )
 
 // TestRateRules checks at each end of a pod's interface that a limit's burst passes, and little more. Frames of other
-// kinds must all pass. Answers, which any other host can ask for, must leave the limit for questions untouched.
+// kinds must all pass. Any other host can ask for answers, so that must keep the pod neither from asking nor from answering its router.
 func TestRateRules(t *testing.T) {
 	t.Run("node's end", func(t *testing.T) { testRateRules(t, "other", nftables.ChainHookIngress) })
 	t.Run("pod's end", func(t *testing.T) { testRateRules(t, "net1", nftables.ChainHookEgress) })
@@ -56,7 +57,10 @@ func testRateRules(t *testing.T, ifname string, hook *nftables.ChainHook) {
 		own := podnet.LinkLocal(from).AsSlice()
 		return slices.Concat(to, from, []byte{0x86, 0xdd, 0x60, 0, 0, 0, 0, 24, 58, 255}, own, own, []byte{kind, 0, 0, 0, 0, 0, 0, 0}, own)
 	}
-	plain := state.Attachment{OnNetwork: state.OnNetwork{MAC: from.String()}}
+	advertisement := icmp6(neighborAdvertisement)
+	sentTo := func(mac net.HardwareAddr, frame []byte) []byte { return slices.Concat(mac, frame[len(mac):]) }
+	allNodes, router, learner := net.HardwareAddr{0x33, 0x33, 0, 0, 0, 1}, topology.MACOf(v4.To), topology.LearnerMAC("blue")
+	plain := state.Attachment{OnNetwork: state.OnNetwork{Network: "blue", MAC: from.String()}}
 	plain.IPv6 = &state.IPv6{}
 	plain.RouterKnown = true
 	server, routed, choosing, upgraded := plain, plain, plain, plain
@@ -64,7 +68,7 @@ func testRateRules(t *testing.T, ifname string, hook *nftables.ChainHook) {
 	upgraded.Watched = &state.GuestPort{}
 	upgraded.Watched.State.Chooses = true
 	server.Router = true
-	routed.Network, routed.Topology = "blue", podnet.TopologyLayer2
+	routed.Topology = podnet.TopologyLayer2
 	unlimited := rateLimit{burst: 2 * neighborLimit.burst}
 	marker := b.Whole(v4, 9)[0].Frames[0]
 
@@ -87,10 +91,14 @@ func testRateRules(t *testing.T, ifname string, hook *nftables.ChainHook) {
 		"ARP with learn: all":       {choosing, arp(v4.From), neighborLimit},
 		"the same after an upgrade": {upgraded, arp(v4.From), neighborLimit},
 		"ARP reply on localnet":     {plain, arpReply, unlimited},
-		"ARP reply on layer2":       {routed, arpReply, neighborLimit},
+		"ARP reply on layer2":       {routed, arpReply, unlimited},
+		"ARP reply to the router":   {routed, sentTo(router, arpReply), neighborLimit},
+		"ARP reply to all":          {routed, sentTo(ether.Broadcast(), arpReply), neighborLimit},
+		"ARP reply to the learner":  {choosing, sentTo(learner, arpReply), neighborLimit},
 		"ARP on layer2":             {routed, arp(v4.From), neighborLimit},
 		"neighbor solicitation":     {plain, icmp6(neighborSolicitation), neighborLimit},
-		"neighbor advertisement":    {plain, icmp6(neighborAdvertisement), neighborLimit},
+		"neighbor advertisement":    {plain, advertisement, unlimited},
+		"advertisement to all":      {plain, sentTo(allNodes, advertisement), neighborLimit},
 		"echo request":              {plain, icmp6(128), unlimited},
 	} {
 		began := time.Now()
@@ -105,20 +113,22 @@ func testRateRules(t *testing.T, ifname string, hook *nftables.ChainHook) {
 		}
 	}
 	for name, test := range map[string]struct {
-		attachment       state.Attachment
-		answer, question []byte
+		attachment    state.Attachment
+		answer, other []byte
 	}{
-		"ARP with learn: all": {choosing, arpReply, arp(v4.From)},
-		"ARP on layer2":       {routed, arpReply, arp(v4.From)},
-		"neighbor discovery":  {plain, icmp6(neighborAdvertisement), icmp6(neighborSolicitation)},
+		"ARP request with learn: all": {choosing, sentTo(learner, arpReply), arp(v4.From)},
+		"ARP request on layer2":       {routed, sentTo(router, arpReply), arp(v4.From)},
+		"ARP reply to the router":     {routed, arpReply, sentTo(router, arpReply)},
+		"neighbor solicitation":       {plain, sentTo(allNodes, advertisement), icmp6(neighborSolicitation)},
+		"advertisement to one host":   {plain, sentTo(allNodes, advertisement), advertisement},
 	} {
 		if err := replaceChain(ifname, ifname, hook, leaseIndependentFilterRules(test.attachment)); err != nil {
 			t.Fatal(err)
 		}
 		countPassing(t, pod, outside, test.answer, int(unlimited.burst), marker)
 		want := int(neighborLimit.burst)
-		if got := countPassing(t, pod, outside, test.question, want, marker); got != want {
-			t.Errorf("%s: after many answers, only %d of %d questions pass", name, got, want)
+		if got := countPassing(t, pod, outside, test.other, want, marker); got != want {
+			t.Errorf("%s: after many other answers, only %d of %d frames pass", name, got, want)
 		}
 	}
 }

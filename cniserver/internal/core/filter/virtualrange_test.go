@@ -61,7 +61,7 @@ func TestRangeRaisesNeighborBurst(t *testing.T) {
 			bursts = append(bursts, limit.Burst)
 		}
 	}
-	if want := []uint32{dhcpLimit.burst, 6120, 6120, 6120}; !slices.Equal(bursts, want) {
-		t.Errorf("the bursts of DHCP, ARP, solicitations and advertisements are %v, want %v", bursts, want)
+	if want := []uint32{dhcpLimit.burst, 6120, 6120, 6120, 6120, 6120}; !slices.Equal(bursts, want) {
+		t.Errorf("the bursts of DHCP, ARP, solicitations and the three kinds of advertisements are %v, want %v", bursts, want)
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/netdef"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/facts"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -151,7 +152,7 @@ func (l *Learner) LearningRouterRows(network string) nbdb.Rows {
 		RouterPorts: []nbdb.RouterPort{{
 			Name:        port,
 			Router:      router,
-			MAC:         podnet.DeriveMAC("learner", "", "", network).String(), // never appears in a frame
+			MAC:         topology.LearnerMAC(network).String(),
 			Networks:    []string{learnerNetwork},
 			ExternalIDs: ids,
 		}},

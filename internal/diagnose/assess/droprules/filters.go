@@ -72,7 +72,7 @@ func explainNeighborRate(Case) Explanation {
 
 func explainNeighborAnswerRate(Case) Explanation {
 	return ExplainedBy(
-		"the node drops ARP replies and neighbor advertisements above its rate limit",
+		"the node drops ARP replies and neighbor advertisements to all hosts, or to OVN's routers, above its rate limit",
 		"unless the workload sends them unasked, another host asks for its address too often: find that host with tcpdump, and stop it (docs/reference/limits.md)",
 	)
 }
