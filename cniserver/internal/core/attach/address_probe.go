@@ -150,7 +150,7 @@ func (s *Attacher) IsLaterLeaseInUse(ctx context.Context, key string, lease dhcp
 	case d.Outcome == newaddress.Decline:
 		s.noteDecline(a, lease, q.conflict())
 		return true, nil
-	case d.Outcome == newaddress.Fail && q.facts.Host.MAC != nil:
+	case d.Outcome == newaddress.Fail && q.facts.Host.MayBePresent():
 		return false, q.refusal(ctx, d)
 	}
 	return false, nil // A probe that can't be sent must not keep a running workload without an address.

@@ -42,8 +42,8 @@ type inquiry struct {
 	link *dhcp.Link
 	// policy says how to probe for the address.
 	policy neigh.Policy
-	// listErr is why the pods can't be listed.
-	listErr error
+	// hostErr is why a question about a host that has answered has failed.
+	hostErr error
 
 	// polling asks the next hop while the inquiry goes on. That ends with a value in hopEnded.
 	polling  panics.Group
@@ -111,6 +111,8 @@ func (q *inquiry) ask(ctx context.Context, question newaddress.Question) {
 		q.askOffer(ctx)
 	case newaddress.AskHost:
 		q.askHost(ctx)
+	case newaddress.AskNextHopAnswers:
+		q.askNextHopAnswers(ctx)
 	case newaddress.AskProxy:
 		q.askProxy(ctx)
 	case newaddress.AskKind:

@@ -6,6 +6,7 @@ package attach
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"net"
 	"net/netip"
 	"slices"
@@ -82,18 +83,36 @@ func (q *inquiry) askHost(ctx context.Context) {
 	}
 	mac, err := replies.FindHost(ctx, q.lease.NextHop(), q.policy)
 	h := &q.facts.Host
-	if mac == nil && err == nil && h.MAC != nil && h.IsProxy.Answer != probe.Yes {
-		if err = probe.ConfirmSilence(ctx, replies.Link, h.MAC, q.lease.NextHop()); err != nil {
-			mac = h.MAC
-		}
-	}
-	if q.facts.Stage == newaddress.Leased {
-		q.s.hosts.SetReplier(on, replies.Addr, mac)
-	}
-	if !bytes.Equal(mac, h.MAC) {
+	switch {
+	case bytes.Equal(mac, h.MAC):
+	case mac == nil && err == nil:
+		*h = newaddress.Host{Former: h.MAC, WasProxy: h.IsProxy.Answer == probe.Yes}
+	default:
 		*h = newaddress.Host{MAC: mac, HasCausedDecline: q.s.hosts.HasCausedDecline(on, mac, replies.Addr)}
 	}
 	h.At, h.HasReply, h.Err = time.Now(), replies.Replier != nil, err
+	q.rememberHost()
+}
+
+// askNextHopAnswers probes for the next hop on the link on which a host has stopped answering.
+func (q *inquiry) askNextHopAnswers(ctx context.Context) {
+	h, link, nextHop := &q.facts.Host, (*rawlink.Link)(q.link), q.lease.NextHop()
+	h.NextHopAnswers.IsAsked = true
+	if nextHop.IsValid() {
+		h.NextHopAnswers.Answer = probe.Yes
+		if err := probe.AskNextHop(ctx, link, nextHop); err != nil {
+			h.NextHopAnswers.Answer = probe.No
+			q.hostErr = fmt.Errorf("the host with MAC address %s has stopped answering, but the next hop %s doesn't answer either: %w", h.Former, nextHop, err)
+		}
+	}
+	q.rememberHost()
+}
+
+// rememberHost records for later ADDs who answers for a leased address. A host that may still be present stays on record.
+func (q *inquiry) rememberHost() {
+	if h := q.facts.Host; q.facts.Stage == newaddress.Leased && (h.MAC != nil || !h.MayBePresent()) {
+		q.s.hosts.SetReplier(q.a.Segment(), q.facts.Addr.Addr(), h.MAC)
+	}
 }
 
 func (q *inquiry) askProxy(ctx context.Context) {
@@ -123,7 +142,7 @@ func (q *inquiry) askKind(ctx context.Context) {
 	}
 	h.Kind = kindOfHost(pods, q.s.pods.Annotation(), q.facts)
 	if err != nil {
-		h.Kind, q.listErr = newaddress.UnreadableKind, err
+		h.Kind, q.hostErr = newaddress.UnreadableKind, err
 	}
 }
 

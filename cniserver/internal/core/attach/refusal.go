@@ -42,7 +42,7 @@ func (q *inquiry) refusal(ctx context.Context, d newaddress.Decision) error {
 		return inUseError(conflict)
 	case newaddress.Unprobed:
 		// Remedy: Check Open vSwitch on the pod's node, and that the node can reach its VLAN and the API server.
-		return cnierr.WithCode(types.ErrTryAgainLater, fmt.Errorf("can't check whether another host has address %s: %w", f.Addr.Addr(), cmp.Or(f.Host.Err, q.listErr)))
+		return cnierr.WithCode(types.ErrTryAgainLater, fmt.Errorf("can't check whether another host has address %s: %w", f.Addr.Addr(), cmp.Or(f.Host.Err, q.hostErr)))
 	case newaddress.Dropped:
 		return q.s.ovn.explain(ctx, q.add, notAllowedError(f, context.DeadlineExceeded))
 	case newaddress.Unreadable:

@@ -46,6 +46,7 @@ type Question int
 const (
 	AskOffer Question = iota + 1
 	AskHost
+	AskNextHopAnswers
 	AskProxy
 	AskKind
 	AskNextHop

@@ -86,6 +86,9 @@ func TestDecide(t *testing.T) {
 		busy        change = func(f *Facts) { f.Node.IsBusy, f.Node.IsProgressing = true, true }
 	)
 	leasedByMAC := func(a probe.Answer) change { return func(f *Facts) { f.LeasedByMAC = Answer{true, a} } }
+	fellSilent := func(nextHop Answer) change {
+		return func(f *Facts) { f.Host = Host{At: f.Now, HasReply: true, Former: otherMAC, NextHopAnswers: nextHop} }
+	}
 	pool := func(a probe.Answer) change { return func(f *Facts) { f.HasPool = Answer{true, a} } }
 	until := func(d time.Duration, why Reason) Decision { return wait(began.Add(d), why) }
 	decline := func(why Reason) Decision { return Decision{Outcome: Decline, Reason: why} }
@@ -135,6 +138,12 @@ func TestDecide(t *testing.T) {
 		"pods that can't be listed":         {Leased, changes{answered(otherMAC, UnreadableKind)}, fail(Unprobed)},
 		"a printer, at first":               {Leased, changes{answered(otherMAC, OutsideHost)}, until(second, 0)},
 		"a printer, a second later":         {Leased, changes{after(second), answered(otherMAC, OutsideHost)}, decline(HostHasAddress)},
+		"a host that has stopped answering": {Leased, changes{fellSilent(Answer{})}, ask(AskNextHopAnswers)},
+		"a host that is gone":               {Leased, changes{fellSilent(Answer{true, probe.Yes})}, use()},
+		"the same without a next hop":       {Leased, changes{fellSilent(Answer{true, probe.Unknown})}, use()},
+		"a node that has lost its VLAN":     {Leased, changes{fellSilent(Answer{true, probe.No})}, fail(Unprobed)},
+		"the same for a chosen MAC address": {BeforePort, changes{fellSilent(Answer{true, probe.No})}, fail(Unprobed)},
+		"a proxy that the probe ignores":    {Leased, changes{fellSilent(Answer{}), func(f *Facts) { f.Host.WasProxy = true }}, use()},
 		"a second printer":                  {Leased, changes{answered(otherMAC, OutsideHost), func(f *Facts) { f.Declined = leased.Addr().Prev() }}, decline(HostHasAddress)},
 		"a printer at the required address": {Leased, changes{fixed, after(second), answered(otherMAC, OutsideHost)}, fail(HostHasAddress)},
 		"a workload that has the address":   {Leased, changes{answered(otherMAC, WorkloadWithAddress)}, use()},

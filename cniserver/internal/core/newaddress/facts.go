@@ -118,7 +118,7 @@ type Host struct {
 	At time.Time
 	// HasReply says that somebody has replied. That may be OVN or a switch, for a host that is paused or gone.
 	HasReply bool
-	// MAC is that of a host which has also answered a unicast, or nil. The fields after Err describe that host.
+	// MAC is that of a host which has also answered a unicast, or nil. The three fields after Err describe that host.
 	MAC net.HardwareAddr
 	Err error
 	// IsProxy says whether it also answers for an unrelated address, as a router with proxy ARP does.
@@ -126,6 +126,12 @@ type Host struct {
 	Kind    HostKind
 	// HasCausedDecline says that the node has declined another address because of it.
 	HasCausedDecline bool
+
+	// Former is the MAC address of a host that has answered the previous probe, if nobody has answered this one. WasProxy is its IsProxy.
+	Former   net.HardwareAddr
+	WasProxy bool
+	// NextHopAnswers says whether the next hop has answered a probe since then. It is Unknown if there is no next hop.
+	NextHopAnswers Answer
 }
 
 // HostKind says whether a host is one of the cluster's workloads.

@@ -42,6 +42,10 @@ func byHost(f Facts) Decision {
 		return ask(AskHost)
 	case h.Err != nil:
 		return fail(Unprobed)
+	case h.isSilenceInDoubt() && !h.NextHopAnswers.IsAsked:
+		return ask(AskNextHopAnswers)
+	case h.isSilenceInDoubt():
+		return fail(Unprobed)
 	case h.MAC == nil, hasOwnMAC != (why == HostHasMAC), !f.HasOutsideHosts:
 		return Decision{}
 	case f.Stage == Offered: // The controller has created the port, so no workload has the MAC address.
@@ -67,3 +71,12 @@ func byHost(f Facts) Decision {
 	}
 	return f.refuse(why)
 }
+
+// isSilenceInDoubt reports whether a host may only seem to have stopped answering, because the node has lost its VLAN.
+// A proxy's silence needs no explanation, since the probe has ignored it.
+func (h Host) isSilenceInDoubt() bool {
+	return h.Former != nil && !h.WasProxy && (!h.NextHopAnswers.IsAsked || h.NextHopAnswers.Answer == probe.No)
+}
+
+// MayBePresent reports whether a host has answered, and is not known to be gone.
+func (h Host) MayBePresent() bool { return h.MAC != nil || h.isSilenceInDoubt() }

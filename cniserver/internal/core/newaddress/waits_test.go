@@ -75,7 +75,13 @@ func (w *world) answer(q Question) {
 	case AskOffer:
 		w.Addr, w.IsOfferAsked = oneOf(w.Rand, leased, netip.Prefix{}), true
 	case AskHost:
+		before := w.Host
 		w.Host = Host{At: w.Now, MAC: oneOf(w.Rand, net.HardwareAddr(nil), ownMAC, otherMAC, otherMAC), HasCausedDecline: w.maybe()}
+		if w.Host.MAC == nil {
+			w.Host.Former, w.Host.WasProxy = before.MAC, before.IsProxy.Answer == probe.Yes
+		}
+	case AskNextHopAnswers:
+		w.Host.NextHopAnswers = Answer{true, oneOf(w.Rand, probe.Yes, probe.No, probe.Unknown)}
 	case AskProxy:
 		w.Host.IsProxy = Answer{true, oneOf(w.Rand, probe.Yes, probe.Yes, probe.No, probe.Unknown)}
 	case AskKind:

@@ -7,7 +7,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"net/netip"
 	"slices"
@@ -84,17 +83,10 @@ func (r *Replies) FindHost(ctx context.Context, nextHop netip.Addr, policy neigh
 	return host, err
 }
 
-// ConfirmSilence returns an error unless the next hop answers. Only then does the silence of a host that has just answered show that
-// it is gone. nextHop may be the zero Addr.
-func ConfirmSilence(ctx context.Context, link *rawlink.Link, host net.HardwareAddr, nextHop netip.Addr) error {
-	if !nextHop.IsValid() {
-		return nil
-	}
+// AskNextHop probes for the next hop, and returns an error unless that answers.
+func AskNextHop(ctx context.Context, link *rawlink.Link, nextHop netip.Addr) error {
 	q := neigh.NewProbeQuery(link, link.HardwareAddr(), nextHop)
-	if err := q.Resolve(ctx); err != nil {
-		return fmt.Errorf("the host with MAC address %s has stopped answering, but the next hop %s doesn't answer either: %w", host, nextHop, err)
-	}
-	return nil
+	return q.Resolve(ctx)
 }
 
 // AskIfProxy asks a host that answers for a lease's address whether it also answers for one in each other quarter of the subnet. A load
