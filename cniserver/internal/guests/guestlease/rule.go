@@ -67,7 +67,7 @@ const (
 	granted serverAnswer = iota
 	refused
 	unanswered
-	unfinished // The node could not ask, or has run out of time.
+	unfinished // The node could not ask or has run out of time, or the server has answered only a part of the exchange.
 )
 
 // leaseStep is a further question, or the result of a check.
@@ -216,6 +216,8 @@ type exchange struct {
 
 // decideAnswer returns what an exchange means for the lease. A refusal by another server than the lease's counts as silence, because
 // the guest's own client decides whether to turn to that server. For a guest that OVN answers, the node is that client.
+//
+// A server that has sent any reply doesn't ignore the client, even if the rest of the exchange was lost.
 func decideAnswer(e exchange) serverAnswer {
 	_, hasOwnReplied := e.replies[e.server]
 	isFromOther := !hasOwnReplied && len(e.replies) > 0 && e.server.IsValid()
@@ -226,7 +228,7 @@ func decideAnswer(e exchange) serverAnswer {
 		return unanswered
 	case errors.Is(e.err, dhcp.ErrRefused):
 		return refused
-	case errors.Is(e.err, rawlink.ErrNoAnswer):
+	case errors.Is(e.err, rawlink.ErrNoAnswer) && !hasOwnReplied:
 		return unanswered
 	}
 	return unfinished

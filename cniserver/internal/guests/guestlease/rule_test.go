@@ -198,6 +198,8 @@ func TestDecideAnswer(t *testing.T) {
 		"a NAK that names no server":             {exchange{err: dhcp.ErrRefused, server: ownServer}, refused},
 		"a NAK for a lease of an unknown server": {exchange{err: dhcp.ErrRefused, replies: repliesOf(other)}, refused},
 		"silence":                                {exchange{err: rawlink.ErrNoAnswer, server: ownServer}, unanswered},
+		"an offer, and then silence":             {exchange{err: rawlink.ErrNoAnswer, server: ownServer, replies: repliesOf(own)}, unfinished},
+		"only another server's offer":            {exchange{err: rawlink.ErrNoAnswer, server: ownServer, replies: repliesOf(other)}, unanswered},
 		"a timeout of the check":                 {exchange{err: context.DeadlineExceeded, server: ownServer, replies: repliesOf(other)}, unfinished},
 	} {
 		if got := decideAnswer(test.exchange); got != test.want {
