@@ -177,7 +177,7 @@ func (c *Client) Finish(now time.Time, s *watcher.State, check *Check, result wa
 	_, isKept := result.(watcher.Kept)
 	// The guest has not been asked since its RELEASE, NAK or DISCOVER.
 	isOutdated := c.standing.IsVoid() && !check.plan.standing.IsVoid() || !c.startedOver.IsZero() && check.plan.startedOver.IsZero()
-	if !check.plan.isSameAs(c.renewalPlan) || isKept && isOutdated {
+	if !check.plan.isSameAs(c.renewalPlan) || isKept && (isOutdated || check.hasOutlastedRefusedLease(now, *s)) {
 		return nil
 	}
 	if slices.Contains(check.requests, unanswered) {
@@ -194,6 +194,11 @@ func (c *Client) Finish(now time.Time, s *watcher.State, check *Check, result wa
 	}
 	c.attempts++
 	return withRefusal(result, c.refusalAfter(check))
+}
+
+// hasOutlastedRefusedLease reports whether a refused lease has ended during a check. Keeping the address would then erase the refusal.
+func (c *Check) hasOutlastedRefusedLease(now time.Time, s watcher.State) bool {
+	return !c.isEndOfRefusedLease() && factsOf(now, s, 0, false).isEndOfRefusedLease()
 }
 
 // refusalAfter returns the refusal to record after a check. It changes less and less often, because a server may offer another
