@@ -27,7 +27,8 @@ import (
 // address from the DHCP exchanges and from what the guests do, and who may use one from OVN's rows.
 // The quotations are from docs/concepts/leases.md.
 
-// TestLeaseHistories shows a failed history in its simplest form. With SHRINK=off, it only names the broken rule.
+// TestLeaseHistories shows a failed history in its simplest form. With SHRINK=off, it shows the history as it has failed, which also
+// works for a failure that doesn't repeat.
 func TestLeaseHistories(t *testing.T) { playSeeds(t, newHistory) }
 
 // TestLeaseHistoriesWithOutsideHosts does the same with outside hosts, daemons that hang, and the real ADD and DEL.
@@ -36,12 +37,13 @@ func TestLeaseHistoriesWithOutsideHosts(t *testing.T) { playSeeds(t, newOutsideH
 func playSeeds(t *testing.T, generate func(seed uint64) history) {
 	seed.Each(t, 60, func(t *testing.T, chosen uint64) {
 		h := generate(chosen)
-		first := play(t, h, false)
+		shrinks := os.Getenv("SHRINK") != "off"
+		first := play(t, h, !shrinks)
 		if first.rule == "" {
 			return
 		}
-		if os.Getenv("SHRINK") == "off" {
-			t.Fatal(first.String())
+		if !shrinks {
+			t.Fatalf("%v\n%v\nThe log:\n%s", first, h, first.log)
 		}
 		last := first
 		h = h.shrunk(func(simpler history) bool {
@@ -122,6 +124,9 @@ type ledger struct {
 	// isRefused says that this has begun with a NAK or another offer. reconciled is when an ACK has last ended the objection.
 	isObjectedTo, isRefused bool
 	reconciled              time.Time
+	// refused is when a check of the node has met that refusal and could run to its end, or the zero Time. One NAK or offer proves nothing,
+	// since the server may only have forgotten the lease. So a lost request or a handover leaves the node in doubt.
+	refused time.Time
 	// objections has each address that any server has ever refused or ignored for the client.
 	objections map[netip.Addr]bool
 	// hasStartedOver says that the guest has begun an exchange or sent a RELEASE, and that its node may not know whether it has left held.
@@ -162,8 +167,9 @@ type grant struct {
 	isSeen, isPending bool
 	// isDeclined says that the node has declined it.
 	isDeclined bool
-	// isObjectedTo and isRefused are those of the ledger, for the time before the judge takes the client for the address's holder.
+	// isObjectedTo, isRefused and refused are those of the ledger, for the time before the judge takes the client for the address's holder.
 	isObjectedTo, isRefused bool
+	refused                 time.Time
 	// byNode is when a node has last been granted the address in the client's name.
 	byNode time.Time
 }
@@ -356,17 +362,46 @@ func (j *judge) readWire() {
 		case x.Addr != l.held:
 			if g, wasGranted := l.grants[x.Addr]; wasGranted && g.Server == x.Server && !g.isObjectedTo {
 				g.isObjectedTo, g.isRefused = true, x.Reply != dhcpv4.MessageTypeNone
+				if g.isRefused && !x.IsLossy {
+					g.refused = x.At
+				}
 				l.grants[x.Addr] = g
 			}
 		case x.IsRecovering && l.awaitsRecovery:
 		case l.isObjectedTo:
+			if !x.IsByClient && x.Server == l.grants[x.Addr].Server {
+				j.noteRefusal(c, x)
+			}
 		default:
 			// "A refusal from a server with another IP address doesn't count." The node may not have heard of the last grant.
 			l.isObjectedTo = x.Server == l.grants[x.Addr].Server || !l.isCertain(x.Addr)
 			l.isRefused = l.isObjectedTo && x.Reply != dhcpv4.MessageTypeNone
+			l.refused = time.Time{}
+			j.noteRefusal(c, x)
 		}
 	}
 }
+
+// noteRefusal enters the first objection from which the guest's node can conclude that the server refuses its address.
+func (j *judge) noteRefusal(c *client, x simnet.Exchange) {
+	l := j.ledgers[c]
+	if !l.isRefused || l.knowsRefusal() || x.Reply == dhcpv4.MessageTypeNone || x.IsLossy {
+		return
+	}
+	l.refused = x.At
+	if !j.isAnswered || x.At.Before(l.grants[x.Addr].Expires) {
+		return
+	}
+	// An overdue guest now keeps the address until OVN's lease runs out. So a newcomer that has waited for the guest's node waits
+	// again, because "the server refuses the holder's lease, which ends within five minutes" (guestlease/README.md).
+	for other, theirs := range j.ledgers {
+		if other != c && theirs.latest == x.Addr {
+			delete(j.since, condition{getsRule, other})
+		}
+	}
+}
+
+func (l *ledger) knowsRefusal() bool { return l.isRefused && !l.refused.IsZero() }
 
 func (j *judge) logExchange(client string, x simnet.Exchange) {
 	j.log.Info("WIRE", "at", x.At.UTC().Format("15:04:05.0"), "client", client, "byClient", x.IsByClient, "request", x.Request, "addr", x.Addr, "server", x.Server, "reply", x.Reply)
@@ -424,7 +459,7 @@ func (j *judge) follow(c *client) {
 	isBacked := g.isSeen && time.Now().Before(g.Expires) && !(l.held == addr && l.isObjectedTo) && !l.hasStartedOver
 	if j.lasts(writeTime, "pinned", c, !l.keeps && isBacked && isPinned && !c.isPaused && c.home.node.canAdd()) {
 		l.held, l.keeps, l.given = addr, true, own.Expires
-		l.isObjectedTo, l.isRefused = g.isObjectedTo, g.isRefused
+		l.isObjectedTo, l.isRefused, l.refused = g.isObjectedTo, g.isRefused, g.refused
 	}
 	switch {
 	case addr != l.held:

@@ -405,3 +405,46 @@ func TestSourceOfMigrationRenewsNothing(t *testing.T) {
 	h.isAnswered = true
 	h.passes(t, "answered guest", 1)
 }
+
+// TestRefusalAndRestart restarts the holder's daemon at several times after the server's first NAK. The next daemon can't reach the server.
+func TestRefusalAndRestart(t *testing.T) {
+	restartAfter := func(wait time.Duration) history {
+		return history{
+			policy:  simnet.Policy{LeaseTime: caseLeaseTime},
+			clients: []actor{{kind: onceGuest, hasReservation: true}, {kind: ordinaryGuest, node: 1}},
+			steps: []step{
+				{act: startWorkload, wait: 2 * time.Second}, {act: reserve, client: 1}, {act: startWorkload, client: 1, wait: wait},
+				{act: restartDaemon, lasts: 5 * time.Second}, {act: cutUplink, wait: 6 * time.Minute},
+			},
+		}
+	}
+	restartAfter(158*time.Second).passes(t, "before the node knows of the refusal", 1)
+	for name, wait := range map[string]time.Duration{"the next check outlasts the lease": 170 * time.Second, "the next check begins after the lease": 175 * time.Second} {
+		t.Run(name, func(t *testing.T) {
+			restartAfter(wait).then(t, func(j *judge, holder *client) {
+				if holder.mayUse(holder.Addr()) || !j.clients[1].works() {
+					j.t.Errorf("the refused guest has kept its address, and its entry reports %v", j.reasonsOf(holder))
+				}
+			})
+		})
+	}
+}
+
+// TestNewcomerWaitsForLeaseFromOVN has a holder whose node reaches the server late in the newcomer's wait. The refusal then leaves the
+// holder the lease that OVN has given it, and the newcomer gets the address after that.
+func TestNewcomerWaitsForLeaseFromOVN(t *testing.T) {
+	h := history{
+		policy: simnet.Policy{LeaseTime: longerLease, HasPool: true}, isAnswered: true, hasNoObservers: true,
+		clients: []actor{{kind: onceGuest}, {kind: ordinaryGuest, node: 1}},
+		steps: []step{
+			{act: startWorkload, wait: time.Minute}, {act: cutUplink, wait: longerLease},
+			{act: startWorkload, client: 1, wait: 125 * time.Second}, {act: repairUplinks, wait: 6 * time.Minute},
+		},
+	}
+	h.passes(t, "guest", 1)
+	h.then(t, func(j *judge, _ *client) {
+		if newcomer := j.clients[1]; newcomer.Addr() != j.dhcp.Addrs[0] || !newcomer.works() {
+			j.t.Errorf("the newcomer has %s, and its entry reports %v", newcomer.Addr(), j.reasonsOf(newcomer))
+		}
+	})
+}

@@ -126,7 +126,7 @@ func (j *judge) checkKeeps(c *client) {
 	}
 	l.keeps = false
 	// With ipam.answer, "a guest keeps a refused address until the lease that OVN gave it runs out". Otherwise the server's lease counts.
-	if end := l.grants[l.held].Expires; j.isAnswered && !l.isRefused && end.Before(l.given) {
+	if end := l.grants[l.held].Expires; j.isAnswered && !l.knowsRefusal() && end.Before(l.given) {
 		l.given = end
 	}
 	isJustOver := time.Since(l.reconciled) < writeTime
@@ -143,17 +143,18 @@ func (j *judge) checkKeeps(c *client) {
 	}
 }
 
+const getsRule = "a client gets a working address"
+
 // checkGets checks that a client which would have a working address on a plain switch has one here.
 func (j *judge) checkGets(c *client) {
-	const rule = "a client gets a working address"
 	isAsking := c.runs() && !c.isPaused && !c.isBooting && !c.home.node.isCutOff
 	isDisplaced := slices.ContainsFunc(j.twins, c.hasMACIn) // A pod has taken the MAC address while the VM was stopped.
 	var due string
 	if isAsking && !isDisplaced && j.isUndisturbed() && !c.works() {
 		due = j.dueTo(c)
 	}
-	if j.lasts(repairTime, rule, c, due != "") {
-		j.fail(rule, "%s %s; its entry reports %v", c.name, due, j.reasonsOf(c))
+	if j.lasts(repairTime, getsRule, c, due != "") {
+		j.fail(getsRule, "%s %s; its entry reports %v", c.name, due, j.reasonsOf(c))
 	}
 }
 
@@ -225,7 +226,7 @@ func (j *judge) hasLease(c *client, addr netip.Addr, until time.Time) bool {
 // isTolerated reports whether a guest keeps an address beyond its lease, because no server is known to object.
 func (j *judge) isTolerated(c *client, addr netip.Addr) bool {
 	l := j.ledgers[c]
-	isSilent := j.mayBeRecovering[serverOfNode{l.grants[addr].Server, c.home.node}] && !l.isRefused
+	isSilent := j.mayBeRecovering[serverOfNode{l.grants[addr].Server, c.home.node}] && !l.knowsRefusal()
 	return isSilent || j.history.learnsAll || j.dhcp.Backs(c.mac, addr)
 }
 
@@ -314,6 +315,9 @@ func (j *judge) noteHandover(c *client) {
 	const calm = 4 * time.Minute
 	l := j.ledgers[c]
 	isSteady := time.Since(j.acted) > calm && time.Since(l.handedOver) > calm && c.kind != plainPod && !c.isPaused && c.Addr().IsValid()
+	if time.Since(l.refused) < writeTime {
+		l.refused = time.Time{}
+	}
 	recorded := time.Now()
 	if l.isUnwatched {
 		recorded = l.handedOver // The entry is as the daemon has left it.

@@ -74,6 +74,8 @@ type Exchange struct {
 	// Objects says that the server wouldn't have granted Addr, however the client had asked.
 	Objects      bool
 	IsRecovering bool
+	// IsLossy says that the server may have dropped other requests of the same exchange.
+	IsLossy bool
 	// IsReserved says that Addr is reserved for the client.
 	IsReserved bool
 	// IsLeased says that the server's record of Addr is for the client, or for one that it takes for the same.
@@ -332,6 +334,7 @@ func (d *Service) answer(s *server, request *dhcpv4.DHCPv4) {
 	x := Exchange{
 		At: time.Now(), Server: s.addr, Client: request.ClientHWAddr.String(), Request: request.MessageType(),
 		IsByClient: bytes.HasPrefix(request.TransactionID[:], []byte(clientMark)), Addr: addrOf(request.ClientIPAddr), IsRecovering: s.condition == Recovering,
+		IsLossy: s.condition == Lossy || s.condition == Overloaded,
 	}
 	if asked := request.RequestedIPAddress(); asked != nil {
 		x.Addr = addrOf(asked)
