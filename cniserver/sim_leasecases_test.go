@@ -448,3 +448,25 @@ func TestNewcomerWaitsForLeaseFromOVN(t *testing.T) {
 		}
 	})
 }
+
+// TestStationReturnsAfterLongConflict has a pod that takes the MAC address of a station, and ends at several phases of the node's retries.
+func TestStationReturnsAfterLongConflict(t *testing.T) {
+	for lasts := 8 * time.Minute; lasts < 13*time.Minute; lasts += time.Minute {
+		h := history{
+			policy: simnet.Policy{LeaseTime: time.Hour, HasPool: true}, hasNoObservers: true, clients: []actor{{kind: stationGuest}},
+			steps: []step{
+				{act: cutUplink}, {act: startWorkload, wait: 100 * time.Second}, {act: addTwin, lasts: lasts, wait: time.Second},
+				{act: repairUplinks, wait: lasts},
+			},
+		}
+		h.then(t, func(j *judge, c *client) {
+			if c.works() {
+				j.t.Fatal("the pod has not displaced the station")
+			}
+			j.elapse(4 * time.Minute)
+			if !c.works() {
+				j.t.Errorf("after a conflict of %v, the station still has no working address", lasts)
+			}
+		})
+	}
+}

@@ -20,8 +20,11 @@ import (
 const (
 	// A NIC takes baseChecks newcomers a minute, and checksPerStation more for each station that is granted.
 	baseChecks, checksPerStation = 4, 2
-	// A rejected MAC address is ignored for firstRetry. If it is in use, that time doubles up to longestRetry.
-	firstRetry, longestRetry = 10 * time.Second, 5 * time.Minute
+	// A rejected MAC address is ignored for firstRetry. If it is in use, that time doubles up to longestRetry. The node doesn't
+	// learn when a conflict ends, so the client may then have to wait that long, and for its own next request.
+	firstRetry, longestRetry = 10 * time.Second, 2 * time.Minute
+	// reportInterval is the time between two Events about the same rejection.
+	reportInterval = 5 * time.Minute
 	// maxRejections is how many rejected MAC addresses a NIC remembers.
 	maxRejections = 16
 	// recheckInterval is the time between two checks of a station's MAC address while the gateway is not known.
@@ -170,7 +173,7 @@ func (n *NIC) reject(now time.Time, mac, message string) *rejection {
 		n.rejections = append(n.rejections[max(0, len(n.rejections)-maxRejections+1):], rejection{mac: mac})
 	}
 	r := n.rejectionOf(mac)
-	if r.message == message && now.Sub(r.reported) < longestRetry {
+	if r.message == message && now.Sub(r.reported) < reportInterval {
 		return r
 	}
 	if n.warn(now, mac, watcher.Event{Reason: podevent.StationRejected, Message: message}) {
