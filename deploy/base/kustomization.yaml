@@ -8,6 +8,7 @@ resources:
 - view.yaml
 - admission.yaml
 - admission-controller.yaml
+- admission-kubevirt.yaml
 - flowschema.yaml
 - node.yaml
 - controller.yaml

@@ -81,6 +81,7 @@ func Analyze(c Cluster, o Options) Report {
 	a.annotationKey()
 	a.sharedAnnotation()
 	a.hostNames()
+	a.imitatedVMs()
 	a.admission()
 	a.installed()
 	a.unknown("physical networks", "the API doesn't have them; on a node: ovs-vsctl get Open_vSwitch . external_ids:ovn-bridge-mappings")
