@@ -16,7 +16,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/addplan"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/observer"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/sharing"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/trunk"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -93,7 +92,7 @@ type Config struct {
 	// SharedNetworks are the NADs that the pods of all namespaces may use. An element is a namespace, "namespace/name", or "*" for all
 	// namespaces. If it is nil, the namespace "default" is shared, except for trunks.
 	SharedNetworks []string
-	// TrunkNamespaces are further namespaces whose NADs a VM's trunk may name. "*" stands for all.
+	// TrunkNamespaces are further NADs that a VM's trunk may name, in the form of SharedNetworks.
 	TrunkNamespaces []string
 	// NodeEvent creates an Event on a Node. If it is nil, the Event about a segment is put on one of the pods there.
 	NodeEvent func(ctx context.Context, node, eventType, reason, message string) error
@@ -127,7 +126,7 @@ func (c Config) check() error {
 	if err := sharing.List(c.SharedNetworks).Validate(); err != nil {
 		return fmt.Errorf("CNI server: SharedNetworks: %w", err)
 	}
-	if err := trunk.SharedNamespaces(c.TrunkNamespaces).Validate(); err != nil {
+	if err := sharing.List(c.TrunkNamespaces).Validate(); err != nil {
 		return fmt.Errorf("CNI server: TrunkNamespaces: %w", err)
 	}
 	if c.Learn != "" && !podnet.ValidLearn(c.Learn) {

@@ -193,9 +193,10 @@ func (s *Server) createCore(on datapath) error {
 	}
 	preparer := &addplan.Preparer{
 		Node: cfg.NodeName, PluginType: cfg.PluginType, ExternalDHCP: cfg.ExternalDHCP, Learn: cfg.Learn, Proc: cfg.Proc, PlainHostNames: cfg.PlainHostNames,
-		AllowBorrowingManagedVFs: cfg.AllowBorrowingManagedVFs, TrunkNamespaces: cfg.TrunkNamespaces, Allotted: cfg.Allotted, GetNAD: cfg.GetNAD,
+		AllowBorrowingManagedVFs: cfg.AllowBorrowingManagedVFs, Allotted: cfg.Allotted, GetNAD: cfg.GetNAD,
 		MissingCapabilities: s.missing, Attachments: s.attachments, Pods: s.pods, Devices: s.devices, Switch: on.vswitch,
-		SharedNetworks: cfg.SharedNetworks, Returns: returns, MACChecker: macChecker, Ports: on.portLimit, OpenNetns: on.openNetns, Log: cfg.Log,
+		Access:     &addplan.Access{Shared: cfg.SharedNetworks, SharedWithTrunks: cfg.TrunkNamespaces, Returns: returns},
+		MACChecker: macChecker, Ports: on.portLimit, OpenNetns: on.openNetns, Log: cfg.Log,
 	}
 	s.attacher = attach.New(attach.Config{
 		PluginType: cfg.PluginType, AddTimeout: cfg.AddTimeout, InstallTimeout: cfg.InstallTimeout, Postponed: wire.PostponedAt(cfg.Socket),

@@ -25,7 +25,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp/cnirpc"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/observer"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/sharing"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/trunk"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/wire"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
@@ -120,7 +119,7 @@ func addNodeFlags(flags *common) *cniserver.Config {
 		return err
 	})
 	flags.set.Func("trunk-namespaces", "comma-separated `namespaces`, or * for all, whose NADs every virtual machine may add to a VLAN trunk, besides those in --shared-networks and in its own namespace", func(value string) (err error) {
-		cfg.TrunkNamespaces, err = trunk.ParseSharedNamespaces(value)
+		cfg.TrunkNamespaces, err = sharing.Parse(value)
 		return err
 	})
 	cfg.Representors = map[string]string{}

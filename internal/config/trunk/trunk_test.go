@@ -30,34 +30,6 @@ func TestParseRejects(t *testing.T) {
 	}
 }
 
-func TestSharedNamespaces(t *testing.T) {
-	vlans, err := Parse(map[string]string{Annotation: `{"lan": ["dmz", "default/dmz", "other/dmz"]}`}, "ns")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for list, want := range map[string]string{
-		"":               "ns/dmz",
-		"infra, default": "ns/dmz default/dmz",
-		"*":              "ns/dmz default/dmz other/dmz",
-	} {
-		shared, err := ParseSharedNamespaces(list)
-		var allowed []string
-		for _, v := range vlans {
-			if shared.Allows(v, "ns") {
-				allowed = append(allowed, v.NADKey)
-			}
-		}
-		if got := strings.Join(allowed, " "); got != want || err != nil {
-			t.Errorf("%q: got %q and %v, want %q", list, got, err, want)
-		}
-	}
-	for _, list := range []string{"team-*", "a,,b", "default/dmz"} {
-		if _, err := ParseSharedNamespaces(list); err == nil {
-			t.Errorf("%q is accepted", list)
-		}
-	}
-}
-
 func FuzzParse(f *testing.F) {
 	f.Add(`{"nic1": ["dmz", "ns/db", "other/db"]}`)
 	f.Fuzz(func(t *testing.T, value string) {

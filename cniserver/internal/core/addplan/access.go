@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/containernetworking/cni/pkg/types"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -22,6 +23,15 @@ import (
 
 // This file decides whether a pod may use the NAD of another namespace.
 
+// Access has the settings and the memory for that decision.
+type Access struct {
+	// Shared are the NADs for all pods, and SharedWithTrunks further ones for tagged VLANs.
+	Shared, SharedWithTrunks sharing.List
+	Returns                  *Returns
+	// generated maps each NAD of a shared namespace to whether it was generated at its last ADD. That spares most DELs a record in Returns.
+	generated sync.Map
+}
+
 // checkAccess returns an error if the NAD of an ADD is neither shared nor in the pod's namespace. A workload that already runs on the
 // network stays there, whatever the list says by now. The VLANs of a trunk have been checked with their NIC.
 func (p *Preparer) checkAccess(ctx context.Context, in Input) error {
@@ -29,16 +39,17 @@ func (p *Preparer) checkAccess(ctx context.Context, in Input) error {
 	if trunk.IsVLAN(in.Call.IfName) || migratesOn(in, nad) || p.hasRunOn(in, nad) {
 		return nil
 	}
-	return p.checkShared(ctx, p.SharedNetworks.OrDefault(), in.Pod.Namespace, nad)
+	return p.checkShared(ctx, p.Access.Shared.OrDefault(), in.Pod.Namespace, nad)
 }
 
 // checkVLANAccess is checkAccess for a tagged VLAN. Multus never sees that, and may have been told not to share the namespace "default". So
-// only a list that is set counts here.
+// only a list that is set counts here. A namespace that is shared with trunks includes the NADs of ClusterUserDefinedNetworks.
 func (p *Preparer) checkVLANAccess(ctx context.Context, podNamespace string, v trunk.VLAN) error {
-	if trunk.SharedNamespaces(p.TrunkNamespaces).Allows(v, podNamespace) {
+	nad := v.Namespace + "/" + v.Name
+	if p.Access.SharedWithTrunks.Verdict(podNamespace, nad) != sharing.Refused {
 		return nil
 	}
-	if err := p.checkShared(ctx, p.SharedNetworks, podNamespace, v.Namespace+"/"+v.Name); err != nil {
+	if err := p.checkShared(ctx, p.Access.Shared, podNamespace, nad); err != nil {
 		return fmt.Errorf("annotation %s: NIC %.100q needs a NAD that is shared, or in one of the --trunk-namespaces: %w", trunk.Annotation, v.NIC, err)
 	}
 	return nil
@@ -53,7 +64,7 @@ func migratesOn(in Input, nad string) bool {
 // a running pod can add a network to its annotation.
 func (p *Preparer) hasRunOn(in Input, nad string) bool {
 	isOnNAD := func(a state.Attachment) bool { return a.Reported && podnet.NADName(a.NADKey) == nad }
-	return slices.ContainsFunc(p.Attachments.OfPod(in.Pod), isOnNAD) || p.Returns.Use(in.Pod.Namespace, podnet.UID(in.Pod), nad)
+	return slices.ContainsFunc(p.Attachments.OfPod(in.Pod), isOnNAD) || p.Access.Returns.Use(in.Pod.Namespace, podnet.UID(in.Pod), nad)
 }
 
 func (p *Preparer) checkShared(ctx context.Context, shared sharing.List, podNamespace, nad string) error {
@@ -96,15 +107,15 @@ func (p *Preparer) isGenerated(ctx context.Context, key string) (isGenerated boo
 			return false, fmt.Errorf("check whether NetworkAttachmentDefinition %s is shared: %w", key, err)
 		}
 	}
-	p.Returns.generated.Store(key, isGenerated)
+	p.Access.generated.Store(key, isGenerated)
 	return isGenerated, nil
 }
 
 // NoteDetached lets the next sandbox of an attachment's pod use the same NAD, if that might be refused otherwise.
 func (p *Preparer) NoteDetached(a state.Attachment) {
 	nad := podnet.NADName(a.NADKey)
-	wasGenerated, isKnown := p.Returns.generated.Load(nad)
-	if a.Reported && !a.IsTagged() && !p.SharedNetworks.OrDefault().Verdict(a.Namespace, nad).Allows(!isKnown || wasGenerated.(bool)) {
-		p.Returns.Add(a.Namespace, a.UID, nad)
+	wasGenerated, isKnown := p.Access.generated.Load(nad)
+	if a.Reported && !a.IsTagged() && !p.Access.Shared.OrDefault().Verdict(a.Namespace, nad).Allows(!isKnown || wasGenerated.(bool)) {
+		p.Access.Returns.Add(a.Namespace, a.UID, nad)
 	}
 }

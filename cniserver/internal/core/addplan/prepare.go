@@ -55,7 +55,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/noderesource"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/sharing"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/trunk"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
@@ -68,14 +67,12 @@ type Preparer struct {
 	Node, PluginType, ExternalDHCP, Learn, Proc string
 	PlainHostNames                              bool
 	AllowBorrowingManagedVFs                    bool
-	TrunkNamespaces                             []string
-	SharedNetworks                              sharing.List
 	Allotted                                    func(ctx context.Context, namespace, pod, pci string) (bool, error)
 	GetNAD                                      func(ctx context.Context, namespace, name string) (*unstructured.Unstructured, error)
 
 	MissingCapabilities []string
 	Attachments         *state.Store
-	Returns             *Returns
+	Access              *Access
 	Pods                *podapi.Writer
 	Devices             *podif.Devices
 	Switch              Switch

@@ -7,7 +7,6 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"log/slog"
-	"sync"
 	"time"
 
 	ktypes "k8s.io/apimachinery/pkg/types"
@@ -23,8 +22,6 @@ const returnTime = 24 * time.Hour
 type Returns struct {
 	since *store.Store[time.Time]
 	log   *slog.Logger
-	// generated maps each NAD of a shared namespace to whether it was generated at its last ADD. That spares most DELs a record.
-	generated sync.Map
 }
 
 // OpenReturns reads the records of a directory.

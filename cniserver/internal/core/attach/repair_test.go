@@ -58,7 +58,7 @@ func newRepairNode(t *testing.T) *repairNode {
 	steps := prometheus.NewHistogramVec(prometheus.HistogramOpts{}, []string{"action", "step"})
 	pods := podapi.NewWriter(podapi.NewReader(cnitest.Pods{n.pod}, podnet.Annotation, ""), records, n.keeper.WallClock, events, log)
 	manager := leases.NewManager(leases.Config{Keeper: n.keeper, Keeper6: newKeeper(), Attachments: records, Pods: pods, Log: log})
-	n.Attacher = &Attacher{preparer: &addplan.Preparer{Returns: &addplan.Returns{}}, hooks: &hooks.None().Add, attachments: records, pods: pods, leases: manager, times: steps, log: log}
+	n.Attacher = &Attacher{preparer: &addplan.Preparer{Access: &addplan.Access{}}, hooks: &hooks.None().Add, attachments: records, pods: pods, leases: manager, times: steps, log: log}
 	n.filters, n.vswitch = &filter.Filters{}, &vswitch.Switch{} // No step of theirs runs here.
 	n.syncer = &portsync.Syncer{Ports: state.Ports{Records: records, LeaseOf: manager.Get, HasKeeper: n.keeper.Holds}, Pods: pods}
 	n.announcer = announce.New(records, nil, nil, nil, n.syncer.ExpectedEntry)
