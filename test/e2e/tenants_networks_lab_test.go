@@ -86,6 +86,10 @@ func TestNetworkBelongsToItsNamespace(t *testing.T) {
 	next := w.AttachAs("ADD", pod, printers, w.addNetns("next-sandbox"), "net1")
 	w.callCNI(0, next)
 	w.waitForPing("next-sandbox", w.Lab.Phys.Gateway.String())
+	// A VM's template can give its pod the name of another VM, which doesn't make that pod a migration's target.
+	namesake := w.prepareSandbox(v.machine, w.putLauncher(v.machine, 1), 1)
+	w.assertCallFails(1, namesake.call, types.ErrInvalidNetworkConfig, "not shared")
+	w.must(w.Delete("pod", namesake.pod.Namespace, namesake.pod.Name))
 	worldNode{w, 1}.attachTarget(v, "target")
 
 	// That a pod runs gives it no right to a further network.

@@ -55,9 +55,10 @@ func (p *Preparer) checkVLANAccess(ctx context.Context, podNamespace string, v t
 	return nil
 }
 
-// migratesOn reports whether the pod is the target of a guest that runs on a NAD in the same namespace.
+// migratesOn reports whether the pod is the target of a guest that runs on a NAD in the same namespace. That it has a source is not
+// enough, because a VM's template can give its pod the name of another VM. Only KubeVirt can mark a pod as a target.
 func migratesOn(in Input, nad string) bool {
-	return podnet.NADName(in.Guest.SourceNADKey) == nad && strings.HasPrefix(in.Guest.SourceVM, in.Pod.Namespace+"/")
+	return in.Guest.Target && podnet.NADName(in.Guest.SourceNADKey) == nad && strings.HasPrefix(in.Guest.SourceVM, in.Pod.Namespace+"/")
 }
 
 // hasRunOn reports whether an earlier sandbox of the pod was attached to a NAD. It asks only the node's own records, because the owner of
