@@ -82,6 +82,8 @@ func Analyze(c Cluster, o Options) Report {
 	a.sharedAnnotation()
 	a.hostNames()
 	a.imitatedVMs()
+	a.networkStatus()
+	a.filters()
 	a.admission()
 	a.installed()
 	a.unknown("physical networks", "the API doesn't have them; on a node: ovs-vsctl get Open_vSwitch . external_ids:ovn-bridge-mappings")
@@ -303,7 +305,7 @@ func (a *analysis) installed() {
 	}
 	a.todo("The install command is for a new installation. To upgrade the one that is there, see docs/operations/upgrade.md.")
 	// The command would replace a parent chart, or miss a release that has another name or namespace.
-	isOwnRelease := ds.Annotations["meta.helm.sh/release-name"] == releaseName && ds.Annotations["meta.helm.sh/release-namespace"] == a.options.Namespace
+	isOwnRelease := ds.Annotations[releaseNameAnnotation] == releaseName && ds.Annotations[releaseNamespaceAnnotation] == a.options.Namespace
 	if isOwnRelease {
 		a.UpgradeCommand = a.helm.upgrade()
 	}

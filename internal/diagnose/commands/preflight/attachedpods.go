@@ -17,7 +17,7 @@ import (
 
 // AttachedPod is a pod that a node daemon has attached to a network.
 type AttachedPod struct {
-	// Pod has only the metadata and the host name.
+	// Pod has only the metadata, the node and the host name.
 	Pod *corev1.Pod
 	// Entries are those that a node daemon has written, by NAD key.
 	Entries map[string]podnet.Entry
@@ -33,7 +33,7 @@ func readAttachedPods(ctx context.Context, client kubernetes.Interface) (attache
 	err = pods.EachListItem(ctx, metav1.ListOptions{FieldSelector: "status.phase!=Succeeded,status.phase!=Failed"}, func(object runtime.Object) error {
 		pod := object.(*corev1.Pod)
 		if entries := entriesOfNodeDaemon(pod); len(entries) > 0 {
-			kept := &corev1.Pod{ObjectMeta: pod.ObjectMeta, Spec: corev1.PodSpec{Hostname: pod.Spec.Hostname}}
+			kept := &corev1.Pod{ObjectMeta: pod.ObjectMeta, Spec: corev1.PodSpec{NodeName: pod.Spec.NodeName, Hostname: pod.Spec.Hostname}}
 			kept.ManagedFields = nil
 			attached = append(attached, AttachedPod{Pod: kept, Entries: entries})
 		}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -27,7 +28,7 @@ const namedPods = 5
 func (a *analysis) hostNames() {
 	c := a.cluster
 	daemons := c.nodeDaemons()
-	if daemons == nil {
+	if daemons == nil || slices.ContainsFunc(daemons.Spec.Template.Spec.Containers, isUpgraded) {
 		return
 	}
 	client := flagValue(daemons, "--dhcp")
@@ -47,6 +48,13 @@ func (a *analysis) hostNames() {
 		a.todo("If you upgrade from v0.10.0, the pods under \"DHCP host names\" get those names at their next start. Update the DNS names and the reservations by name "+
 			"that you rely on, or keep the old names: add %s to the chart value node.args, or to the node daemon's flags (docs/guides/fixed-address.md#register-a-dns-name).", plainHostNamesFlag)
 	}
+}
+
+// isUpgraded reports whether the node daemon's container is from a later version than v0.10.0. Users choose the image's tag, so it
+// goes by the liveness probe with its own grace period, which the manifests of v0.10.0 lack. Helm can combine a later chart with the old image.
+func isUpgraded(c corev1.Container) bool {
+	_, tag := SplitImage(c.Image)
+	return c.LivenessProbe != nil && c.LivenessProbe.TerminationGracePeriodSeconds != nil && !strings.HasPrefix(tag, "v0.10.")
 }
 
 func keepsPlainHostNames(c corev1.Container) bool { return isEnabled(c.Args, plainHostNamesFlag) }

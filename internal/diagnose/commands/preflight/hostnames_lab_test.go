@@ -7,12 +7,15 @@ package preflight
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
 )
@@ -60,6 +63,18 @@ func TestRenamedPodsAreListed(t *testing.T) {
 	contains(t, text, "prod/lan has 1 pod", "prod/postgres-0 as postgres-0-prod", "add --plain-host-names to the chart value node.args")
 	if strings.Contains(text, "same-") {
 		t.Errorf("the report names a pod that keeps its name:\n%s", text)
+	}
+
+	for image, advises := range map[string]bool{"registry.test/ipam:new": false, "registry.test/ipam:v0.10.0": true} {
+		present, err := loadManifests(installation.InPlace, Options{Image: image})
+		must(t, err)
+		upgraded := cluster
+		upgraded.DaemonSets = []appsv1.DaemonSet{daemons}
+		isNodeDaemon := func(w workload) bool { return w.Name == nodeDaemonSet }
+		upgraded.DaemonSets[0].Spec.Template = present.workloads[slices.IndexFunc(present.workloads, isNodeDaemon)].Spec.Template
+		if text := Analyze(upgraded, options).Text(); strings.Contains(text, "host names") != advises || !strings.Contains(text, "installed, in-place") {
+			t.Errorf("with the present manifests and the image %s, want advice on host names: %v\n%s", image, advises, text)
+		}
 	}
 
 	for _, flag := range []string{"--plain-host-names", "--dhcp=external"} {

@@ -43,6 +43,10 @@ type Cluster struct {
 	AttachedPods    []AttachedPod
 	AttachedPodsErr error
 
+	// Release is read only if Helm has installed node daemons that don't update network-status.
+	Release    *Release
+	ReleaseErr error
+
 	// Nodes counts the nodes that get a node daemon. It is 0 if they can't be listed.
 	Nodes int
 
@@ -125,6 +129,9 @@ func Read(ctx context.Context, config *rest.Config, o Options) (Cluster, error) 
 	}
 	if c.nodeDaemons() != nil {
 		c.AttachedPods, c.AttachedPodsErr = readAttachedPods(ctx, client)
+	}
+	if c.mayHaveOldNetworkStatusDefault() {
+		c.Release, c.ReleaseErr = readRelease(ctx, client, c.nodeDaemons())
 	}
 	if c.Admission, err = c.readAdmission(ctx, client, o); err != nil {
 		return Cluster{}, err
