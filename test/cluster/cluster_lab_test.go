@@ -125,8 +125,8 @@ type attached struct {
 }
 
 // pods returns the pods with a label that are on the network, according to network-status. The
-// DHCP server must have leased each address to its pod.
-func pods(t *testing.T, label string) []attached {
+// DHCP server must have leased each address to its pod. flags are further flags of kubectl.
+func pods(t *testing.T, label string, flags ...string) []attached {
 	t.Helper()
 	var list struct {
 		Items []struct {
@@ -137,7 +137,7 @@ func pods(t *testing.T, label string) []attached {
 			Spec struct{ NodeName string }
 		}
 	}
-	if err := json.Unmarshal([]byte(shell(t, "kubectl get pods -o json -l "+label)), &list); err != nil {
+	if err := json.Unmarshal([]byte(shell(t, "kubectl get pods -o json -l "+label+" "+strings.Join(flags, " "))), &list); err != nil {
 		t.Fatal(err)
 	}
 	var found []attached
@@ -232,7 +232,7 @@ logical ports 0
 n1: OVS ports 0, devices 0, records 0
 n2: OVS ports 0, devices 0, records 0`
 
-// nothingLeft waits until nothing is left of any attachment.
+// nothingLeft waits until nothing is left of any attachment, except the note by which a pod may return to another namespace's network.
 func nothingLeft(t *testing.T) {
 	t.Helper()
 	eventually(t, func() string {
@@ -242,7 +242,7 @@ func nothingLeft(t *testing.T) {
 			for node in n1 n2; do
 				node $node sh -c 'echo "$(hostname): OVS ports $(ovs-vsctl list-ports br-int | grep -vc "^patch\\|^ovn-"),"\
 					"devices $(ls /sys/class/net | grep -c _),"\
-					"records $(find /var/lib/ovn-dhcp-ipam -mindepth 2 -name "*.json" | wc -l)"'
+					"records $(find /var/lib/ovn-dhcp-ipam -mindepth 2 -name "*.json" ! -path "*/returns/*" | wc -l)"'
 			done`)
 		if left != nothing {
 			return "left:\n" + left

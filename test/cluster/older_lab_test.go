@@ -30,7 +30,7 @@ func olderVersion(t *testing.T, revision string) string {
 		git clone --quiet --no-checkout . "$CLUSTER/$revision"
 		cd "$CLUSTER/$revision"
 		git checkout --quiet --detach $revision
-		GOFLAGS= go run -C deploy/image . --arch $(go env GOARCH) --name ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:at-$revision
+		GOFLAGS= GOTOOLCHAIN=go$(cat .go-version) go run -C deploy/image . --arch $(go env GOARCH) --name ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:at-$revision
 		sed -i 's|\(image: ghcr.io/.*\):.*|\1:at-'$revision'|' deploy/install.yaml
 		sed -i 's|^appVersion: .*|appVersion: at-'$revision'|' deploy/chart/Chart.yaml
 		mv bin/image/image.tar "$CLUSTER/images/$revision.tar"

@@ -65,19 +65,8 @@ func (o ovnKube) startPods(t *testing.T, network string) []attached {
 		}
 	})
 	apply(t, o.podManifest(network+"-1", "n1", network)+o.podManifest(network+"-2", "n2", network))
-	pair = []attached{o.attachment(t, network+"-1"), o.attachment(t, network+"-2")}
+	pair = []attached{attachment(t, network+"-1"), attachment(t, network+"-2")}
 	return pair
-}
-
-// attachment waits until a pod is ready, and returns its attachment. The pod must have its name in the label run.
-func (ovnKube) attachment(t *testing.T, pod string) attached {
-	t.Helper()
-	shell(t, "kubectl wait --for=condition=Ready --timeout 5m pod/"+pod)
-	found := pods(t, "run="+pod)
-	if len(found) != 1 {
-		t.Fatalf("pod %s has the attachments %+v", pod, found)
-	}
-	return found[0]
 }
 
 // answers waits until an address answers pings from the physical network.

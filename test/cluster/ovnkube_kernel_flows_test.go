@@ -103,7 +103,7 @@ func (e emulated) serverOnNode(t *testing.T) {
 	t.Run("breth0", func(t *testing.T) {
 		serve(t, "node n1", "breth0")
 		reached(t, "far", "n2")
-		e.create(t, e.pod(t, "near", "n1", "lan"))
+		createPod(t, e.pod(t, "near", "n1", "lan"))
 		t.Cleanup(func() { shell(t, e.stopScript(attached{name: "near", node: "n1"})) })
 		failsWith(t, e.sandbox("ADD", "near", "n1"), "no DHCP server answers")
 		failsWith(t, e.trace("n1", "pod/near"), "gateway bridge")

@@ -35,7 +35,7 @@ func (e emulated) start(t *testing.T, all ...*corev1.Pod) []attached {
 	e.startSandboxes(t, all...)
 	var started []attached
 	for _, pod := range all {
-		started = append(started, e.attachment(t, pod.Name))
+		started = append(started, attachment(t, pod.Name))
 	}
 	return started
 }
@@ -45,7 +45,7 @@ func (e emulated) startSandboxes(t *testing.T, all ...*corev1.Pod) {
 	t.Helper()
 	var starts, stops []string
 	for _, pod := range all {
-		e.create(t, pod)
+		createPod(t, pod)
 		starts = append(starts, e.startScript(attached{name: pod.Name, node: pod.Spec.NodeName}))
 		stops = append(stops, e.stopScript(attached{name: pod.Name, node: pod.Spec.NodeName}))
 	}

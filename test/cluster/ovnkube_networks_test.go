@@ -47,9 +47,9 @@ spec:
 	t.Log(o.waitFor(t, "kubectl ovn-dhcp trace network blue"))
 
 	o.isolate(t, "blue")
-	machine, guest := o.startGuest(t, "blue", "blue")
-	o.runDHCPClient(t, guest)
-	guest = o.migrate(t, machine, guest, func(guest attached) { o.admitsByLabel(t, pair[0], guest.address) })
+	machine, guest := startGuest(t, "blue", "blue")
+	runDHCPClient(t, guest)
+	guest = migrateGuest(t, machine, guest, func(guest attached) { o.admitsByLabel(t, pair[0], guest.address) })
 
 	const ourRows = `for n in n1 n2; do for table in Logical_Switch Logical_Switch_Port Logical_Router Logical_Router_Port Port_Group ACL; do
 		node $n ovn-nbctl --db=unix:/run/openvswitch/ovnnb_db.sock -f csv --columns=_uuid,name,external_ids list $table

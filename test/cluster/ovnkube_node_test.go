@@ -18,7 +18,7 @@ func (o ovnKube) nodeAddresses(t *testing.T) {
 	o.waitFor(t, "kubectl get node n2 -o jsonpath={.metadata.annotations.ovn-dhcp-ipam/node-addresses} | grep "+node.mac)
 	pair := o.startPods(t, "lan")
 	o.network(t, "default", "open", `"learn": "all", "ipam": {"type": "dhcp"}`)
-	_, guest := o.startGuest(t, "open", "open")
+	_, guest := startGuest(t, "open", "open")
 	rejected := func(pod, reason string) string {
 		return fmt.Sprintf("kubectl get events --field-selector involvedObject.name=%s,reason=%s | grep 'node n2 has it'", pod, reason)
 	}
@@ -29,14 +29,14 @@ func (o ovnKube) nodeAddresses(t *testing.T) {
 
 	shell(t, "echo 02:00:00:00:01:01,"+node.address+` >"$CLUSTER/reservations/same-ip"`)
 	apply(t, o.podManifest("same-ip", "n1", `[{"name": "lan", "mac": "02:00:00:00:01:01"}]`))
-	if o.attachment(t, "same-ip").address == node.address {
+	if attachment(t, "same-ip").address == node.address {
 		t.Error("a pod has accepted a lease of the node's address")
 	}
 	shell(t, `grep 'DHCPDECLINE.* `+node.address+` ' "$CLUSTER/log/dnsmasq.log"`)
 
 	guest.address = node.address
 	shell(t, "kubectl exec "+guest.name+" -- ip address add "+guest.address+"/24 dev net1")
-	o.waitFor(t, o.announce(guest)+"; "+rejected(guest.name, "AddressRefused"))
+	o.waitFor(t, announce(guest)+"; "+rejected(guest.name, "AddressRefused"))
 	shell(t, "! kubectl exec "+guest.name+" -- ping -c 8 -W 1 -I net1 10.1.192.1")
 
 	o.podNetworkWorks(t, pair[0], pair[1])

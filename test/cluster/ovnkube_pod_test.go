@@ -36,8 +36,8 @@ func (o ovnKube) leases(t *testing.T) {
 func (o ovnKube) policy(t *testing.T) {
 	o.isolate(t, "lan")
 	pair := o.startPods(t, "lan")
-	_, guest := o.startGuest(t, "isolated", "lan")
-	o.runDHCPClient(t, guest)
+	_, guest := startGuest(t, "isolated", "lan")
+	runDHCPClient(t, guest)
 	o.admitsByLabel(t, pair[1], pair[0].address, guest.address)
 	o.podNetworkWorks(t, pair[1], pair[0])
 	renewed(t, []attached{pair[0], guest})
@@ -45,7 +45,7 @@ func (o ovnKube) policy(t *testing.T) {
 
 // qos checks that a NetworkQoS marks a pod's packets only while it selects the network. OVN-Kubernetes reads it too.
 func (o ovnKube) qos(t *testing.T) {
-	web := o.attachment(t, "web")
+	web := attachment(t, "web")
 	apply(t, `
 apiVersion: k8s.ovn.org/v1alpha1
 kind: NetworkQoS
@@ -77,8 +77,8 @@ func (o ovnKube) ipv6(t *testing.T) {
 	})
 	o.network(t, "default", "dual", `"ipam": {"type": "dhcp", "ipv6": "auto"}`)
 	pair := o.startPods(t, "dual")
-	_, guest := o.startGuest(t, "dual", "dual")
-	o.runDHCPClient(t, guest)
+	_, guest := startGuest(t, "dual", "dual")
+	runDHCPClient(t, guest)
 	address := func(pod attached, bits int) string {
 		found := o.waitFor(t, fmt.Sprintf(`kubectl exec %s -- ip -6 address show dev net1 | grep -Po 'fd00:192:\S+(?=/%d)'`, pod.name, bits))
 		o.answers(t, found)
@@ -122,8 +122,8 @@ func (o ovnKube) primaryNetwork(t *testing.T) {
 	o.enterPrimaryNetwork(t)
 	o.network(t, "tenant", "lan", `"ipam": {"type": "dhcp"}`)
 	pair := o.startPods(t, "lan")
-	_, guest := o.startGuest(t, "tenant", "tenant/lan")
-	o.runDHCPClient(t, guest)
+	_, guest := startGuest(t, "tenant", "tenant/lan")
+	runDHCPClient(t, guest)
 	o.connected(t, pair[0], pair[1], guest)
 	o.waitFor(t, "kubectl ovn-dhcp trace pod tenant/"+pair[0].name)
 	o.isolate(t, "lan")
@@ -148,5 +148,5 @@ func (o ovnKube) dhcpDaemon(t *testing.T) {
 	pair := o.startPods(t, "native")
 	shell(t, "kubectl -n ovn-dhcp-ipam rollout restart daemonset/ovn-dhcp-ipam-dhcp; "+rollout)
 	renewed(t, pair)
-	o.connected(t, pair[0], pair[1], o.attachment(t, "web"))
+	o.connected(t, pair[0], pair[1], attachment(t, "web"))
 }

@@ -76,7 +76,7 @@ func (ovnKube) logs(t *testing.T) {
 
 // quickstart checks the quickstart's pod, and that trace finds nothing wrong with it or its network.
 func (o ovnKube) quickstart(t *testing.T) {
-	o.connected(t, o.attachment(t, "web"))
+	o.connected(t, attachment(t, "web"))
 	o.waitFor(t, "kubectl ovn-dhcp trace pod default/web")
 	t.Log(o.waitFor(t, "kubectl ovn-dhcp trace network lan"))
 

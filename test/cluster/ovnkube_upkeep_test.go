@@ -15,7 +15,7 @@ func (o ovnKube) survives(t *testing.T, disrupt func(onN2 attached)) {
 	o.answers(t, pair[1].address)
 	disrupt(pair[1])
 	apply(t, o.podManifest("later", "n2", "lan"))
-	o.answers(t, o.attachment(t, "later").address)
+	o.answers(t, attachment(t, "later").address)
 	o.connected(t, pair...)
 	o.podNetworkWorks(t, pair[0], pair[1])
 }

@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -27,6 +28,7 @@ const (
 )
 
 // TestUpgradeUnderTraffic upgrades from the last release's chart and image, and rolls back, while a host outside pings each pod.
+// The pods include those that the stricter defaults concern.
 func TestUpgradeUnderTraffic(t *testing.T) {
 	released := olderVersion(t, testenv.LastRelease)
 	if released == "" {
@@ -60,43 +62,77 @@ func upgradeUnderTraffic(t *testing.T, released, values, network string) []attac
 	shell(t, helmUpgrade+released+"/chart --install --create-namespace --set "+values+awaitRollout)
 	shell(t, "kubectl apply -f "+released+"/examples/"+network)
 	all := workloads(t)
+	concerned := startConcernedWorkloads(t)
 	logs(t)
+	watched := slices.Concat(all, concerned.all())
 	var pings []*outsidePing
-	for _, p := range all {
+	for _, p := range watched {
 		pings = append(pings, startOutsidePing(t, p))
 	}
+	sharing := concerned.checkPreflightBefore(t)
 	for _, step := range []struct {
 		command    string
 		isReleased bool
+		// check is what this step shows besides the checks of all steps.
+		check func(*testing.T)
 	}{
-		{helmUpgrade + "deploy/chart --set " + values + ",image.tag=" + lastReleaseTag, true},
-		{helmUpgrade + "deploy/chart --set " + values, false},
-		{"helm rollback --namespace ovn-dhcp-ipam ovn-dhcp-ipam 1", true},
-		{helmUpgrade + released + "/chart --reuse-values --set image.tag=$(sed -n 's/^appVersion: //p' deploy/chart/Chart.yaml)", false},
-		{helmUpgrade + "deploy/chart --reuse-values", false},
+		{helmUpgrade + "deploy/chart --set " + values + ",image.tag=" + lastReleaseTag, true, concerned.checkPreflightNamesHostNames},
+		{helmUpgrade + "deploy/chart --set " + values + " " + sharing, false, func(t *testing.T) {
+			concerned.checkPreflightAfter(t)
+			concerned.checkNetworkIsOpen(t)
+			renewed(t, watched)
+		}},
+		{"helm rollback --namespace ovn-dhcp-ipam ovn-dhcp-ipam 1", true, func(t *testing.T) {
+			checkAddressesArePermanent(t, all)
+			concerned.checkNetworkIsOpen(t)
+			renewed(t, watched)
+		}},
+		{helmUpgrade + released + "/chart --reuse-values --set image.tag=$(sed -n 's/^appVersion: //p' deploy/chart/Chart.yaml)", false, concerned.checkNetworkIsClosed},
+		{helmUpgrade + "deploy/chart --reuse-values", false, func(t *testing.T) {
+			concerned.checkPreflightNamesOldDefault(t)
+			renewed(t, watched)
+		}},
 	} {
 		began := time.Now()
 		shell(t, step.command+awaitRollout)
 		awaitImages(t, step.isReleased)
 		t.Logf("%s: %v", step.command, time.Since(began).Round(time.Second))
-		shell(t, `kubectl run new --image=busybox:1 --annotations=k8s.v1.cni.cncf.io/networks=lan
-			kubectl wait --for=condition=Ready --timeout 300s pod/new
-			kubectl exec new -- ping -c 1 -w 60 -I net1 10.1.192.1
-			kubectl delete pod new --grace-period 1`)
+		checkNewPodWorks(t, "lan")
+		step.check(t)
+		concerned.checkUnchanged(t)
 		if refused := shell(t, refusedWrites); refused != "" {
 			t.Errorf("the API server has refused a daemon: %s", refused)
 		}
 	}
-	renewed(t, all)
 	time.Sleep(pingsInFlight * pingInterval) // so that every request up to here counts
 	for _, ping := range pings {
 		ping.checkNoLoss(t)
 	}
 	unchanged(t, all)
 	shell(t, "kubectl delete pod db-0 --wait; kubectl wait --for=create pod/db-0; kubectl wait --for=condition=Ready --timeout 300s pod/db-0")
+	concerned.checkNextStartChangesHostName(t)
 	all = pods(t, "network=lan")
 	reach(t, all)
 	return all
+}
+
+// checkNewPodWorks starts a pod on a network, which must reach the gateway, and deletes it.
+func checkNewPodWorks(t *testing.T, network string) {
+	t.Helper()
+	shell(t, `kubectl run new --image=busybox:1 --annotations=k8s.v1.cni.cncf.io/networks=`+network+`
+		kubectl wait --for=condition=Ready --timeout 300s pod/new
+		kubectl exec new -- ping -c 1 -w 60 -I net1 10.1.192.1
+		kubectl delete pod new --grace-period 1`)
+}
+
+// checkAddressesArePermanent checks that no address ends with its lease, because the last release doesn't prolong addresses.
+func checkAddressesArePermanent(t *testing.T, all []attached) {
+	t.Helper()
+	for _, p := range all {
+		if has := shell(t, "kubectl exec "+p.name+" -- ip -4 -o address show dev net1"); !strings.Contains(has, "valid_lft forever") {
+			t.Errorf("%s has %s", p.name, has)
+		}
+	}
 }
 
 // refusedWrites prints the lines in which the running daemons complain about an admission policy.
