@@ -19,7 +19,7 @@ func TestAnswered(t *testing.T) {
 	s.Answered = true
 	addr := netip.MustParsePrefix("192.0.2.9/24")
 	for _, seen := range []Sighting{
-		Discover{}, Request{Addr: addr.Addr()}, Ack{dhcp.Lease{Addr: addr, Expires: now.Add(3 * time.Hour)}}, Nak{addr.Addr()},
+		Discover{}, Request{Addr: addr.Addr()}, Ack{Lease: dhcp.Lease{Addr: addr, Expires: now.Add(3 * time.Hour)}}, Nak{addr.Addr()},
 		ARP{Sender: addr.Addr()}, Release{addr.Addr()}, Tick{},
 	} {
 		var effects Effects

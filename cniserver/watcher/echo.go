@@ -26,7 +26,7 @@ import (
 //     types of their own. Neither is a lease.
 //   - A relay agent may pass on a reply that the guest has written. Nothing in the reply shows that, so relayed
 //     replies don't count for suspectFor after the guest has sent a message that could be echoed.
-//   - A guest that uses a relay agent's options can choose its subnet and, with dnsmasq, the server identifier.
+//   - A guest that uses a relay agent's options can choose its subnet and, with dnsmasq, the server identifier (override.go).
 
 // suspectFor is how long replies are distrusted after the guest has sent a message that a server or relay could send
 // back looking like a lease. It is longer than a host keeps the fragments of an incomplete datagram, which is 30

@@ -161,7 +161,7 @@ func TestHearServer(t *testing.T) {
 		for _, c := range change {
 			c(&lease)
 		}
-		return Ack{lease}
+		return Ack{Lease: lease}
 	}
 	noMask := func(l *dhcp.Lease) { l.Addr = netip.PrefixFrom(l.Addr.Addr(), 32) }
 	ignored := func(text string) func(*dhcp.Lease) {

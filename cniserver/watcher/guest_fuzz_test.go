@@ -128,7 +128,7 @@ func newGame(t *testing.T, kind serverKind, relayed bool) *game {
 	add := frameInterpreter{mac: guestMAC()}
 	add.interpretFrame(g.now, udp(guestMAC(), 68, 67, request), false)
 	ack := add.interpretFrame(g.now, udp(serverMAC(), 67, 68, g.server.answer(g.now, request).ToBytes()), true).(Ack)
-	g.state, _ = NewState(g.now).Next(g.now, Probed(ack))
+	g.state, _ = NewState(g.now).Next(g.now, Probed{ack.Lease})
 	return g
 }
 

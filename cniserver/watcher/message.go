@@ -86,9 +86,9 @@ func (l *frameInterpreter) interpretReply(now time.Time, payload []byte, source 
 	l.requests.remove(r.xid)
 	l.granted = lease
 	if dhcpecho.MayAnswerInform(m) {
-		return UnprovenAck{Lease: lease, Suspect: l.isGuestSuspect(now)}
+		return UnprovenAck{Lease: lease, Suspect: l.isGuestSuspect(now), Relayed: isRelayed(m)}
 	}
-	return Ack{lease}
+	return Ack{Lease: lease, Relayed: isRelayed(m)}
 }
 
 // decode decodes a message from or to the port's own client. It returns false if the message is malformed or belongs to
@@ -252,23 +252,15 @@ func (rs pendingRequests) find(now time.Time, xid [4]byte) (dhcpRequest, bool) {
 
 // parseReleaseOrDecline returns the Release or Decline that a guest's IPv4 frame may be, or nil.
 func parseReleaseOrDecline(frame []byte) Sighting {
-	const ciaddr, sname, file, cookie, options = 12, 44, 108, 236, 240
+	const ciaddr = 12
 	payload := payloadToServer(frame)
-	if len(payload) < options {
-		return nil
-	}
-	var kinds, requested [][]byte
-	for _, field := range [][]byte{payload[options:], payload[file:cookie], payload[sname:file]} {
-		kinds = append(kinds, optionValues(field, dhcpv4.OptionDHCPMessageType)...)
-		requested = append(requested, optionValues(field, dhcpv4.OptionRequestedIPAddress)...)
-	}
-	client := addrFromBytes(payload[ciaddr : ciaddr+4])
-	for _, kind := range kinds {
+	for _, kind := range possibleValues(payload, dhcpv4.OptionDHCPMessageType) {
+		client := addrFromBytes(payload[ciaddr : ciaddr+4])
 		switch dhcpv4.MessageType(kind[0]) {
 		case dhcpv4.MessageTypeRelease:
 			return Release{client}
 		case dhcpv4.MessageTypeDecline:
-			return Decline{declinedAddr(requested, client)}
+			return Decline{declinedAddr(possibleValues(payload, dhcpv4.OptionRequestedIPAddress), client)}
 		}
 	}
 	return nil
@@ -298,6 +290,15 @@ func payloadToServer(frame []byte) []byte {
 		return nil
 	}
 	return frame[udp+ether.UDPHeaderLen:]
+}
+
+// possibleValues returns each value that a server could read for an option in a message. None is empty.
+func possibleValues(payload []byte, code dhcpv4.OptionCode) [][]byte {
+	const sname, file, cookie, options = 44, 108, 236, 240
+	if len(payload) < options {
+		return nil
+	}
+	return slices.Concat(optionValues(payload[options:], code), optionValues(payload[file:cookie], code), optionValues(payload[sname:file], code))
 }
 
 // optionValues returns each value that an option has in a field, up to the first broken option. None is empty.

@@ -23,6 +23,7 @@ func (s State) Next(now time.Time, seen Sighting) (State, Effects) {
 		n.reportBadTraffic(seen)
 		return n.State, n.effects
 	}
+	seen = n.withoutChosenServer(seen)
 	n.expireLeases()
 	n.noteGuestRunning(seen)
 	n.followRenewal(seen)
@@ -108,6 +109,8 @@ func (n *stateTransition) applySighting(seen Sighting) {
 		n.onAck(e.Lease)
 	case UnprovenAck:
 		n.onUnprovenAck(e)
+	case ServerOverride:
+		n.MayOverrideServer = true
 	case Abandoned:
 		if e.Addr == n.Lease.Addr.Addr() {
 			n.switchToSecondLease()

@@ -63,7 +63,7 @@ func situation(t *testing.T, name string) (State, time.Time) {
 	t.Helper()
 	t0 := start()
 	s := NewState(t0)
-	ack := Ack{leaseOf("192.0.2.10", t0)}
+	ack := Ack{Lease: leaseOf("192.0.2.10", t0)}
 	switch name {
 	case "open, no address":
 		return s, t0.Add(20 * time.Second)
@@ -115,7 +115,7 @@ func TestNext(t *testing.T) {
 		"DISCOVER": Discover{}, "REQUEST of x": Request{Addr: addr(x)}, "REQUEST of y": Request{Addr: addr(y)}, "REQUEST": Request{}, "INFORM": Inform{}, "RARP": RARP{}, "gone": Gone{}, "tick": Tick{},
 		"NAK of x": Nak{addr(x)}, "NAK of y": Nak{addr(y)}, "DECLINE of x": Decline{addr(x)}, "DECLINE of y": Decline{addr(y)},
 		"RELEASE of x": Release{addr(x)}, "RELEASE of y": Release{addr(y)},
-		"ACK of x": Ack{leaseOf(x, t0.Add(time.Hour))}, "ACK of y": Ack{leaseOf(y, t0.Add(time.Hour))},
+		"ACK of x": Ack{Lease: leaseOf(x, t0.Add(time.Hour))}, "ACK of y": Ack{Lease: leaseOf(y, t0.Add(time.Hour))},
 		"ARP of x": arp(x), "ARP of y": arp(y), "ARP probe": arp("0.0.0.0"), "ARP of the gateway": arp("192.0.2.1"),
 		"foreign MAC": ForeignMAC{guestMAC()}, "server": ServerTraffic{}, "overrun": Overrun{Class: "x"},
 		"probe of x": Probed{leaseOf(x, t0.Add(time.Hour))}, "probe of y": Probed{leaseOf(y, t0.Add(time.Hour))},
@@ -273,7 +273,7 @@ func TestChoosing(t *testing.T) {
 // TestACKBeforeLearned checks that an address from a server isn't replaced by one that OVN has learned by ARP.
 func TestACKBeforeLearned(t *testing.T) {
 	s, now := situation(t, "open, probed")
-	s, now = after(s, now, Ack{leaseOf("192.0.2.20", now)}, Learned{chosen("192.0.2.30")})
+	s, now = after(s, now, Ack{Lease: leaseOf("192.0.2.20", now)}, Learned{chosen("192.0.2.30")})
 	if s.Phase != bound || s.Lease.Addr.Addr() != addr("192.0.2.20") {
 		t.Errorf("%s %v", s.Phase, s.Lease.Addr)
 	}
@@ -306,7 +306,7 @@ func TestReleasedAddressIsNotConfirmed(t *testing.T) {
 		if s.Phase != open || s.Confirmed || !s.Lease.Addr.IsValid() || !s.Deadline().Equal(end) {
 			t.Errorf("%T: %s, confirmed %v, address %v, deadline %v", e, s.Phase, s.Confirmed, s.Lease.Addr, s.Deadline())
 		}
-		again, _ := s.Next(end.Add(-time.Second), Ack{leaseOf("192.0.2.10", start().Add(2*time.Hour))})
+		again, _ := s.Next(end.Add(-time.Second), Ack{Lease: leaseOf("192.0.2.10", start().Add(2*time.Hour))})
 		if again, _ = again.Next(end, Tick{}); again.Phase != bound {
 			t.Errorf("%T: after an ACK: %s", e, again.Phase)
 		}
@@ -358,7 +358,7 @@ func TestExpiryUnseen(t *testing.T) {
 		if p := s.Published; p.State != open || p.Addr.Addr() != addr("192.0.2.10") || !p.Expires.IsZero() {
 			t.Errorf("%s: published %+v", name, p)
 		}
-		if again, _ := s.Next(end.Add(time.Hour), Ack{leaseOf("192.0.2.10", end.Add(time.Hour))}); again.Phase != bound || again.Void {
+		if again, _ := s.Next(end.Add(time.Hour), Ack{Lease: leaseOf("192.0.2.10", end.Add(time.Hour))}); again.Phase != bound || again.Void {
 			t.Errorf("%s: after an ACK: %+v", name, again)
 		}
 		s, _ = s.Next(end.Add(time.Hour), Release{addr("192.0.2.10")})
@@ -380,7 +380,7 @@ func TestExpiryComesFirst(t *testing.T) {
 func TestInfiniteLease(t *testing.T) {
 	lease := leaseOf("192.0.2.10", start())
 	lease.Expires = time.Time{}
-	s, now := after(NewState(start()), start(), Ack{lease})
+	s, now := after(NewState(start()), start(), Ack{Lease: lease})
 	if got := s.Deadline(); !got.IsZero() {
 		t.Errorf("deadline %v", got)
 	}
@@ -416,7 +416,7 @@ func TestRefused(t *testing.T) {
 		{"group", with("224.0.0.9/24", nil), "not a host address"},
 		{"none", dhcp.Lease{}, "not a host address"},
 	} {
-		for _, e := range []Sighting{Ack{c.lease}, Probed{c.lease}} {
+		for _, e := range []Sighting{Ack{Lease: c.lease}, Probed{c.lease}} {
 			s, now := situation(t, "open, probed")
 			got, effects := s.Next(now, e)
 			if got.Phase != open || got.Lease.Addr != s.Lease.Addr {
@@ -429,7 +429,7 @@ func TestRefused(t *testing.T) {
 		}
 	}
 	for _, prefix := range []string{"192.0.2.0/31", "192.0.2.255/32", "192.0.2.255/22"} {
-		s, _ := NewState(start()).Next(start(), Ack{with(prefix, nil)})
+		s, _ := NewState(start()).Next(start(), Ack{Lease: with(prefix, nil)})
 		if s.Phase != bound {
 			t.Errorf("%s is refused", prefix)
 		}
@@ -437,7 +437,7 @@ func TestRefused(t *testing.T) {
 }
 
 func TestOldAckIsNoLease(t *testing.T) {
-	s, _ := NewState(start()).Next(start().Add(time.Hour), Ack{leaseOf("192.0.2.10", start())})
+	s, _ := NewState(start()).Next(start().Add(time.Hour), Ack{Lease: leaseOf("192.0.2.10", start())})
 	if s.Phase != open || s.Lease.Addr.IsValid() {
 		t.Errorf("%s %v", s.Phase, s.Lease.Addr)
 	}
@@ -446,13 +446,13 @@ func TestOldAckIsNoLease(t *testing.T) {
 // TestRenewal checks that a renewal changes only the expiry, even if the server leaves
 // out mask and router, and that renewals are published only once in ten seconds.
 func TestRenewal(t *testing.T) {
-	s, t0 := after(NewState(start()), start(), Ack{leaseOf("192.0.2.10", start())})
+	s, t0 := after(NewState(start()), start(), Ack{Lease: leaseOf("192.0.2.10", start())})
 	for i := range 9 {
 		now := t0.Add(time.Duration(i+1) * time.Second)
 		bare := leaseOf("192.0.2.10", now)
 		bare.Addr, bare.Gateway = netip.PrefixFrom(bare.Addr.Addr(), 32), netip.Addr{}
 		var effects Effects
-		if s, effects = s.Next(now, Ack{bare}); len(said(effects)) > 0 {
+		if s, effects = s.Next(now, Ack{Lease: bare}); len(said(effects)) > 0 {
 			t.Errorf("second %d: %v", i, said(effects))
 		}
 	}
@@ -491,7 +491,7 @@ func TestOpenForLong(t *testing.T) {
 			t.Fatalf("again: %v, %s", said(effects), s.Phase)
 		}
 		now = due.Add(30 * time.Minute)
-		s, _ = s.Next(now, Ack{leaseOf("192.0.2.10", now)})
+		s, _ = s.Next(now, Ack{Lease: leaseOf("192.0.2.10", now)})
 		s, _ = s.Next(now, Discover{})
 	}
 }
@@ -537,7 +537,7 @@ func TestFlapping(t *testing.T) {
 	for i := range 100 {
 		now = now.Add(590 * time.Millisecond)
 		var effects Effects
-		s, effects = s.Next(now, Ack{leaseOf(fmt.Sprintf("192.0.2.%d", 10+i), now)})
+		s, effects = s.Next(now, Ack{Lease: leaseOf(fmt.Sprintf("192.0.2.%d", 10+i), now)})
 		taken[s.Lease.Addr.Addr()] = true
 		for _, r := range said(effects) {
 			if r == ReasonAddressRefused {
@@ -548,7 +548,7 @@ func TestFlapping(t *testing.T) {
 	if len(taken) != movesPerMinute || reported != 1 {
 		t.Errorf("%d addresses taken, %d refusals reported", len(taken), reported)
 	}
-	s, _ = s.Next(now.Add(time.Minute), Ack{leaseOf("192.0.2.200", now)})
+	s, _ = s.Next(now.Add(time.Minute), Ack{Lease: leaseOf("192.0.2.200", now)})
 	if s.Lease.Addr.Addr() != addr("192.0.2.200") {
 		t.Errorf("a minute later: %v", s.Lease.Addr)
 	}
@@ -563,7 +563,7 @@ func TestWritesAreBounded(t *testing.T) {
 		now = now.Add(500 * time.Millisecond)
 		e := Sighting(Discover{})
 		if i%2 == 1 {
-			e = Ack{leaseOf("192.0.2.10", now)}
+			e = Ack{Lease: leaseOf("192.0.2.10", now)}
 		}
 		var effects Effects
 		s, effects = s.Next(now, e)
@@ -590,7 +590,7 @@ func TestDeadline(t *testing.T) {
 			a := fmt.Sprintf("192.0.2.%d", r.IntN(5))
 			lease := leaseOf(a, now)
 			lease.Expires = now.Add(time.Duration(r.IntN(300)) * time.Second)
-			seen := []Sighting{Discover{}, Nak{addr(a)}, Decline{addr(a)}, Release{addr(a)}, Ack{lease}, Ack{lease}, Probed{lease}, Learned{chosen(a)}, arp(a), arp(a), Tick{}}
+			seen := []Sighting{Discover{}, Nak{addr(a)}, Decline{addr(a)}, Release{addr(a)}, Ack{Lease: lease}, Ack{Lease: lease}, Probed{lease}, Learned{chosen(a)}, arp(a), arp(a), Tick{}}
 			s, _ = s.Next(now, seen[r.IntN(len(seen))])
 			if at := s.Deadline(); !at.IsZero() {
 				if !at.After(now) {
@@ -631,7 +631,7 @@ func TestPublishedSource(t *testing.T) {
 		{name: "takes another offer", situation: "open, probed", seen: []Sighting{Discover{}, Request{Addr: y}}},
 		{name: "discovers from an old address", situation: "bound", seen: []Sighting{Discover{Source: y}}, want: y},
 		{name: "renews a missed lease", situation: "bound", seen: []Sighting{Request{Addr: y, Source: y}}, want: y},
-		{name: "has renewed it", situation: "bound", seen: []Sighting{Request{Addr: y, Source: y}, Ack{leaseOf(y.String(), start().Add(time.Hour))}}},
+		{name: "has renewed it", situation: "bound", seen: []Sighting{Request{Addr: y, Source: y}, Ack{Lease: leaseOf(y.String(), start().Add(time.Hour))}}},
 		{name: "may have renewed unseen", situation: "lost", want: x},
 	} {
 		s, now := situation(t, c.situation)

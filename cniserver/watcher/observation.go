@@ -64,7 +64,11 @@ type (
 	// answers was seen on this port. The lease has the address, server, client identifier, hardware addresses and
 	// times, and a gateway if the server named one. Expires counts from the REQUEST. The address can be any that a host
 	// may have.
-	Ack struct{ Lease dhcp.Lease }
+	Ack struct {
+		Lease dhcp.Lease
+		// Relayed says that the reply has come through a relay agent, so that only its server identifier names the server.
+		Relayed bool
+	}
 
 	// UnprovenAck is like Ack, but the reply may also be the answer to an INFORM with the same transaction ID.
 	UnprovenAck struct {
@@ -72,6 +76,8 @@ type (
 		// Suspect says that the guest has recently sent an INFORM whose answer could look like a lease, or a frame that
 		// could hide such an INFORM.
 		Suspect bool
+		// Relayed is as in Ack.
+		Relayed bool
 	}
 
 	// Nak is a server's NAK to a REQUEST that was seen from this port.
@@ -127,6 +133,10 @@ type (
 	// ServerTraffic is a message from the guest that only a DHCP server sends.
 	ServerTraffic struct{}
 
+	// ServerOverride says that the guest has asked DHCP servers to name another host as the server (RFC 5107), or that it has sent so
+	// many frames that such a message may have been missed.
+	ServerOverride struct{}
+
 	// Overrun says that one kind of frames, such as ARP, came too fast on the port, so that this kind was ignored for a
 	// while.
 	Overrun struct {
@@ -165,27 +175,28 @@ type (
 	Tick struct{}
 )
 
-func (Discover) sighting()      {}
-func (Request) sighting()       {}
-func (Unicast) sighting()       {}
-func (Ack) sighting()           {}
-func (UnprovenAck) sighting()   {}
-func (Nak) sighting()           {}
-func (Decline) sighting()       {}
-func (Release) sighting()       {}
-func (Inform) sighting()        {}
-func (ARP) sighting()           {}
-func (RARP) sighting()          {}
-func (Neighbor) sighting()      {}
-func (Taken) sighting()         {}
-func (ForeignMAC) sighting()    {}
-func (ServerTraffic) sighting() {}
-func (Overrun) sighting()       {}
-func (Gone) sighting()          {}
-func (Probed) sighting()        {}
-func (Learned) sighting()       {}
-func (SecondAddress) sighting() {}
-func (Abandoned) sighting()     {}
-func (Adopted) sighting()       {}
-func (Present) sighting()       {}
-func (Tick) sighting()          {}
+func (Discover) sighting()       {}
+func (Request) sighting()        {}
+func (Unicast) sighting()        {}
+func (Ack) sighting()            {}
+func (UnprovenAck) sighting()    {}
+func (Nak) sighting()            {}
+func (Decline) sighting()        {}
+func (Release) sighting()        {}
+func (Inform) sighting()         {}
+func (ARP) sighting()            {}
+func (RARP) sighting()           {}
+func (Neighbor) sighting()       {}
+func (Taken) sighting()          {}
+func (ForeignMAC) sighting()     {}
+func (ServerTraffic) sighting()  {}
+func (ServerOverride) sighting() {}
+func (Overrun) sighting()        {}
+func (Gone) sighting()           {}
+func (Probed) sighting()         {}
+func (Learned) sighting()        {}
+func (SecondAddress) sighting()  {}
+func (Abandoned) sighting()      {}
+func (Adopted) sighting()        {}
+func (Present) sighting()        {}
+func (Tick) sighting()           {}

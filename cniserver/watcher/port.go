@@ -94,6 +94,8 @@ type watchedPort struct {
 	enabled   frameClass
 	muted     map[frameClass]time.Time
 	discarded uint64
+	// hasMissedMessages says that noteMissedMessages has been called.
+	hasMissedMessages bool
 	// missed is when answers to the guest's duplicate address probes may last have been missed.
 	missed     time.Time
 	forwarding sampler.Forwarding
@@ -126,9 +128,12 @@ func (t *watchedPort) takeFrame(now time.Time, c frameClass, frame []byte, toGue
 			t.reportMissedDADAnswers(now)
 		}
 		if c == messages {
-			t.listener.markGuestSuspect(now)
+			t.noteMissedMessages(now)
 		}
 		return t.mute(now, c)
+	}
+	if c == messages && overridesServer(frame) {
+		t.report(ServerOverride{})
 	}
 	seen := t.listener.interpretFrame(now, frame, toGuest)
 	switch seen := seen.(type) {
@@ -158,8 +163,17 @@ func (t *watchedPort) reportMissedDADAnswers(now time.Time) {
 func (t *watchedPort) noteBufferOverflow(now time.Time, c frameClass) {
 	t.reportMissedDADAnswers(now)
 	if c != announcements {
-		t.listener.markGuestSuspect(now)
+		t.noteMissedMessages(now)
 	}
+}
+
+// noteMissedMessages records that the guest may have sent any message unseen.
+func (t *watchedPort) noteMissedMessages(now time.Time) {
+	if !t.hasMissedMessages {
+		t.hasMissedMessages = true
+		t.report(ServerOverride{})
+	}
+	t.listener.markGuestSuspect(now)
 }
 
 // mute makes the socket's filter block a kind of frames for mutedFor, unless it does so already.

@@ -11,7 +11,7 @@ import (
 func TestOnlyReleaseEndsGivenLease(t *testing.T) {
 	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	lease := leaseOf("192.0.2.10", now)
-	s, _ := NewState(now).Next(now, Ack{lease})
+	s, _ := NewState(now).Next(now, Ack{Lease: lease})
 	s, _ = s.Next(now, Nak{Addr: lease.Addr.Addr()})
 	if given := s.Renewal.GivenUntil; given.IsZero() || !given.Equal(lease.Expires) {
 		t.Errorf("after a NAK, the given lease ends at %v, want %v", given, lease.Expires)

@@ -22,8 +22,8 @@ func TestSecondLease(t *testing.T) {
 		want  string
 	}{
 		{name: "keeps both", seen: []Sighting{SecondAddress{addr(y)}}, want: x},
-		{name: "renews the second", seen: []Sighting{SecondAddress{addr(y)}, Request{Addr: addr(y)}, Ack{second}}, want: x},
-		{name: "renews the first", seen: []Sighting{Ack{leaseOf(x, start().Add(time.Hour))}}, after: 90 * time.Minute, want: x},
+		{name: "renews the second", seen: []Sighting{SecondAddress{addr(y)}, Request{Addr: addr(y)}, Ack{Lease: second}}, want: x},
+		{name: "renews the first", seen: []Sighting{Ack{Lease: leaseOf(x, start().Add(time.Hour))}}, after: 90 * time.Minute, want: x},
 		{name: "no longer has the first", seen: []Sighting{Abandoned{addr(x)}}, want: y},
 		{name: "releases the first", seen: []Sighting{Release{addr(x)}}, want: y},
 		{name: "declines the first", seen: []Sighting{Decline{addr(x)}}, want: y},
@@ -32,7 +32,7 @@ func TestSecondLease(t *testing.T) {
 		{name: "has released the second", seen: []Sighting{SecondAddress{addr(y)}, Release{addr(y)}, Abandoned{addr(x)}}, want: x},
 	} {
 		s, now := situation(t, "open, started over")
-		s, now = after(s, now, append([]Sighting{Ack{second}}, c.seen...)...)
+		s, now = after(s, now, append([]Sighting{Ack{Lease: second}}, c.seen...)...)
 		s, _ = s.Next(now.Add(c.after), Tick{})
 		if s.Phase != bound || s.Lease.Addr.Addr() != addr(c.want) {
 			t.Errorf("%s: port is %s with %s, want %s", c.name, s.Phase, s.Lease.Addr, c.want)

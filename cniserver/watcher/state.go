@@ -66,6 +66,8 @@ type State struct {
 	// Untimed says that a server was seen to grant a lease without T1 and T2, so that an ACK without them is normal on
 	// this network, and need not be the answer to an INFORM.
 	Untimed bool `json:"untimed,omitempty"`
+	// MayOverrideServer says that there has been a ServerOverride on the port.
+	MayOverrideServer bool `json:"may_override_server,omitempty"`
 
 	// Opened is when port security began to allow any address on the port, or when the guest began to run there.
 	// StartedOver is when the guest was last seen to look for an address, or to choose one.

@@ -202,7 +202,7 @@ func (p *guestPort) onEntry(now time.Time, e podnet.Entry) {
 func differInPersistentFields(old, now watcher.State) bool {
 	return old.Phase != now.Phase || old.Confirmed != now.Confirmed || old.Void != now.Void || old.Lease.MTU != now.Lease.MTU ||
 		old.Lease.Addr != now.Lease.Addr || !old.Lease.Expires.Equal(now.Lease.Expires) || old.Probe.Addr != now.Probe.Addr ||
-		old.Absent != now.Absent || old.Untimed != now.Untimed || old.HasAdopted != now.HasAdopted ||
+		old.Absent != now.Absent || old.MayOverrideServer != now.MayOverrideServer || old.Untimed != now.Untimed || old.HasAdopted != now.HasAdopted ||
 		old.Renewal.Ended != now.Renewal.Ended || old.Renewal.Why != now.Renewal.Why || old.Renewal.LapsedIdentity != now.Renewal.LapsedIdentity ||
 		old.Second.Addr != now.Second.Addr || !old.Second.Expires.Equal(now.Second.Expires)
 }

@@ -161,7 +161,7 @@ func TestReturnToFormerLease(t *testing.T) {
 		"the former lease was never used": {probed(), ack, false},
 		"the former lease has expired":    {bound().plus(time.Hour), watcher.Ack{Lease: bound().plus(time.Hour).grantOf(offered)}, false},
 		"the former address was learned":  {learned(), ack, false},
-		"the guest has chosen an address": {bound().after(watcher.Discover{}), watcher.Learned(ack), false},
+		"the guest has chosen an address": {bound().after(watcher.Discover{}), watcher.Learned{Lease: ack.Lease}, false},
 		"a DECLINE":                       {bound(), watcher.Decline{Addr: leased}, false},
 	} {
 		moved := test.from.after(test.event)
