@@ -38,10 +38,6 @@ const (
 	releaseWait6 = 300 * time.Millisecond
 )
 
-// defaultDUID returns the identifier of a client that has not configured one (DUID-LL, RFC 8415, 11.4). A pod that is
-// recreated with the same hardware address gets the same DUID.
-func defaultDUID(hw []byte) []byte { return append([]byte{0, 3, 0, 1}, hw...) }
-
 // acquire6 gets an IPv6 lease. The error is rawlink.ErrNoAnswer if ctx ends first. Unlike acquire4, it doesn't try again
 // after a rejection or an address conflict.
 func acquire6(ctx context.Context, c conn, cfg Config, opts keeperOptions) (Lease, error) {

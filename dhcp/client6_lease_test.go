@@ -20,6 +20,7 @@ import (
 	"github.com/insomniacslk/dhcp/dhcpv6"
 	"github.com/insomniacslk/dhcp/iana"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/dhcpwire"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/seed"
 )
@@ -89,7 +90,7 @@ func (s *server6) reply(m *dhcpv6.Message, edits ...func(*dhcpv6.Message)) []byt
 		r.MessageType = dhcpv6.MessageTypeAdvertise
 	}
 	r.AddOption(m.GetOneOption(dhcpv6.OptionClientID))
-	r.AddOption(&dhcpv6.OptionGeneric{OptionCode: dhcpv6.OptionServerID, OptionData: defaultDUID(serverHW)})
+	r.AddOption(&dhcpv6.OptionGeneric{OptionCode: dhcpv6.OptionServerID, OptionData: dhcpwire.DefaultDUID(serverHW)})
 	if m.MessageType == dhcpv6.MessageTypeConfirm {
 		status := iana.StatusSuccess
 		if s.refuse == iana.StatusNotOnLink {
@@ -228,7 +229,7 @@ func TestDuplicate6(t *testing.T) {
 func TestPreference6(t *testing.T) {
 	onStage(t, func(s *stage) {
 		server, other := &server6{addr: leased6}, &server6{addr: netip.MustParseAddr("2001:db8::78")}
-		otherID := defaultDUID(net.HardwareAddr{2, 0, 0, 0, 0, 0x78})
+		otherID := dhcpwire.DefaultDUID(net.HardwareAddr{2, 0, 0, 0, 0, 0x78})
 		s.server6 = func(frame []byte) [][]byte {
 			answers := server.answer(frame)
 			udp, _, ok := ether.IPPayload(frame, ether.ProtocolUDP)
@@ -410,7 +411,7 @@ func TestNoBinding(t *testing.T) {
 			onStage6(t, func(s *stage, _ *server6, lease Lease) {
 				id := &dhcpv6.OptionGeneric{OptionCode: dhcpv6.OptionServerID, OptionData: lease.ServerID}
 				if test.otherServer {
-					id.OptionData = defaultDUID([]byte{2, 0, 0, 0, 0, 0x78})
+					id.OptionData = dhcpwire.DefaultDUID([]byte{2, 0, 0, 0, 0, 0x78})
 				}
 				s.mu.Lock()
 				s.server6 = func(frame []byte) (frames [][]byte) {

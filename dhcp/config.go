@@ -14,6 +14,7 @@ import (
 	"github.com/insomniacslk/dhcp/dhcpv4"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ipamoption"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/dhcpwire"
 )
 
 // Config describes the client that asks for a lease.
@@ -167,10 +168,10 @@ func (c *Config) Configure(provide []ipamoption.Provide, request []ipamoption.Re
 // withDefaults returns c with its nil fields replaced by their defaults.
 func (c Config) withDefaults() Config {
 	if c.ClientID == nil && c.IPv6 {
-		c.ClientID = defaultDUID(c.HardwareAddr)
+		c.ClientID = dhcpwire.DefaultDUID(c.HardwareAddr)
 	}
 	if c.ClientID == nil {
-		c.ClientID = append([]byte{1}, c.HardwareAddr...)
+		c.ClientID = dhcpwire.DefaultClientID(c.HardwareAddr)
 	}
 	if c.Request == nil {
 		c.Request = DefaultRequest()

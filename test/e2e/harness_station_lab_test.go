@@ -22,6 +22,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/backoff"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
 )
 
 // station is an interface on the network. Tests send and receive whole frames
@@ -32,10 +33,21 @@ type station struct {
 	conn *packet.Conn
 }
 
-// openStation opens an interface in a network namespace.
+// openStation opens an interface in a network namespace. Its frames have the node's mark, which a pod with CAP_NET_RAW can set too.
 func (w *world) openStation(netns, ifname string, mac net.HardwareAddr, addr netip.Addr) *station {
 	w.t.Helper()
-	return w.openStationIn(w.Lab.NetnsPath(netns), ifname, mac, addr)
+	s := w.openStationIn(w.Lab.NetnsPath(netns), ifname, mac, addr)
+	w.setMark(s, rawlink.NodeMark)
+	return s
+}
+
+// setMark sets the packet mark of the frames that a station sends from now on.
+func (w *world) setMark(s *station, mark int) {
+	w.t.Helper()
+	raw, err := s.conn.SyscallConn()
+	w.must(err)
+	w.must(raw.Control(func(fd uintptr) { err = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_MARK, mark) }))
+	w.must(err)
 }
 
 // openStationIn opens an interface in the network namespace at a path.

@@ -5,6 +5,7 @@ package rawlink
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -75,6 +76,10 @@ type Link struct {
 	prepare func(frame []byte) ([]byte, error)
 }
 
+// NodeMark is the packet mark of the frames that a Link sends in another network namespace. It lets the rules in a pod tell the node's
+// frames from the pod's own. Only a process with CAP_NET_RAW or CAP_NET_ADMIN can set a mark, and a veth pair clears it.
+const NodeMark = 0x44
+
 // Options are the optional settings of Open.
 type Options struct {
 	// Inode is the expected identity of the network namespace. If the path leads to another namespace, Open fails
@@ -86,7 +91,8 @@ type Options struct {
 	// bind it. A server sends its reply to a renewal by unicast. The kernel doesn't count packet sockets as listeners, so
 	// without a bound UDP socket it answers with ICMP "port unreachable".
 	LeasedAddr netip.Addr
-	// Mark is the packet mark (SO_MARK) of the frames that the Link sends, or 0 for none.
+	// Mark is the packet mark (SO_MARK) of the frames that the Link sends. 0 stands for NodeMark in another network namespace, and
+	// for none in the current one.
 	Mark int
 	// Filter replaces the filter of the IP family, for a caller that never calls SelectFamily.
 	Filter []bpf.Instruction
@@ -101,6 +107,7 @@ func Open(netnsPath, ifname string, opts Options) (*Link, error) {
 	if netnsPath == "" {
 		err = open()
 	} else {
+		opts.Mark = cmp.Or(opts.Mark, NodeMark)
 		l.inode, err = InNetns(netnsPath, opts.Inode, open)
 	}
 	if err != nil {
@@ -147,7 +154,7 @@ func (l *Link) openSockets(opts Options) error {
 	l.device = kernelDevice{name: l.name, raw: socket.raw}
 	err = l.bind(fd, opts.wholeFilter())
 	if err == nil && opts.Mark != 0 {
-		err = os.NewSyscallError("set SO_MARK", unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_MARK, opts.Mark))
+		err = setMark(fd, opts.Mark)
 	}
 	if err == nil && opts.LeasedAddr.IsValid() {
 		err = l.bindClientPort(opts.LeasedAddr)
@@ -156,6 +163,16 @@ func (l *Link) openSockets(opts Options) error {
 		return errors.Join(err, l.Close())
 	}
 	return nil
+}
+
+// setMark sets the mark of a socket's frames. Before Linux 5.17 that needs CAP_NET_ADMIN. A process without it can't have written
+// rules that ask for a mark, so it does without.
+func setMark(fd, mark int) error {
+	err := unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_MARK, mark)
+	if errors.Is(err, unix.EPERM) {
+		return nil
+	}
+	return os.NewSyscallError("set SO_MARK", err)
 }
 
 // bind binds a new packet socket to the interface.

@@ -26,7 +26,7 @@ func applianceRules(a state.Attachment) [][]expr.Any {
 	return slices.Concat(routedRules(a), virtualMACRules(a), stationRules(a), broadcastReplyRules(a))
 }
 
-// addressField is the place of an IP address in a frame.
+// addressField is the place of an address in a frame.
 type addressField struct {
 	base   expr.PayloadBase
 	offset uint32
@@ -175,14 +175,20 @@ func stationRules(a state.Attachment) (rules [][]expr.Any) {
 		hasEtherType(unix.ETH_P_IP), matchIPv4Field(0, expr.CmpOpEq, 0x45), matchIPv4Field(9, expr.CmpOpEq, unix.IPPROTO_UDP),
 		matchIPv4Fragment(expr.CmpOpEq, 0), []expr.Any{load(expr.PayloadBaseNetworkHeader, fileOffset, 1)}, matchBootRequest(),
 	)
+	sender, chaddr := addressField{expr.PayloadBaseLLHeader, sourceMACOffset}, addressField{expr.PayloadBaseNetworkHeader, chaddrOffset}
 	for i := range uint32(6) {
-		rules = append(rules, countedDrop(dropreason.DHCPRelay, isMessage, []expr.Any{
-			&expr.Payload{DestRegister: unix.NFT_REG32_00, Base: expr.PayloadBaseLLHeader, Offset: sourceMACOffset + i, Len: 1},
-			&expr.Payload{DestRegister: unix.NFT_REG32_01, Base: expr.PayloadBaseNetworkHeader, Offset: chaddrOffset + i, Len: 1},
-			&expr.Lookup{SourceRegister: unix.NFT_REG32_00, SetName: equalBytesSet, Invert: true},
-		}))
+		rules = append(rules, countedDrop(dropreason.DHCPRelay, isMessage, compareBytes(sender, chaddr, i, expr.CmpOpNeq)))
 	}
 	return rules
+}
+
+// compareBytes matches if the i-th bytes of two fields are equal, or with expr.CmpOpNeq if they differ.
+func compareBytes(a, b addressField, i uint32, op expr.CmpOp) []expr.Any {
+	return []expr.Any{
+		&expr.Payload{DestRegister: unix.NFT_REG32_00, Base: a.base, Offset: a.offset + i, Len: 1},
+		&expr.Payload{DestRegister: unix.NFT_REG32_01, Base: b.base, Offset: b.offset + i, Len: 1},
+		&expr.Lookup{SourceRegister: unix.NFT_REG32_00, SetName: equalBytesSet, Invert: op == expr.CmpOpNeq},
+	}
 }
 
 // equalBytesSetFor returns equalBytesSet if one of the rules needs it.

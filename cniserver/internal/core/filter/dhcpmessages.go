@@ -29,7 +29,7 @@ import (
 //
 // The role DHCPServer lifts the rules against replies, and DHCPRelay those against requests for other clients.
 //
-// The rules in dhcpidentity.go then check whose lease a message concerns.
+// The rules in dhcpidentity.go and dhcpguest.go then check whose lease a message concerns.
 //
 // The offsets are fixed, so the rules in fragments.go drop messages in fragments or behind IPv4 options.
 
@@ -56,7 +56,7 @@ func dhcpv4Rules(a state.Attachment) [][]expr.Any {
 	accept := func(matches ...[]expr.Any) {
 		rules = append(rules, rule(expr.VerdictAccept, plain, slices.Concat(matches...)))
 	}
-	isMessage := []expr.Any{load(expr.PayloadBaseNetworkHeader, fileOffset, 1)} // by the frame's length, as raw sockets see it
+	isMessage := hasDHCPLength()
 	drop := func(reason dropreason.Reason, matches ...[]expr.Any) {
 		rules = append(rules, countedDrop(reason, plain, isMessage, slices.Concat(matches...)))
 	}
@@ -90,6 +90,11 @@ func dhcpv4Rules(a state.Attachment) [][]expr.Any {
 	rules = append(rules, ownLeaseRules(a, slices.Concat(plain, isMessage))...)
 	accept()
 	return rules
+}
+
+// hasDHCPLength matches if a frame is long enough for a DHCP message. Like a server with a raw socket, it ignores the lengths in the headers.
+func hasDHCPLength() []expr.Any {
+	return []expr.Any{load(expr.PayloadBaseNetworkHeader, fileOffset, 1)}
 }
 
 // isWholeWithoutOptions matches an IPv4 packet that is no fragment and has no options.

@@ -104,7 +104,7 @@ func textOfExpression(e expr.Any) string {
 		}
 		return " to " + field
 	case *expr.Meta:
-		return "  " + map[expr.MetaKey]string{expr.MetaKeyL4PROTO: "l4proto", expr.MetaKeyPROTOCOL: "protocol"}[e.Key]
+		return "  " + map[expr.MetaKey]string{expr.MetaKeyL4PROTO: "l4proto", expr.MetaKeyPROTOCOL: "protocol", expr.MetaKeyMARK: "mark"}[e.Key]
 	case *expr.Exthdr:
 		if e.Flags == unix.NFT_EXTHDR_F_PRESENT {
 			return fmt.Sprintf("  has-extension%d", e.Type)

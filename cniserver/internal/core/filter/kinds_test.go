@@ -60,7 +60,12 @@ var kinds = map[string][]state.Attachment{
 	"pod-router": {podNIC(1, withIPv6, withPrivileges(podnet.Privileges{
 		RoutedPrefixes: []netip.Prefix{netip.MustParsePrefix("2001:db8:8::/48")}, VirtualMACs: []string{"00:00:5e:00:01:33"},
 	}))},
-	"guest":              {podNIC(1, ofGuest)},
+	"guest": {podNIC(1, ofGuest)},
+	"guest-watched": {podNIC(1, ofGuest, func(a *state.Attachment) {
+		a.Watched = &state.GuestPort{}
+		a.Watched.State.Lapsed = netip.MustParseAddr("192.0.2.99")
+		a.Watched.State.Second.Addr = netip.MustParsePrefix("192.0.2.50/24")
+	})},
 	"guest-chooses":      {podNIC(1, ofGuest, func(a *state.Attachment) { a.Chooses = true })},
 	"guest-ovn":          {podNIC(1, ofGuest, answeredByOVN)},
 	"guest-ovn-adoption": {podNIC(1, ofGuest, answeredByOVN, func(a *state.Attachment) { a.Adoption = &podnet.Adoption{Open: true} })},

@@ -108,7 +108,7 @@ func rulesOf(p state.Port, l links) ruleset {
 	var r ruleset
 	r.addAtBothEnds(p.Attachment, l, "restrictions", "", leaseIndependentFilterRules(p.Attachment))
 	if !keepsSourceFilter(p) {
-		r.addAtBothEnds(p.Attachment, l, "source filter", sourceFilterSuffix, guestSourceRules(p))
+		r.addAtBothEnds(p.Attachment, l, "source filter", sourceFilterSuffix, slices.Concat(guestMessageRules(p), guestSourceRules(p)))
 	}
 	if p.MayLackPortSecurity() && !keepsAuditGuard(p) {
 		rules, sets := auditGuard(p)
@@ -126,7 +126,7 @@ func rulesOf(p state.Port, l links) ruleset {
 // addAtBothEnds adds rules for what an attachment sends. suffix is appended to the names of their chains.
 func (r *ruleset) addAtBothEnds(a state.Attachment, l links, name, suffix string, rules [][]expr.Any, sets ...set) {
 	sets = append(sets, equalBytesSetFor(rules)...)
-	onNode := chain{name: a.HostIfName + suffix, device: a.HostIfName, hook: *nftables.ChainHookIngress, rules: rules}
+	onNode := chain{name: a.HostIfName + suffix, device: a.HostIfName, hook: *nftables.ChainHookIngress, rules: slices.DeleteFunc(slices.Clone(rules), readsMark)}
 	r.onNode = append(r.onNode, part{name: name, chains: []chain{onNode}, sets: sets})
 	if l.podEnd == "" {
 		return

@@ -23,7 +23,7 @@ import (
 // that the guest uses. There they name only the addresses whose leases have ended, and port security drops the others.
 // A lease that ended before the network was opened needs no rule: a controller has run since, to write the ranges.
 
-// sourceFilterSuffix is the suffix of the names of the chains that filter source addresses.
+// sourceFilterSuffix is the suffix of the names of the chains whose rules follow a guest's IPv4 addresses.
 const sourceFilterSuffix = "-ipv4"
 
 // dhcpServerPort is the port to which DHCP clients send.

@@ -35,7 +35,7 @@ func isolationTable(ifname string) *nftables.Table {
 var ErrNoNftables = errors.New("the kernel has no nftables for network devices")
 
 // ownMark is the packet mark that tells the daemon's frames from those of other programs on the node.
-const ownMark = 0x44
+const ownMark = rawlink.NodeMark
 
 // OpenIsolated opens a link whose frames pass the filters of Isolate and IsolateBorrowed.
 func OpenIsolated(ifname string) (*dhcp.Link, error) {

@@ -46,8 +46,8 @@ func explainInvalidDHCP(c Case) Explanation {
 		return ExplainedBy("the node drops DHCP messages that the pod itself sends, because they could end or take another client's lease", "leave DHCP to the node")
 	}
 	return ExplainedBy(
-		"the node drops DHCP requests that come from a virtual MAC address, or have the field yiaddr set",
-		"run the DHCP client on the interface's own MAC address, and let it leave yiaddr empty",
+		"the node drops DHCP requests that come from a virtual MAC address, have the field yiaddr set, or name another address in ciaddr than the guest's",
+		"run the DHCP client on the interface's own MAC address, let it leave yiaddr empty, and restart it if it has another address than the VM's entry",
 	)
 }
 
