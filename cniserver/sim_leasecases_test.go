@@ -470,3 +470,16 @@ func TestStationReturnsAfterLongConflict(t *testing.T) {
 		})
 	}
 }
+
+// TestMigrationGainsNoAddress migrates a client to another zone while it is denied the address of a younger pod, or holds it against one.
+func TestMigrationGainsNoAddress(t *testing.T) {
+	migrate := step{act: migrateGuest, migration: migration{copying: 20 * time.Second, reporting: time.Second, ending: 30 * time.Second}, wait: 2 * time.Minute}
+	for _, kind := range []clientKind{stationGuest, ordinaryGuest} {
+		for name, rival := range map[string]int{"rival": 0, "holder": 1} {
+			h := historyOf([]clientKind{kind, onceGuest},
+				step{act: reserve, client: rival, addr: 1 - rival}, step{act: restartClient, client: rival, wait: 20 * time.Second}, migrate)
+			h.hasZones, h.hasNoObservers, h.policy.LeaseTime, h.clients[1].node = true, true, time.Hour, 0
+			h.passes(t, string(kind)+" as the "+name, 2)
+		}
+	}
+}

@@ -220,6 +220,9 @@ func (arb *Arbiter) isRejectedByItsZone(p *input.Pod, nic input.Entry, a netip.A
 	if row := arb.objects.RecordedRow(p, nic); row.Present && !row.Disabled {
 		return !row.HasAddr(a)
 	}
+	if nic.Admission.HasConflict(nic.ClientWithAddr(a).MAC) { // The report on a migration's target leaves its stations out.
+		return true
+	}
 	return arb.isReportedWithoutPort(nic) || nic.Report.Plugin == arb.objects.Plugin && slices.ContainsFunc(nic.Report.Problems, func(reported entryproblem.Problem) bool {
 		isAboutStation := reported.Advisory && reported.Reason == podevent.AddressInUse
 		if isAboutStation && nic.UsesAddr(a) {
