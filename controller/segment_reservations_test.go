@@ -101,20 +101,27 @@ func TestGuestChoosesNothingOfOtherNetwork(t *testing.T) {
 	}, fixture.LearningNAD, secondNAD(onFirstSegment), zonedNode("n1", "z1", "True"), zonedNode("n2", "z2", "True"), inSecondZone(onSecond(neighbor)))
 }
 
-// A running guest keeps forming temporary addresses, and another network's range may cover their whole prefix.
+// TestIPv6RangeOfOtherNetwork checks that a guest takes no address from another network's range on its segment.
 func TestIPv6RangeOfOtherNetwork(t *testing.T) {
-	want := mac2 + " 2001:db8::10"
-	for _, fields := range []string{onFirstSegment, ""} {
-		withRanges(t, testRanges, func(b *bench) {
-			b.startAdopter("ns", 2, "ns/net", "ns/second").edit(func(e *podnet.Entry) {
-				e.DHCP.IPv6 = true
-				e.Addrs = []netip.Prefix{netip.MustParsePrefix("2001:db8::10/64")}
-			})
-			b.change(withIPv6(secondNAD(onFirstSegment))) // a guest that had the address before keeps it
-			b.wantAddressesOfPorts("on one segment", "none", want)
-			b.erase(true)
-			b.wantAddressesOfPorts("after the loss of the database", "none", want)
-		}, fixture.NAD, withIPv6(secondNAD(fields)))
+	for name, c := range map[string]struct{ firstFields, addr, want string }{
+		"in the range":             {onFirstSegment, "2001:db8::10", mac2},
+		"beside the range":         {onFirstSegment, "2001:db8::11", mac2 + " 2001:db8::11"},
+		"before the networks meet": {"", "2001:db8::10", mac2 + " 2001:db8::10"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withRanges(t, testRanges, func(b *bench) {
+				b.startAdopter("ns", 2, "ns/net", "ns/second").edit(func(e *podnet.Entry) {
+					e.DHCP.IPv6 = true
+					e.Addrs = []netip.Prefix{netip.MustParsePrefix(c.addr + "/64")}
+				})
+				b.change(withIPv6(secondNAD(onFirstSegment)))
+				b.wantAddressesOfPorts("on one segment", "none", c.want)
+				if c.firstFields == onFirstSegment { // Otherwise only the port's row shows that the guest came first.
+					b.erase(true)
+					b.wantAddressesOfPorts("after the loss of the database", "none", c.want)
+				}
+			}, fixture.NAD, withIPv6(secondNAD(c.firstFields)))
+		})
 	}
 }
 

@@ -46,8 +46,7 @@ const (
 	// StaticRange is a static range of the port's network with the address. It doesn't outrank what a plain pod has got
 	// from a server, or an address that is derived from the MAC address.
 	StaticRange
-	// NeighborRange is such a range of another network on the segment. One that covers a whole IPv6 prefix must not stop
-	// this network's guests from forming addresses there.
+	// NeighborRange is such a range of another network on the segment.
 	NeighborRange
 	// AdoptionRecord is the record that another NIC has adopted the address, whether its VM runs or not.
 	AdoptionRecord
@@ -70,7 +69,7 @@ var rules = [...]struct {
 }{
 	Lease:       {followsLease: true, yieldsTo: AdoptionRecord},
 	Learned:     {yieldsTo: AnyPort | StaticRange | NeighborRange | GatewayOrServer},
-	DynamicIPv6: {yieldsTo: StaticRange | AdoptionRecord},
+	DynamicIPv6: {yieldsTo: StaticRange | NeighborRange | AdoptionRecord},
 	Static:      {needsGrant: true, yieldsTo: AdoptionRecord},
 	Virtual:     {needsGrant: true, shared: true, yieldsTo: AdoptionRecord},
 	Adopted:     {needsGrant: true, yieldsTo: AdoptionRecord | GatewayOrServer},

@@ -118,7 +118,7 @@ func (arb *Arbiter) findRival(e input.Entry, network string, a portaddr.Address)
 	if yieldsToRanges && arb.ranges.ForAddress(network, ip).Contains(ip) {
 		return true, ErrInStaticRange
 	}
-	if a.YieldsTo(portaddr.NeighborRange) && arb.ranges.IsReservedOnSegment(network, ip) {
+	if a.YieldsTo(portaddr.NeighborRange) && (ip.Is4() || yieldsToRanges) && arb.ranges.IsReservedOnSegment(network, ip) {
 		return true, ErrInStaticRange
 	}
 	return false, nil
