@@ -53,6 +53,8 @@ type Verdict struct {
 	// Ask is an address that the guest uses, but for which it was not seen to run duplicate address detection. The
 	// caller must run duplicate address detection on behalf of the guest. The zero Addr stands for none.
 	Ask netip.Addr
+	// AskAfter is how long to wait with that.
+	AskAfter time.Duration
 	// Refused is an address that the guest wants or had, but that belongs to another host, or the zero Addr if there is
 	// none.
 	Refused netip.Addr
@@ -89,6 +91,8 @@ func (a *Addresses) See(now time.Time, seen Sighting) (v Verdict) {
 		case has:
 			a.own[s.Addr] = now
 		case asks && !s.Tentative:
+		case s.Unverified:
+			v.Ask, v.AskAfter = s.Addr, readDelay
 		case s.Tentative:
 			if len(a.asked) < a.max {
 				a.asked[s.Addr], v.Look = now, now.Add(claimTime)

@@ -36,6 +36,7 @@ func TestAddresses(t *testing.T) {
 		{name: "that of another MAC address", seen: []any{asks("2001:db8::858:ff:fe00:8"), wait}, refused: "2001:db8::858:ff:fe00:8"},
 		{name: "that of any router in a subnet", seen: []any{asks("2001:db8::"), wait}},
 		{name: "nobody's", seen: []any{asks("::"), asks("::1"), asks("ff02::1"), asks("::ffff:192.0.2.1"), wait}},
+		{name: "the answer may have been missed", seen: []any{Neighbor{Addr: addr("2001:db8::7"), Tentative: true, Unverified: true}, wait}, asked: "2001:db8::7"},
 		{name: "answers were lost", seen: []any{asks("2001:db8::7"), Taken{}, wait}},
 		{name: "its question was not heard", seen: []any{uses("2001:db8::7"), wait}, asked: "2001:db8::7"},
 		{name: "many of its questions were not heard", seen: []any{uses("2001:db8::7"), uses("2001:db8::8"), probeInterval, uses("2001:db8::8")}, asked: "2001:db8::7 2001:db8::8"},

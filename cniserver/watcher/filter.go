@@ -34,13 +34,15 @@ const (
 	announcements
 	// virtualMACs are the guest's frames from virtual MAC addresses of VRRP, which can send a hundred in a second.
 	virtualMACs
+	// dadAnswers are the advertisements to all hosts for addresses that the guest has probed. They don't count as announcements.
+	dadAnswers
 
-	allClasses = replies | messages | arpAndForeign | neighbors | announcements | virtualMACs
+	allClasses = replies | messages | arpAndForeign | neighbors | announcements | virtualMACs | dadAnswers
 )
 
 func (c frameClass) String() string {
 	var out []string
-	for i, name := range []string{"replies to DHCP clients", "DHCP messages", "ARP or forged frames", "neighbor discovery", "advertisements from other hosts", "frames from a virtual MAC address"} {
+	for i, name := range []string{"replies to DHCP clients", "DHCP messages", "ARP or forged frames", "neighbor discovery", "advertisements from other hosts", "frames from a virtual MAC address", "advertisements for the guest's addresses"} {
 		if c&(1<<i) != 0 {
 			out = append(out, name)
 		}
@@ -61,7 +63,11 @@ func portFilter(p Port, enabled frameClass) []bpf.Instruction {
 	if p.HearsClients {
 		keepWholeFrames(fromGuest)
 	}
-	return filterByDirection(fromGuest, filterToGuest(p.MAC, enabled))
+	toGuest := filterToGuest(p.MAC, enabled)
+	if enabled&(announcements|dadAnswers) == dadAnswers {
+		toGuest = append(acceptDADAnswers(p.probed), toGuest...)
+	}
+	return filterByDirection(fromGuest, toGuest)
 }
 
 // filterByDirection joins the programs for both directions. It drops frames with a VLAN tag, even one that only sets a priority:

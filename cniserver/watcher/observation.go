@@ -117,6 +117,8 @@ type (
 		Addr netip.Addr
 		// Tentative says that the guest only asks whether the address is free (RFC 4862, 5.4).
 		Tentative bool
+		// Unverified says that the answer to that question may have been missed, so that silence means nothing.
+		Unverified bool
 		// Announces says that this is an unsolicited advertisement.
 		Announces bool
 	}

@@ -47,6 +47,8 @@ type Port struct {
 
 	// stations are the MAC addresses of the last Watcher.SetStations. portSocket.mu guards them.
 	stations []net.HardwareAddr
+	// probed are the addresses that the guest has probed lately. A change needs portSocket.mu.
+	probed []probedAddress
 }
 
 func (p Port) check() error {
@@ -71,7 +73,7 @@ const (
 	quotaBurst = 50
 	// mutedFor is how long the filter blocks a kind of frames that has exceeded its rate limit.
 	mutedFor = time.Second
-	// missedFor is how long the guest's duplicate address probes are ignored after answers to them may have been
+	// missedFor is how long the guest's duplicate address probes don't count after answers to them may have been
 	// missed. It is longer than mutedFor, and longer than frames wait to be read.
 	missedFor = 2 * time.Second
 	// goneInterval is how often to check whether an interface that went down is gone.
@@ -97,14 +99,16 @@ type watchedPort struct {
 	// hasMissedMessages says that noteMissedMessages has been called.
 	hasMissedMessages bool
 	// missed is when answers to the guest's duplicate address probes may last have been missed.
-	missed     time.Time
-	forwarding sampler.Forwarding
+	missed time.Time
+	// announcementsResumed is when the filter last stopped blocking announcements.
+	announcementsResumed time.Time
+	forwarding           sampler.Forwarding
 }
 
 func newWatchedPort(p Port) *watchedPort {
 	enabled := allClasses
 	if !p.IPv6 {
-		enabled &^= announcements
+		enabled &^= announcements | dadAnswers
 	}
 	if p.OnlyVirtualMAC {
 		enabled = virtualMACs
@@ -124,8 +128,9 @@ func newWatchedPort(p Port) *watchedPort {
 func (t *watchedPort) takeFrame(now time.Time, c frameClass, frame []byte, toGuest bool) error {
 	if t.enabled&c == 0 || !t.quotas[c].AllowN(now, 1) {
 		t.discarded++
-		if c == announcements {
+		if c == dadAnswers {
 			t.reportMissedDADAnswers(now)
+			return errors.Join(t.mute(now, c), t.mute(now, announcements)) // The filter for announcements passes these too.
 		}
 		if c == messages {
 			t.noteMissedMessages(now)
@@ -136,20 +141,26 @@ func (t *watchedPort) takeFrame(now time.Time, c frameClass, frame []byte, toGue
 		t.report(ServerOverride{})
 	}
 	seen := t.listener.interpretFrame(now, frame, toGuest)
-	switch seen := seen.(type) {
+	var err error
+	switch s := seen.(type) {
+	case nil:
+		return nil
 	case ARP:
-		t.forwarding.NoteClaim(seen.Sender)
+		t.forwarding.NoteClaim(s.Sender)
 	case Neighbor:
-		t.forwarding.NoteClaim(seen.Addr)
-	}
-	if asks, ok := seen.(Neighbor); seen == nil || ok && asks.Tentative && now.Sub(t.missed) < missedFor {
-		return nil // the probe may be older than the answer that was missed
+		t.forwarding.NoteClaim(s.Addr)
+		if s.Tentative && t.IPv6 {
+			var isCertain bool
+			isCertain, err = t.awaitDADAnswer(now, s.Addr)
+			s.Unverified = !isCertain
+			seen = s
+		}
 	}
 	t.report(seen)
 	if _, ok := seen.(Request); ok && t.ReportsUnicast && isUnicast(frame) {
 		t.report(Unicast{})
 	}
-	return nil
+	return err
 }
 
 // reportMissedDADAnswers records and reports that answers to the guest's duplicate address probes may have been missed.
@@ -162,7 +173,7 @@ func (t *watchedPort) reportMissedDADAnswers(now time.Time) {
 // used that to hide a message, unless other hosts have filled the buffer.
 func (t *watchedPort) noteBufferOverflow(now time.Time, c frameClass) {
 	t.reportMissedDADAnswers(now)
-	if c != announcements {
+	if c != announcements && c != dadAnswers {
 		t.noteMissedMessages(now)
 	}
 }
@@ -196,10 +207,13 @@ func (t *watchedPort) unmute(now time.Time) error {
 			return err
 		}
 		delete(t.muted, c)
+		if c == announcements {
+			t.announcementsResumed = now
+		}
 		if c == virtualMACs {
 			continue // the first such frame has already been reported
 		}
-		if hasLost := t.socket.noteLostFrames(now, c, t); !hasLost && c == announcements {
+		if hasLost := t.socket.noteLostFrames(now, c, t); !hasLost && c == dadAnswers {
 			t.reportMissedDADAnswers(now)
 		}
 		t.report(Overrun{Class: c.String(), Discarded: t.discarded})

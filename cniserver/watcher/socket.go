@@ -128,7 +128,7 @@ func (s *portSocket) readFrame(clock func() time.Time, buf []byte) error {
 		if t.IsStation && !t.isStationOf(frame, toGuest) {
 			continue
 		}
-		c := t.listener.classify(frame, toGuest)
+		c := t.classify(frame, toGuest)
 		s.noteLostFrames(now, c, t)
 		err = errors.Join(err, t.takeFrame(now, c, frame, toGuest))
 	}

@@ -273,7 +273,7 @@ func TestMissedAnswersLab(t *testing.T) {
 	n.await("the question", func() bool { return heard() == 1 })
 	n.await("a flood of advertisements", func() bool {
 		for range quotaBurst + 10 {
-			send(t, outside, announces(net.HardwareAddr{2, 0, 0, 0, 0, 9}, "2001:db8::9"))
+			send(t, outside, announces(net.HardwareAddr{2, 0, 0, 0, 0, 9}, "2001:db8::7"))
 		}
 		return slices.Contains(of[Taken](n, guest), Taken{})
 	})
