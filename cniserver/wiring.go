@@ -171,6 +171,7 @@ func (s *Server) createCore(on datapath) error {
 	s.static = &static.Steps{Attachments: s.attachments, Pods: s.pods.Reader, Interfaces: on.interfaces, Prober: s.prober, Timeout: cfg.InstallTimeout}
 	macChecker := leases.NewMACChecker(s.pods.Reader, s.links, s.prober, s.leases, cfg.NodeName)
 	s.ipv6 = ipv6.NewTracker(s.attachments, s.pods, s.vswitch, s.leases, s.keeper6, s.syncer.Sync, s.reconciler, cfg.Log)
+	s.ipv6.LoadPrefixes(filepath.Join(cfg.StateDir, "ipv6-prefixes.json"))
 	s.guests = guest.NewTracker(guest.Config{
 		ResumeLease: func(key string) { s.attacher.TakeOverLeaseSoon(key) },
 		RestartPort: func(key string) { s.attacher.RestartGuestPortSoon(key) },

@@ -114,6 +114,10 @@ var nodeEvents = []Row{{
 	Meaning: "The pod or VM can't use one of its IPv6 addresses, because another host has that address.",
 	Remedy:  "For a pod, find the other host that uses the pod's MAC address. If another host has a VM's IPv6 address, configure a different address in the guest.",
 }, {
+	Reason: podevent.IPv6AddressRefused, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod",
+	Meaning: "The pod or VM has set an IPv6 address that no advertised prefix, DHCPv6 lease or NetworkGrant covers, so port security doesn't allow it.",
+	Remedy:  "Correct the address. If its prefix belongs on the network, have a router advertise it, or [grant a range in it](../guides/static-addresses.md#ipv6-and-several-interfaces).",
+}, {
 	Reason: podevent.DeviceNotAllocated, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod",
 	Meaning: "Kubernetes did not allocate the SR-IOV device that the pod's NAD asks for. Without its SR-IOV device, a pod gets an ordinary interface, and a VM doesn't start.",
 	Remedy:  "Request the NAD's SR-IOV resource in the pod, once for each interface. For a VM, [install the network resources injector](../guides/sr-iov.md#enabling-vfio), which makes the VM's pod request the SR-IOV device.",

@@ -30,6 +30,7 @@ const (
 	DHCPLeaseNotRecorded    = "DHCPLeaseNotRecorded"
 	IPv6AddressChanged      = "IPv6AddressChanged"
 	IPv6AddressDuplicate    = "IPv6AddressDuplicate"
+	IPv6AddressRefused      = "IPv6AddressRefused"
 	DeviceNotAllocated      = "DeviceNotAllocated"
 	DeviceOwnerUnchecked    = "DeviceOwnerUnchecked"
 	ManyPortsOnNode         = "ManyPortsOnNode"

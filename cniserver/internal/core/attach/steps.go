@@ -89,7 +89,7 @@ func (s *Attacher) plug(ctx context.Context, a *state.Add, netns *podif.Netns) e
 		return err
 	}
 	s.hooks.Plugged(ctx, a.Attachment)
-	return nil
+	return s.ipv6.Listen(a) // The undo of "follow IPv6 addresses" ends that.
 }
 
 // acquireIPv6 reports a pod that gets no IPv6 address without waiting for its ADD to fail.

@@ -84,7 +84,7 @@ func (t *Tracker) Acquire(ctx context.Context, a *state.Add, netns *podif.Netns,
 		answer, _ := dhcp.Information(ctx, a.Netns, a.IfName) // on an error the pod starts without DNS, and the Tracker asks again
 		p.now.SetDNS(answer)
 	}
-	a.IPv6 = p.now
+	a.IPv6, a.AdvertisedPrefixes = p.now, t.prefixes.coverageOf(a.Attachment).advertised
 	if err := t.attachments.Put(a.Key(), a.Attachment); err != nil {
 		return err
 	}
@@ -101,7 +101,8 @@ func (t *Tracker) tryAcquire(ctx context.Context, a state.Attachment, netns *pod
 	if err != nil {
 		return err
 	}
-	if !p.router.IsValid() && time.Since(p.solicited) >= solicitPause {
+	isAdvertisementMissing := !p.router.IsValid() || p.now != nil && len(p.now.Withheld) > 0
+	if isAdvertisementMissing && time.Since(p.solicited) >= solicitPause {
 		p.solicited = time.Now()
 		if err := solicitRouters(ctx, a); err != nil && ctx.Err() == nil {
 			return fmt.Errorf("solicit routers on %s: %w", a.IfName, err)
@@ -121,7 +122,7 @@ func (t *Tracker) tryAcquire(ctx context.Context, a state.Attachment, netns *pod
 			t.pods.WarnIgnoredOptions(ctx, a, dhcp.Lease{}, lease)
 		}
 	}
-	p.now, err = netns.ReadIPv6(a, link, lease.Addr)
+	p.now, err = t.readCoveredAddresses(a, netns, link, lease.Addr)
 	if err != nil {
 		return err
 	}

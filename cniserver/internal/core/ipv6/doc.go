@@ -17,6 +17,11 @@
 //
 // A guest makes its own addresses. [watcher.Addresses] decides from neighbor discovery which are the guest's, [Guests]
 // holds them for each port, and they are published like a pod's. An unanswered probe shows that an address is free only
-// if no answer can have been missed. After frames were lost, or ignored during a flood, pending duplicate address
-// detection is discarded and repeated on behalf of the guest ([neigh.SendDADProbe]).
+// if no answer can have been missed. If one may have been, duplicate address
+// detection is repeated on behalf of the guest ([neigh.SendDADProbe]).
+//
+// A guest, or a pod with CAP_NET_ADMIN, can set any address and any route. So a new address is published only if an advertised
+// prefix, a DHCPv6 reply or a grant covers it (prefixes.go). The node reads the first two from the frames that go to each port,
+// and keeps a prefix for its valid lifetime, also while the daemon is down. It solicits the routers before it reports an address
+// as refused, because it may have missed an advertisement (withheld.go). A later advertisement still lets that address in.
 package ipv6

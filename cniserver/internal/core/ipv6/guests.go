@@ -27,6 +27,7 @@ const guestPrefix = 64
 // Guests holds the IPv6 addresses that guests are seen to use.
 type Guests struct {
 	attachments *state.Store
+	prefixes    *prefixTable
 	// scheduleSync schedules a sync of an attachment after a delay.
 	scheduleSync func(key string, after time.Duration)
 	// onRejected records an address that an attachment's guest can't use because it belongs to another host, and
@@ -41,6 +42,14 @@ type guestAddresses struct {
 	*watcher.Addresses
 	// toProbe lists the addresses for which the daemon has to run duplicate address detection on behalf of the guest.
 	toProbe []netip.Addr
+	// accepted are those of the guest's addresses that may be published. They stay so if their prefix is no longer advertised.
+	accepted []netip.Addr
+}
+
+// newGuestAddresses returns the addresses of a guest for which some are published already.
+func newGuestAddresses(a state.Attachment, published []netip.Prefix) *guestAddresses {
+	own := addrsOf(published)
+	return &guestAddresses{Addresses: watcher.NewAddresses(a.HardwareAddr(), state.MaxIPv6, own), accepted: own}
 }
 
 // update calls change with the addresses of an attachment's guest. The addresses in the attachment's record are the
@@ -50,7 +59,7 @@ func (g *Guests) update(a state.Attachment, change func(*guestAddresses)) {
 	defer g.mu.Unlock()
 	known := g.guests[a.Key()]
 	if known == nil {
-		known = &guestAddresses{Addresses: watcher.NewAddresses(a.HardwareAddr(), state.MaxIPv6, addrsOf(a.IPv6.Addrs))}
+		known = newGuestAddresses(a, a.IPv6.Addrs)
 		g.guests[a.Key()] = known
 	}
 	change(known)
@@ -63,6 +72,13 @@ func addrsOf(prefixes []netip.Prefix) (addrs []netip.Addr) {
 	return addrs
 }
 
+func withGuestPrefix(addrs []netip.Addr) (prefixes []netip.Prefix) {
+	for _, addr := range addrs {
+		prefixes = append(prefixes, netip.PrefixFrom(addr, guestPrefix))
+	}
+	return prefixes
+}
+
 // Observe handles an IPv6 observation at the port of a guest that runs here.
 func (g *Guests) Observe(o watcher.Observation) {
 	a, ok := g.attachments.Get(o.Key)
@@ -73,8 +89,10 @@ func (g *Guests) Observe(o watcher.Observation) {
 	g.update(a, func(known *guestAddresses) {
 		v = known.See(o.At, o.Seen)
 		if v.Ask.IsValid() && !a.HasVF() { // the node can't send through a virtual function that is passed to the guest
-			known.toProbe = append(known.toProbe, v.Ask)
-			v.Look = o.At
+			if len(known.toProbe) < state.MaxIPv6 && !slices.Contains(known.toProbe, v.Ask) {
+				known.toProbe = append(known.toProbe, v.Ask)
+			}
+			v.Look = o.At.Add(v.AskAfter)
 		}
 	})
 	switch {
@@ -97,7 +115,7 @@ func isAboutVirtualIP(a state.Attachment, seen watcher.Sighting) bool {
 func (g *Guests) InheritAddresses(a state.Attachment, e podnet.Entry) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.guests[a.Key()] = &guestAddresses{Addresses: watcher.NewAddresses(a.HardwareAddr(), state.MaxIPv6, addrsOf(e.IPv6()))}
+	g.guests[a.Key()] = newGuestAddresses(a, e.IPv6())
 }
 
 func (g *Guests) forgetAttachment(key string) {
@@ -110,15 +128,19 @@ func (g *Guests) forgetAttachment(key string) {
 func (g *Guests) CurrentAddresses(a state.Attachment, at time.Time) *state.IPv6 {
 	var addrs []netip.Addr
 	var next time.Time
-	g.update(a, func(known *guestAddresses) { addrs, next = known.Own(at) })
 	now := &state.IPv6{Mode: a.IPv6.Mode}
+	coverage := g.prefixes.coverageOf(a)
+	g.update(a, func(known *guestAddresses) {
+		addrs, next = known.Own(at)
+		_, now.Withheld = coverage.split(a, known.accepted, withGuestPrefix(addrs))
+		known.accepted = without(addrs, now.Withheld)
+	})
+	addrs = without(addrs, now.Withheld)
 	if static := a.Static.IPv6(); static.IsValid() && !slices.Contains(addrs, static) {
 		addrs = append(addrs, static)
 		slices.SortFunc(addrs, netip.Addr.Compare)
 	}
-	for _, addr := range addrs {
-		now.Addrs = append(now.Addrs, netip.PrefixFrom(addr, guestPrefix))
-	}
+	now.Addrs = withGuestPrefix(addrs)
 	if !next.IsZero() {
 		g.scheduleSync(a.Key(), next.Sub(at))
 	}
@@ -158,6 +180,7 @@ func (t *Tracker) syncGuestAddresses(ctx context.Context, a state.Attachment) er
 		return nil // the guest still runs in another pod, whose node tracks its addresses
 	}
 	now := t.guests.CurrentAddresses(a, t.leases.Now())
+	t.noteWithheld(a, now)
 	var err error
 	if t.shouldPublish(a, now) {
 		err = t.publishAddresses(ctx, a, now)

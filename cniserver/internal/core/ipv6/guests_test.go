@@ -24,7 +24,7 @@ func TestGuestIPv6(t *testing.T) {
 	var looks []time.Duration
 	var rejected []netip.Addr
 	g := &Guests{
-		attachments: records, guests: map[string]*guestAddresses{},
+		attachments: records, prefixes: newPrefixTable(), guests: map[string]*guestAddresses{},
 		scheduleSync: func(_ string, after time.Duration) { looks = append(looks, after) },
 		onRejected:   func(_ string, addr netip.Addr) { rejected = append(rejected, addr) },
 	}

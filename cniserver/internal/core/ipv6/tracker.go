@@ -26,6 +26,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/vswitch"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -53,12 +54,15 @@ type Tracker struct {
 	publish     portsync.Func
 	events      *addressMonitor
 	guests      *Guests
+	prefixes    *prefixTable
 	information *statelessDHCPClient
 	log         *slog.Logger
 	reconciler  *reconcile.Reconciler
 
 	mu        sync.Mutex
 	podStates map[string]*podState // by the attachment's key
+	// solicited has the segments whose routers were solicited because no prefix was known.
+	solicited map[state.Segment]bool
 }
 
 // podState is the in-memory state of a pod's IPv6 addresses. It is lost when the daemon ends.
@@ -69,6 +73,12 @@ type podState struct {
 	changes *rate.Limiter
 	// prefixes are the IPv6 prefixes that were last found on the pod's link.
 	prefixes []netip.Prefix
+	// socket receives the advertisements and DHCPv6 replies that go to the port. It may be nil.
+	socket *rawlink.KernelSocket
+	// withheld are the addresses that the last sync has not published, and refused those of them that an Event has named.
+	withheld, refused []netip.Addr
+	// solicitations limits how often such addresses cause router solicitations and Events.
+	solicitations *rate.Limiter
 }
 
 // NewTracker returns a Tracker. keeper6 has the DHCPv6 leases, and must report their changes to OnLeaseChange. The
@@ -76,11 +86,11 @@ type podState struct {
 func NewTracker(a *state.Store, p *podapi.Writer, v *vswitch.Switch, l *leases.Manager, keeper6 *dhcp.Keeper, publish portsync.Func, r *reconcile.Reconciler, log *slog.Logger) *Tracker {
 	i := &Tracker{
 		attachments: a, pods: p, vswitch: v, leases: l, keeper6: keeper6, publish: publish, log: log,
-		reconciler: r, podStates: map[string]*podState{},
+		reconciler: r, podStates: map[string]*podState{}, prefixes: newPrefixTable(), solicited: map[state.Segment]bool{},
 	}
 	i.events = newAddressMonitor(i.onAddressEvent, log)
 	i.information = &statelessDHCPClient{pods: p, reconciler: r}
-	i.guests = &Guests{attachments: a, scheduleSync: i.scheduleSync, onRejected: i.onAddressEvent, guests: map[string]*guestAddresses{}}
+	i.guests = &Guests{attachments: a, prefixes: i.prefixes, scheduleSync: i.scheduleSync, onRejected: i.onAddressEvent, guests: map[string]*guestAddresses{}}
 	return i
 }
 
@@ -88,6 +98,7 @@ func NewTracker(a *state.Store, p *podapi.Writer, v *vswitch.Switch, l *leases.M
 const (
 	checkAddresses   reconcile.Name = "sync IPv6 addresses"
 	checkWatch       reconcile.Name = "watch IPv6 addresses"
+	checkPrefixes    reconcile.Name = "solicit IPv6 prefixes"
 	checkInformation reconcile.Name = "request DHCPv6 information"
 )
 
@@ -102,6 +113,12 @@ func (t *Tracker) Checks() []reconcile.Check {
 			Name: checkWatch, Run: t.rewatch,
 			DueOnSurvey: isWatched, // which finds the pods of the previous daemon, and those whose records were restored
 			Failure:     "can't watch a pod's IPv6 addresses; will retry",
+		},
+		{
+			Name: checkPrefixes, Run: t.solicitPrefixes,
+			Unlocked: true, // a silent router must delay no DEL
+			Failure:  "can't ask the routers for their IPv6 prefixes; will retry",
+			LogOnce:  true,
 		},
 		{
 			Name: checkInformation, Run: t.information.requestInformation,
@@ -124,9 +141,23 @@ func (t *Tracker) Guests() *Guests { return t.guests }
 // podStateOf returns the in-memory state of an attachment, and creates it if necessary. The caller holds t.mu.
 func (t *Tracker) podStateOf(key string) *podState {
 	if t.podStates[key] == nil {
-		t.podStates[key] = &podState{changes: rate.NewLimiter(rate.Every(changeInterval), changesAtOnce)}
+		t.podStates[key] = &podState{
+			changes:       rate.NewLimiter(rate.Every(changeInterval), changesAtOnce),
+			solicitations: rate.NewLimiter(rate.Every(changeInterval), changesAtOnce),
+		}
 	}
 	return t.podStates[key]
+}
+
+// withPodState calls do with the in-memory state of an attachment, and returns false if there is none.
+func (t *Tracker) withPodState(key string, do func(*podState)) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	n := t.podStates[key]
+	if n != nil {
+		do(n)
+	}
+	return n != nil
 }
 
 // onAddressEvent schedules a sync of an attachment. If duplicate is valid, it records that the kernel has given up that address.
@@ -164,6 +195,8 @@ func (t *Tracker) Forget(_ context.Context, a state.Attachment) error {
 	t.events.forgetAttachment(a.Key())
 	t.guests.forgetAttachment(a.Key())
 	t.information.forgetAttachment(a.Key())
+	t.prefixes.forgetAttachment(a.Key())
+	t.withPodState(a.Key(), (*podState).closeSocket)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	delete(t.podStates, a.Key())
@@ -198,17 +231,31 @@ func (t *Tracker) rewatch(_ context.Context, a state.Attachment) (next time.Dura
 	if !isWatched(a) {
 		return reconcile.Done, nil
 	}
-	return rewatchInterval, podif.WithNetns(a, func(netns *podif.Netns) error { return t.watchAddresses(a, netns) })
+	return rewatchInterval, podif.WithNetns(a, func(netns *podif.Netns) error {
+		return errors.Join(t.listen(a), t.watchAddresses(a, netns))
+	})
 }
 
 // Run listens for changes, and schedules their syncs, until ctx ends.
-func (t *Tracker) Run(ctx context.Context) error { return t.events.run(ctx) }
+func (t *Tracker) Run(ctx context.Context) error {
+	var saving sync.WaitGroup
+	defer saving.Wait()
+	saving.Go(func() { t.prefixes.keepSaved(ctx, t.log) })
+	err := t.events.run(ctx)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, n := range t.podStates {
+		n.closeSocket()
+	}
+	return err
+}
 
 // syncAttachment updates the attachment's record, Open vSwitch and the annotation with the pod's current IPv6 addresses.
 func (t *Tracker) syncAttachment(ctx context.Context, a state.Attachment) error {
 	if a.State != state.Live || a.IPv6 == nil || t.attachments.IsReplaced(a) {
 		return nil
 	}
+	a = t.followPrefixes(a)
 	if a.IsVM() {
 		return t.syncGuestAddresses(ctx, a)
 	}
@@ -221,8 +268,12 @@ func (t *Tracker) syncAttachment(ctx context.Context, a state.Attachment) error 
 	}
 	now, err := t.readAndRepairInterface(ctx, a, netns)
 	err = errors.Join(err, netns.Close())
-	if err != nil || !t.shouldPublish(a, now) {
+	if err != nil {
 		return err
+	}
+	t.noteWithheld(a, now)
+	if !t.shouldPublish(a, now) {
+		return nil
 	}
 	return t.publishAddresses(ctx, a, now)
 }
@@ -266,7 +317,7 @@ func (t *Tracker) readAndRepairInterface(ctx context.Context, a state.Attachment
 		around = netip.IPv6Unspecified() // there is no lease, so use an address that no route contains
 	}
 	wrong := netns.RemoveRogueRoutes(link, around)
-	now, err = netns.ReadIPv6(a, link, lease.Addr)
+	now, err = t.readCoveredAddresses(a, netns, link, lease.Addr)
 	if err != nil {
 		return nil, err
 	}
@@ -279,7 +330,7 @@ func (t *Tracker) readAndRepairInterface(ctx context.Context, a state.Attachment
 		if t.leaseOrStaticAddr(a).Addr != lease.Addr { // the lease has changed meanwhile
 			wrong = errors.Join(wrong, netns.RemoveAddr(a.IfName, lease))
 		}
-		now, err = netns.ReadIPv6(a, link, lease.Addr)
+		now, err = t.readCoveredAddresses(a, netns, link, lease.Addr)
 		if err != nil {
 			return nil, err
 		}

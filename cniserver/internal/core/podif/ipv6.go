@@ -122,7 +122,8 @@ func (p *Netns) IsUp(ifname string) bool {
 
 // addAddrIfTrusted adds an address of the pod's interface, with its kernel flags, to i. Any process that may configure the
 // interface can add any address, and claim that a router has announced the prefix. So only two kinds are trusted: the
-// leased address, and, unless the mode is DHCP, those derived from the MAC address, which no other host can have.
+// leased address, and, unless the mode is DHCP, those derived from the MAC address, which no other host on the link can have.
+// The caller has to check that their prefixes are the link's.
 func addAddrIfTrusted(i *state.IPv6, addr netip.Prefix, flags int, mac net.HardwareAddr, leased netip.Prefix) {
 	linkLocal := addr.Addr().IsLinkLocalUnicast()
 	switch {

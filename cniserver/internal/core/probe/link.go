@@ -39,6 +39,12 @@ func SolicitRouters(ctx context.Context, link *rawlink.Link) error {
 	return neigh.SolicitRouters(ctx, link, link.HardwareAddr())
 }
 
+// AwaitRouters solicits routers in a workload's name until one answers, for at most four seconds. The workload gets the answers too.
+func AwaitRouters(ctx context.Context, link *rawlink.Link, a state.Attachment) error {
+	_, err := neigh.FindRouters(a.WithFrameBudget(ctx), link, a.HardwareAddr())
+	return err
+}
+
 // RepeatDAD repeats a guest's duplicate address detection through its port. The guest gets the answer.
 func RepeatDAD(ctx context.Context, link *rawlink.Link, a state.Attachment, addr netip.Addr) error {
 	if err := framebudget.Wait(a.WithFrameBudget(ctx)); err != nil {

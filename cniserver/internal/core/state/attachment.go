@@ -168,6 +168,8 @@ type Addressing struct {
 	// IPv6 is set if the pod has IPv6 on the network. Router says that the pod may act as a router or DHCP server.
 	IPv6   *IPv6 `json:"ipv6,omitempty"`
 	Router bool  `json:"router,omitempty"`
+	// AdvertisedPrefixes are the IPv6 prefixes that the routers on the segment advertise, sorted.
+	AdvertisedPrefixes []netip.Prefix `json:"advertised_prefixes,omitempty"`
 	// RouterKnown is false up to format 3. Only an ADD sets it, so it tells those attachments apart after any number of upgrades.
 	RouterKnown bool `json:"router_known,omitempty"`
 	// IPv6Only says that the attachment has no IPv4. It is part of the stored form of the AddressKind. Use HasIPv4 to

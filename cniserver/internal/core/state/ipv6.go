@@ -27,6 +27,8 @@ type IPv6 struct {
 	Search []string     `json:"search,omitempty"`
 	// Prefixes are those that routers have announced as on the link. They are not stored.
 	Prefixes []netip.Prefix `json:"-"`
+	// Withheld are addresses that the workload has set, but that nothing on the network covers. They are not stored.
+	Withheld []netip.Addr `json:"-"`
 	// Unpublished is set until Open vSwitch and the annotation have these addresses.
 	Unpublished bool `json:"untold,omitempty"`
 }
@@ -72,6 +74,37 @@ func (a Attachment) FormatAddrs(leased netip.Prefix) string {
 		e.Addrs = append(e.Addrs, a.IPv6.Addrs...)
 	}
 	return strings.Join(podnet.Texts(e.AllAddrs()), ",")
+}
+
+// IPv6SubnetsOf returns the /64 prefixes of the global IPv6 addresses among addrs.
+func IPv6SubnetsOf(addrs ...netip.Addr) (subnets []netip.Prefix) {
+	for _, addr := range addrs {
+		subnet := netip.PrefixFrom(addr, podnet.StaticIPv6Bits).Masked()
+		if addr.Is6() && addr.IsGlobalUnicast() && !slices.Contains(subnets, subnet) {
+			subnets = append(subnets, subnet)
+		}
+	}
+	return subnets
+}
+
+// GrantedIPv6Subnets returns the IPv6 subnets that are on the attachment's link according to its grants.
+func (a Attachment) GrantedIPv6Subnets() []netip.Prefix {
+	var addrs []netip.Addr
+	if a.Static.Granted() {
+		addrs = a.Static.All()
+	}
+	if a.Adoption != nil {
+		for _, r := range a.Adoption.Ranges {
+			addrs = append(addrs, r.First, r.Last)
+		}
+	}
+	subnets := IPv6SubnetsOf(addrs...)
+	for _, p := range slices.Concat(a.Adoption.Addrs(), a.Static.Privileges().OnLink) {
+		if p.Addr().Is6() {
+			subnets = append(subnets, netip.PrefixFrom(p.Addr(), min(p.Bits(), podnet.StaticIPv6Bits)).Masked())
+		}
+	}
+	return subnets
 }
 
 // LacksIPv6 reports whether the attachment is a plain pod's that has no IPv4, and no IPv6 address either.

@@ -1,0 +1,107 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package ipv6
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/vishvananda/netlink"
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/podif"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/probe"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/reconcile"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/backoff"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// readCoveredAddresses is Netns.ReadIPv6 without the addresses that the pod may not have. leased is its DHCPv6 or static address.
+func (t *Tracker) readCoveredAddresses(a state.Attachment, netns *podif.Netns, link netlink.Link, leased netip.Prefix) (*state.IPv6, error) {
+	now, err := netns.ReadIPv6(a, link, leased)
+	if err != nil {
+		return nil, err
+	}
+	c := t.prefixes.coverageOf(a)
+	c.leased = append(c.leased, leased)
+	now.Addrs, now.Withheld = c.split(a, addrsOf(a.IPv6.Addrs), now.Addrs)
+	return now, nil
+}
+
+// followPrefixes returns an attachment with the prefixes that are advertised now, and records them for its filters.
+func (t *Tracker) followPrefixes(a state.Attachment) state.Attachment {
+	if advertised := t.prefixes.coverageOf(a).advertised; !slices.Equal(advertised, a.AdvertisedPrefixes) {
+		a.AdvertisedPrefixes = advertised
+		t.saveAttachment(a)
+	}
+	return a
+}
+
+// noteWithheld records the addresses that a sync has withheld. It makes solicitPrefixes due if the node may have missed an
+// advertisement: for each new such address, and once for a segment on which workloads have addresses, but no prefix is known.
+func (t *Tracker) noteWithheld(a state.Attachment, now *state.IPv6) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	n := t.podStateOf(a.Key())
+	n.withheld = now.Withheld
+	n.refused = slices.DeleteFunc(n.refused, func(addr netip.Addr) bool { return !slices.Contains(n.withheld, addr) })
+	isUnknown := len(a.AdvertisedPrefixes) == 0 && !t.solicited[a.Segment()] && slices.ContainsFunc(addrsOf(now.Addrs), netip.Addr.IsGlobalUnicast)
+	if isUnknown {
+		t.solicited[a.Segment()] = true
+	}
+	if isUnknown || len(n.withheld) > len(n.refused) {
+		t.reconciler.Schedule(checkPrefixes, a.Key(), 0)
+	}
+}
+
+// solicitPrefixes asks the routers for their prefixes, and then reports the new addresses that are still withheld. An answer
+// arrives at the port's socket like any other advertisement.
+func (t *Tracker) solicitPrefixes(ctx context.Context, a state.Attachment) (next time.Duration, err error) {
+	var addrs []netip.Addr
+	isAllowed := false
+	if !t.withPodState(a.Key(), func(n *podState) { addrs, isAllowed = without(n.withheld, n.refused), n.solicitations.Allow() }) {
+		return reconcile.Done, nil
+	}
+	if !isAllowed {
+		return changeInterval, nil
+	}
+	if err := findRouters(ctx, a); err != nil {
+		return reconcile.Done, err
+	}
+	if err := backoff.Sleep(ctx, ipv6Delay); err != nil { // The port's socket may not have been read yet.
+		return reconcile.Done, err
+	}
+	_, addrs = t.prefixes.coverageOf(a).split(a, nil, withGuestPrefix(addrs))
+	isAttached := t.withPodState(a.Key(), func(n *podState) {
+		addrs = slices.DeleteFunc(addrs, func(addr netip.Addr) bool { return !slices.Contains(n.withheld, addr) })
+		n.refused = append(n.refused, addrs...)
+	})
+	if isAttached && len(addrs) > 0 {
+		t.pods.Event(ctx, a, corev1.EventTypeWarning, podevent.IPv6AddressRefused, fmt.Sprintf(
+			"network %s: the node doesn't accept %s: it has seen no router advertisement, DHCPv6 lease or NetworkGrant that covers it",
+			a.Network, strings.Join(podnet.Texts(addrs), " or ")))
+	}
+	return reconcile.Done, nil
+}
+
+// findRouters solicits routers through an attachment's port, and waits for their answers. It does nothing if the node can't send
+// there, or if that would draw the traffic of a guest that has migrated away.
+func findRouters(ctx context.Context, a state.Attachment) error {
+	if a.IsVM() && (a.HasVF() || podif.CheckGuestAttached(a) != nil) {
+		return nil
+	}
+	link, _, err := podif.OpenPodEndWith(a, rawlink.Options{IPv6: true})
+	if err != nil {
+		return err
+	}
+	defer link.Close()
+	return probe.AwaitRouters(ctx, link, a)
+}
