@@ -5,6 +5,8 @@ package filter
 
 import (
 	"encoding/binary"
+	"net/netip"
+	"slices"
 
 	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
@@ -61,7 +63,40 @@ func ipv6Rules(a state.Attachment) (rules [][]expr.Any) {
 		asks = append(asks, &expr.Payload{DestRegister: 1, Base: expr.PayloadBaseTransportHeader, Offset: 19, Len: 2}, compare(expr.CmpOpEq, own[11:13]...))
 	}
 	icmp(neighborSolicitation, asks...)
+	if !a.HasRole(podnet.RoleIPv6Router) { // A router knows its own prefixes, and the node doesn't hear them at its port.
+		drop(isOffLinkNeighborDiscovery(a)...)
+	}
 	return rules
+}
+
+// maxOnLinkPrefixes is how many prefixes fit into one rule, which can have 128 expressions.
+const maxOnLinkPrefixes = 112
+
+// isOffLinkNeighborDiscovery matches neighbor discovery that a router would forward. OVN passes it before any ACL, so it
+// could carry data to any host despite a policy.
+func isOffLinkNeighborDiscovery(a state.Attachment) []expr.Any {
+	onLink := []netip.Prefix{netip.MustParsePrefix("::/128"), netip.MustParsePrefix("fe80::/10"), netip.MustParsePrefix("ff02::/16")}
+	var own []netip.Addr
+	if a.IPv6 != nil {
+		for _, p := range a.IPv6.Addrs {
+			own = append(own, p.Addr())
+		}
+	}
+	// With this order, the rule stays the same when the workload gets an address in a known prefix.
+	for _, p := range slices.Concat(a.AdvertisedPrefixes, a.GrantedIPv6Subnets(), state.IPv6SubnetsOf(own...)) {
+		if len(onLink) < maxOnLinkPrefixes && !slices.Contains(onLink, p) {
+			onLink = append(onLink, p)
+		}
+	}
+	match := []expr.Any{
+		&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: 1}, compare(expr.CmpOpEq, unix.IPPROTO_ICMPV6),
+		load(expr.PayloadBaseTransportHeader, 0, 1), compare(expr.CmpOpGte, routerSolicitation), compare(expr.CmpOpLte, redirect),
+		load(expr.PayloadBaseNetworkHeader, 24, 16), // the destination
+	}
+	for _, p := range onLink {
+		match = append(match, compareWithPrefix(expr.CmpOpNeq, p))
+	}
+	return match
 }
 
 // isICMPv6 matches the ICMPv6 messages of a type, behind any extension headers.
