@@ -148,13 +148,6 @@ func (w *world) startAgentPod(static, appliance string) (pod *corev1.Pod, netns 
 	return pod, call.ContainerID
 }
 
-func (w *world) startDnsmasqIn(netns, device string, args ...string) *lab.DHCPServer {
-	w.t.Helper()
-	server, err := w.Lab.StartDnsmasqIn(w.t.Context(), netns, device, args...)
-	w.must(err)
-	return server
-}
-
 // startClientsOf checks that a pod on each node, a guest and a host outside the cluster get a server's leases.
 func (w *world) startClientsOf(server *lab.DHCPServer) (pods []*dualPod) {
 	w.t.Helper()
@@ -181,19 +174,6 @@ func (w *world) startClientsOf(server *lab.DHCPServer) (pods []*dualPod) {
 		w.waitForReachable(addr.String())
 	}
 	return pods
-}
-
-// waitForLogged waits until a server has logged a kind of message about an address.
-func (w *world) waitForLogged(server *lab.DHCPServer, kind string, addr netip.Addr) {
-	w.t.Helper()
-	w.eventually(func() string {
-		for line := range strings.Lines(server.Log()) {
-			if strings.Contains(line, kind) && strings.Contains(line, " "+addr.String()+" ") {
-				return ""
-			}
-		}
-		return fmt.Sprintf("the server has logged no %s for %s", kind, addr)
-	})
 }
 
 // isolateAllButDHCP applies a default deny, and the rules that the guide names for the agent's pod. It waits until the

@@ -252,3 +252,23 @@ func (w *world) sendDHCP(m *member, message *dhcpv4.DHCPv4) {
 	}
 	w.send(m.station, broadcast, udpFrame(broadcast, m.mac, source, target, [2]uint16{port, dhcpv4.ServerPort}, withOwnClientID(message)))
 }
+
+func (w *world) startDnsmasqIn(netns, device string, args ...string) *lab.DHCPServer {
+	w.t.Helper()
+	server, err := w.Lab.StartDnsmasqIn(w.t.Context(), netns, device, args...)
+	w.must(err)
+	return server
+}
+
+// waitForLogged waits until a server has logged a kind of message about an address.
+func (w *world) waitForLogged(server *lab.DHCPServer, kind string, addr netip.Addr) {
+	w.t.Helper()
+	w.eventually(func() string {
+		for line := range strings.Lines(server.Log()) {
+			if strings.Contains(line, kind) && strings.Contains(line, " "+addr.String()+" ") {
+				return ""
+			}
+		}
+		return fmt.Sprintf("the server has logged no %s for %s", kind, addr)
+	})
+}

@@ -189,3 +189,36 @@ func (w *world) macOnNode(node int, device string) string {
 	w.t.Helper()
 	return strings.Fields(w.runOnNode(node, "ip", "-brief", "link", "show", device))[2]
 }
+
+// shareNetworks restarts the node daemons with a list of shared networks.
+func (w *world) shareNetworks(list string) {
+	w.t.Helper()
+	w.FurtherNodeArgs = []string{"--shared-networks=" + list}
+	for node := range w.Lab.Nodes {
+		w.must(w.StopNode(node, syscall.SIGTERM))
+		w.must(w.StartNode(w.t.Context(), node))
+	}
+}
+
+// takeFilterTable has another program own our nftables table on a node, so that the kernel rejects our rules.
+func (w *world) takeFilterTable(node int) (giveBack func()) {
+	w.t.Helper()
+	const table = "table netdev ovn-dhcp-ipam"
+	owner := w.Lab.Nodes[node].Command(w.t.Context(), "nft", "--interactive")
+	commands, err := owner.StdinPipe()
+	w.must(err)
+	w.must(owner.Start())
+	_, err = fmt.Fprintf(commands, "add %s; delete %[1]s; add %[1]s { flags owner; }\n", table)
+	w.must(err)
+	w.eventually(func() string {
+		if rules := w.runOnNode(node, "nft", "list", "ruleset"); !strings.Contains(rules, "flags owner") {
+			return "no program owns a table of the node:\n" + rules
+		}
+		return ""
+	})
+	return func() {
+		w.t.Helper()
+		w.must(commands.Close()) // The table goes with its owner.
+		w.must(owner.Wait())
+	}
+}

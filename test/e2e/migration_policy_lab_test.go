@@ -92,16 +92,7 @@ func TestForgedRepliesEndAfterMigration(t *testing.T) {
 	w.assertAllCarryData("after the migration", connections)
 	w.waitForForgedReplies("soon after the migration", true)
 
-	port := podnet.PortName("default/lan", "default", w.running.vm.pod.Name)
-	arrived := time.Now().Add(-policy.PickUpTime + 3*time.Second).UTC().Format(time.RFC3339)
-	w.nbctl("set", "Logical_Switch_Port", port, fmt.Sprintf("external_ids:ovn-dhcp-ipam/arrived=%q", arrived))
-	w.eventually(func() string {
-		w.assertAllCarryData("while the time runs out", connections)
-		if w.nbctl("--bare", "--columns=name", "find", "Port_Group", "external_ids:type=migrated") != "" {
-			return "the port still picks up connections"
-		}
-		return ""
-	})
+	w.endPickingUp(w.running.vm, connections)
 	w.waitForForgedReplies("long after the migration", false)
 	w.assertAllCarryData("long after the migration", connections)
 	if err := silent.exchange(waitTimeout); err != nil {
@@ -112,6 +103,22 @@ func TestForgedRepliesEndAfterMigration(t *testing.T) {
 	w.guest.waitForIsolation(w.outside, false)
 	w.waitForForgedSegment("under a policy for one direction", w.outside, w.guest, false)
 	w.assertMatchesParsed()
+}
+
+// endPickingUp moves the arrival of the only migrated VM into the past, and waits until its port picks up no more connections.
+// The connections must carry data meanwhile.
+func (w *connectedGuest) endPickingUp(v *vm, connections map[string]tcpConnection) {
+	w.t.Helper()
+	port := podnet.PortName("default/lan", v.pod.Namespace, v.pod.Name)
+	arrived := time.Now().Add(-policy.PickUpTime + 3*time.Second).UTC().Format(time.RFC3339)
+	w.nbctl("set", "Logical_Switch_Port", port, fmt.Sprintf("external_ids:ovn-dhcp-ipam/arrived=%q", arrived))
+	w.eventually(func() string {
+		w.assertAllCarryData("while the time runs out", connections)
+		if w.nbctl("--bare", "--columns=name", "find", "Port_Group", "external_ids:type=migrated") != "" {
+			return "the port still picks up connections"
+		}
+		return ""
+	})
 }
 
 // waitForForgedReplies waits until the forged replies of the guest reach the outside host in both versions of IP, or don't.

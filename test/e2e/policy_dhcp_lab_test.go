@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/mdlayher/packet"
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -139,20 +140,25 @@ func TestQuarantineFollowsFailover(t *testing.T) {
 	w.apply(policyYAML("deny", denyAllButMarkers))
 	pod, netns := w.newPod("web", 0)
 	w.callCNI(0, w.Attach("ADD", pod, w.lan, netns))
-	w.waitForServerID(pod, "default/lan", w.service.Addr(0))
+	w.assertFollowsFailover(pod, func() { w.callCNI(0, w.Attach("DEL", pod, w.lan, netns)) })
+}
 
+// assertFollowsFailover stops the first server of a pair. An isolated pod must turn to the partner, which must get the RELEASE of del.
+func (w *serviceWorld) assertFollowsFailover(pod *corev1.Pod, del func()) {
+	w.t.Helper()
+	w.waitForServerID(pod, "default/lan", w.service.Addr(0))
 	w.must(w.service.Stop(0))
-	w.must(w.service.AwaitTakeover(t.Context(), 1))
+	w.must(w.service.AwaitTakeover(w.t.Context(), 1))
 	w.waitForServerID(pod, "default/lan", w.service.Addr(1))
 	w.eventually(func() string {
 		servers := w.nbctl("--bare", "--columns=addresses", "find", "Address_Set", "external_ids:type=knownServers")
-		if servers != w.service.Addr(1).String() {
+		if known := strings.Fields(servers); slices.Contains(known, w.service.Addr(0).String()) || !slices.Contains(known, w.service.Addr(1).String()) {
 			return "the pod may send to " + servers
 		}
 		return ""
 	})
 	w.nbctl("--wait=hv", "sync")
-	w.callCNI(0, w.Attach("DEL", pod, w.lan, netns))
+	del()
 	w.eventually(func() string {
 		if !strings.Contains(w.service.Log(1), "DHCP4_RELEASE") {
 			return "the partner has got no RELEASE"

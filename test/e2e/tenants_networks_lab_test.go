@@ -7,9 +7,7 @@ package e2e
 
 import (
 	"fmt"
-	"io"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/containernetworking/cni/pkg/types"
@@ -34,16 +32,6 @@ func (w *world) intern(name, annotation string, network site.Network) (*corev1.P
 		ifname = selection.DefaultInterface
 	}
 	return pod, w.AttachAs("ADD", pod, network, w.addNetns(name), ifname)
-}
-
-// shareNetworks restarts the node daemons with a list of shared networks.
-func (w *world) shareNetworks(list string) {
-	w.t.Helper()
-	w.FurtherNodeArgs = []string{"--shared-networks=" + list}
-	for node := range w.Lab.Nodes {
-		w.must(w.StopNode(node, syscall.SIGTERM))
-		w.must(w.StartNode(w.t.Context(), node))
-	}
 }
 
 // TestNetworkBelongsToItsNamespace has pods that name the networks of other namespaces, as Multus lets them.
@@ -101,22 +89,10 @@ func TestNetworkBelongsToItsNamespace(t *testing.T) {
 func TestPodStartsOnlyWithFilters(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, site.Options{})
-	owner := w.Lab.Nodes[0].Command(t.Context(), "nft", "--interactive")
-	commands, err := owner.StdinPipe()
-	w.must(err)
-	w.must(owner.Start())
-	_, err = io.WriteString(commands, "add table netdev ovn-dhcp-ipam { flags owner; }\n")
-	w.must(err)
-	w.eventually(func() string {
-		if tables := w.runOnNode(0, "nft", "list", "tables"); !strings.Contains(tables, "ovn-dhcp-ipam") {
-			return "the node has only the tables " + tables
-		}
-		return ""
-	})
+	giveBack := w.takeFilterTable(0)
 	_, call := w.intern("web", podnet.SelectionAnnotation, w.lan)
 	w.assertCallFails(0, call, types.ErrInternal, "nftables rules")
 
-	w.must(commands.Close()) // The table goes with its owner.
-	w.must(owner.Wait())
+	giveBack()
 	w.callCNI(0, call)
 }
