@@ -49,7 +49,7 @@ func TestConnectionsSurviveMigration(t *testing.T) {
 	w.assertMatchesParsed()
 }
 
-// TestMigrationRevivesCutConnection pins a risk that test/security.md names, and its remedy: a connection that
+// TestMigrationRevivesCutConnection pins a risk that docs/reference/risks.md names, and its remedy: a connection that
 // the removal of an ingress rule has cut carries data again after a migration, unless egress is denied too.
 func TestMigrationRevivesCutConnection(t *testing.T) {
 	testenv.Declare(t, testenv.Long)
