@@ -82,6 +82,7 @@ func Analyze(c Cluster, o Options) Report {
 	a.sharedAnnotation()
 	a.hostNames()
 	a.imitatedVMs()
+	a.ipv6Prefixes()
 	a.networkStatus()
 	a.filters()
 	a.admission()
