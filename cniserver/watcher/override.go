@@ -23,13 +23,14 @@ func overridesServer(frame []byte) bool {
 	return slices.ContainsFunc(values, hasOverride) || hasOverride(slices.Concat(values...)) // Some servers join the values (RFC 3396).
 }
 
-// withoutChosenServer returns a sighting in which the port's present server replaces one that the guest may have chosen. That is the zero
-// Addr if the port has none.
-func (s State) withoutChosenServer(seen Sighting) Sighting {
-	if !s.MayOverrideServer {
+// withoutChosenServer returns a sighting in which the port's latest server replaces one that the guest may have chosen. That is the zero
+// Addr if the port has never had one.
+func (n *stateTransition) withoutChosenServer(seen Sighting) Sighting {
+	if !n.MayOverrideServer {
 		return seen
 	}
-	server := cmp.Or(s.Lease.Server, s.Renewal.LapsedServer)
+	server := cmp.Or(n.Lease.Server, n.Renewal.LapsedServer, n.TrustedServer)
+	n.TrustedServer = server
 	switch e := seen.(type) {
 	case Ack:
 		if e.Relayed {

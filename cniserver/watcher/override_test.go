@@ -55,3 +55,16 @@ func TestOverriddenServer(t *testing.T) {
 		}
 	}
 }
+
+// TestServerOutlastsDecline has a guest that may have chosen its server give up its lease, and get another through a relay agent.
+func TestServerOutlastsDecline(t *testing.T) {
+	first, second := leaseOf("192.0.2.10", start()), leaseOf("192.0.2.11", start())
+	first.Server, second.Server = addr("192.0.2.3"), addr("192.0.2.20")
+	s := Migrated(start(), bound, first)
+	for _, seen := range []Sighting{ServerOverride{}, Decline{Addr: first.Addr.Addr()}, Ack{Lease: second, Relayed: true}} {
+		s, _ = s.Next(start(), seen)
+	}
+	if s.Lease.Addr != second.Addr || s.Lease.Server != first.Server {
+		t.Errorf("the port has %s from %s, want %s from %s", s.Lease.Addr, s.Lease.Server, second.Addr, first.Server)
+	}
+}

@@ -68,6 +68,8 @@ type State struct {
 	Untimed bool `json:"untimed,omitempty"`
 	// MayOverrideServer says that there has been a ServerOverride on the port.
 	MayOverrideServer bool `json:"may_override_server,omitempty"`
+	// TrustedServer is the port's latest server since then. It outlasts the lease.
+	TrustedServer netip.Addr `json:"trusted_server,omitzero"`
 
 	// Opened is when port security began to allow any address on the port, or when the guest began to run there.
 	// StartedOver is when the guest was last seen to look for an address, or to choose one.
