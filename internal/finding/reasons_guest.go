@@ -111,7 +111,7 @@ var guestEvents = []Row{{
 }, {
 	Reason: podevent.DHCPMessageDropped, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
 	Place: PlaceDrops, Rechecked: ByNode, Traits: Incident,
-	Meaning: "The node [drops DHCP messages](../operations/security.md#messages-to-dhcp-servers) that a pod or VM sends as a server, as a relay, or for another MAC address.",
+	Meaning: "The node [drops DHCP messages](../operations/security.md#messages-to-dhcp-servers) that a pod or VM sends as a server, as a relay, or for another client, and those of a program in a pod.",
 	Remedy:  "If you trust the workload, grant it the [role of a DHCP server or relay](../guides/appliances.md#serve-or-relay-dhcp).",
 }, {
 	Reason: podevent.NetworkNamespaceNotMounted, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod", Traits: Incident,

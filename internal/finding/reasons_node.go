@@ -30,6 +30,10 @@ var nodeEvents = []Row{{
 	Meaning: "The pod or VM has got a new address, or has regained a lost one.",
 	Remedy:  "No action is needed.",
 }, {
+	Reason: podevent.DHCPAddressDeclined, Subject: Workload, Impact: Advice, Event: "Normal", On: "Pod",
+	Meaning: "The DHCP server has given the pod or VM an address that another host has. The node has [declined it](../concepts/leases.md#detect-address-conflicts), and asks for another.",
+	Remedy:  "If the address is reserved for this workload, give the other host a different one. Otherwise take the address out of the DHCP pool.",
+}, {
 	Reason: podevent.SiteUnreachable, Subject: Segment, Impact: Outage, Event: "Warning", On: "Node, Pod",
 	Place: PlaceGateway, Rechecked: ByProbes, Traits: Measured | CutsOff, breaks: theWay, followsFrom: onTheNode,
 	Meaning: "No host on the physical network answers [the node's probes](diagnostics.md#reachability).",

@@ -12,6 +12,7 @@ const (
 	NotAttached             = "NotAttached"
 	NoBridgeMapping         = "NoBridgeMapping"
 	DHCPAddressChanged      = "DHCPAddressChanged"
+	DHCPAddressDeclined     = "DHCPAddressDeclined"
 	SiteUnreachable         = "SiteUnreachable"
 	LargePacketsLost        = "LargePacketsLost"
 	GatewaySilent           = "GatewaySilent"

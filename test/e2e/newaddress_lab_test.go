@@ -16,6 +16,7 @@ import (
 	"github.com/containernetworking/cni/pkg/types"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
@@ -67,6 +68,7 @@ func TestAddressOfOutsideHost(t *testing.T) {
 			if log := w.service.Log(0); !strings.Contains(log, "DHCPDECLINE") || !strings.Contains(log, taken.Addr().String()) {
 				w.t.Errorf("%s has %s, but has not declined %s:\n%s", pod.Name, got, taken, log)
 			}
+			w.waitForPodEvent(pod, podevent.DHCPAddressDeclined, printerMAC)
 		}
 		w.startServer(0)
 

@@ -147,7 +147,7 @@ func (s *Attacher) carryOut(ctx context.Context, q *inquiry, d newaddress.Decisi
 			return errors.Join(inUseError(conflict), err)
 		}
 		conflict.Declined = true
-		s.noteDecline(a.Attachment, a.Lease, conflict)
+		s.noteDecline(ctx, a.Attachment, a.Lease, conflict)
 		return inUseError(conflict)
 	case newaddress.StartUnconfirmed:
 		a.Unconfirmed = state.Unconfirmed{Addr: q.facts.Addr.Addr(), Since: time.Now(), NextHop: q.facts.Gateway, IsDropped: d.Reason == newaddress.Dropped}
@@ -157,9 +157,10 @@ func (s *Attacher) carryOut(ctx context.Context, q *inquiry, d newaddress.Decisi
 	return nil
 }
 
-func (s *Attacher) noteDecline(a state.Attachment, lease dhcp.Lease, conflict *conflicts.Error) {
+func (s *Attacher) noteDecline(ctx context.Context, a state.Attachment, lease dhcp.Lease, conflict *conflicts.Error) {
 	s.log.Warn("the DHCP server has leased an address that another host has; declining it",
 		"pod", a.Namespace+"/"+a.Pod, "address", conflict.Addr, "server", conflict.Server, "reason", conflict.Error())
+	s.pods.Event(ctx, a, corev1.EventTypeNormal, podevent.DHCPAddressDeclined, fmt.Sprintf("network %s: declined the lease, because %v", a.Network, conflict))
 	s.declines.Add(a, lease, conflict)
 	if conflict.Host != nil {
 		s.hosts.AddDecline(a.Segment(), conflict.Host, conflict.Addr)

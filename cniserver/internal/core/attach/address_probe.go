@@ -148,7 +148,7 @@ func (s *Attacher) IsLaterLeaseInUse(ctx context.Context, key string, lease dhcp
 	q.policy = neigh.NewLease4 // No ADD waits for this probe, and a single one through a new port can be lost or late.
 	switch d := q.decideOn(ctx, s.withNodePort); {
 	case d.Outcome == newaddress.Decline:
-		s.noteDecline(a, lease, q.conflict())
+		s.noteDecline(ctx, a, lease, q.conflict())
 		return true, nil
 	case d.Outcome == newaddress.Fail && q.facts.Host.MayBePresent():
 		return false, q.refusal(ctx, d)

@@ -96,7 +96,7 @@ func (s *Attacher) replaceLease(ctx context.Context, a state.Attachment, taken d
 	if err != nil {
 		return reconcile.Done, err
 	}
-	s.noteDecline(a, taken, conflict)
+	s.noteDecline(ctx, a, taken, conflict)
 	if !a.IsVM() { // The keeper asks for another lease.
 		s.pods.Event(ctx, a, corev1.EventTypeNormal, podevent.DHCPAddressChanged,
 			fmt.Sprintf("network %s: the node has declined %s, and asks for another address: %v", a.Network, conflict.Addr, conflict))
