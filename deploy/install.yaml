@@ -930,8 +930,8 @@ spec:
   - expression: variables.marks[0] == variables.marks[1] && !variables.getsName || variables.trusted
     message: >-
       only KubeVirt or an administrator may mark a pod as that of a virtual machine, with the label kubevirt.io=virt-launcher or
-      vm.kubevirt.io/name, or change the labels and annotations that KubeVirt has given it. That takes the right to update
-      virtualmachineinstances/finalizers (see Pods that imitate a VM in deploy/README.md of ovn-dhcp-ipam)
+      vm.kubevirt.io/name, or change the labels and annotations that KubeVirt has given it. If the pod is no virtual machine, remove those labels.
+      Otherwise it takes the right to update virtualmachineinstances/finalizers (see Pods that imitate a VM in deploy/README.md of ovn-dhcp-ipam)
   # virt-controller copies all labels and annotations of a tenant's VirtualMachineExport to a pod.
   - expression: >-
       oldObject != null || size(variables.marks[1]) == 0 ||

@@ -145,7 +145,7 @@ func (a *attachment) explainDrop(c droprules.Case) droprules.Explanation {
 }
 
 func describeCount(d evidence.Drop) string {
-	return fmt.Sprintf("at least %d so far (the last at %s)", d.Frames, localTime(d.Last))
+	return fmt.Sprintf("at least %d so far (last noticed at %s)", d.Frames, localTime(d.Last))
 }
 
 // describeSamples returns a last clause with the samples, or "" if there are none.

@@ -15,6 +15,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/cnierr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/cudn"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/sharing"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/trunk"
@@ -84,17 +85,22 @@ func (p *Preparer) checkShared(ctx context.Context, shared sharing.List, podName
 		// Error: NetworkAttachmentDefinition … belongs to a ClusterUserDefinedNetwork, which serves only the namespaces that it selects
 		// Remedy: Select the pod's namespace in the network's `namespaceSelector`, and name the network without a namespace in the pod.
 		return cnierr.WithCode(types.ErrInvalidNetworkConfig, fmt.Errorf(
-			"NetworkAttachmentDefinition %s belongs to a ClusterUserDefinedNetwork, which serves only the namespaces that it selects: use the one in namespace %s, or %s",
-			nad, podNamespace, howToShare(nad)))
+			"NetworkAttachmentDefinition %s belongs to a ClusterUserDefinedNetwork, which serves only the namespaces that it selects: "+
+				"have it select namespace %s, and name it without a namespace. %s", nad, podNamespace, howToShare(shared, nad)))
 	}
 	// Error: NetworkAttachmentDefinition … is not shared with namespace …
 	// Remedy: Use a NAD in the pod's namespace, or [share the network](../guides/networks.md#share-a-network).
 	return cnierr.WithCode(types.ErrInvalidNetworkConfig, fmt.Errorf(
-		"NetworkAttachmentDefinition %s is not shared with namespace %s: use one in that namespace, or %s", nad, podNamespace, howToShare(nad)))
+		"NetworkAttachmentDefinition %s is not shared with namespace %s: use one in the pod's own namespace. %s", nad, podNamespace, howToShare(shared, nad)))
 }
 
-func howToShare(nad string) string {
-	return fmt.Sprintf("have an administrator add %s to the chart value %s (the node daemon's %s)", nad, sharing.ChartValue, sharing.Flag)
+// howToShare repeats the list, because a new value replaces it, and an entry may be misspelled.
+func howToShare(shared sharing.List, nad string) string {
+	text := fmt.Sprintf("To share it with every namespace, an administrator can add %s to the chart value %s (the node daemon's %s)", nad, sharing.ChartValue, sharing.Flag)
+	if len(shared) > 0 {
+		text += ", which now has " + plaintext.FirstFew(shared, 10)
+	}
+	return text
 }
 
 // isGenerated reports whether a ClusterUserDefinedNetwork has generated the NAD "namespace/name".

@@ -43,7 +43,8 @@ func explainDHCPRelay(c Case) Explanation {
 
 func explainInvalidDHCP(c Case) Explanation {
 	if !c.IsVM {
-		return ExplainedBy("the node drops DHCP messages that the pod itself sends, because they could end or take another client's lease", "leave DHCP to the node")
+		return ExplainedBy("the node drops DHCP messages that the pod itself sends, because they could end or take another client's lease",
+			"leave DHCP to the node, or let the pod ask for the role "+string(podnet.RoleDHCPRelay)+" (docs/guides/appliances.md)")
 	}
 	return ExplainedBy(
 		"the node drops DHCP requests that come from a virtual MAC address, have the field yiaddr set, or name another address in ciaddr than the guest's",
@@ -72,7 +73,7 @@ func explainNeighborRate(Case) Explanation {
 
 func explainNeighborAnswerRate(Case) Explanation {
 	return ExplainedBy(
-		"the node drops ARP replies and neighbor advertisements to all hosts, or to OVN's routers, above its rate limit",
+		"the node drops ARP replies and neighbor advertisements above its rate limit",
 		"unless the workload sends them unasked, another host asks for its address too often: find that host with tcpdump, and stop it (docs/reference/limits.md)",
 	)
 }
