@@ -35,27 +35,36 @@ type validPrefix struct {
 	lifetime time.Duration
 }
 
-// lifetimes maps prefixes to the ends of their valid lifetimes.
-type lifetimes map[netip.Prefix]time.Time
+// lifetimes lists prefixes in the order in which they were last heard, the oldest first.
+type lifetimes []prefixEnd
+
+// prefixEnd is a prefix with the end of its valid lifetime.
+type prefixEnd struct {
+	Prefix netip.Prefix `json:"prefix"`
+	End    time.Time    `json:"end"`
+}
 
 // at returns the prefixes that are valid at a time, sorted.
-func (l lifetimes) at(now time.Time) []netip.Prefix {
-	all := slices.SortedFunc(maps.Keys(l), netip.Prefix.Compare)
-	return slices.DeleteFunc(all, func(p netip.Prefix) bool { return !now.Before(l[p]) })
+func (l lifetimes) at(now time.Time) (valid []netip.Prefix) {
+	for _, p := range l {
+		if now.Before(p.End) {
+			valid = append(valid, p.Prefix)
+		}
+	}
+	slices.SortFunc(valid, netip.Prefix.Compare)
+	return valid
 }
 
 // with returns the lifetimes after a message has arrived, and whether other prefixes are valid than before. If there are too
-// many, those that end first give way.
+// many, those that were heard longest ago give way. Their lifetimes don't count, because a sender can choose endless ones.
 func (l lifetimes) with(now time.Time, heard []validPrefix) (next lifetimes, changed bool) {
-	next = lifetimes{}
-	maps.Copy(next, l)
+	next = slices.Clone(l)
 	for _, p := range heard {
-		next[p.Prefix] = now.Add(p.lifetime)
+		next = slices.DeleteFunc(next, func(old prefixEnd) bool { return old.Prefix == p.Prefix })
+		next = append(next, prefixEnd{p.Prefix, now.Add(p.lifetime)})
 	}
-	valid := next.at(now)
-	slices.SortStableFunc(valid, func(p, q netip.Prefix) int { return next[q].Compare(next[p]) })
-	valid = valid[:min(len(valid), maxPrefixes)]
-	maps.DeleteFunc(next, func(p netip.Prefix, _ time.Time) bool { return !slices.Contains(valid, p) })
+	next = slices.DeleteFunc(next, func(p prefixEnd) bool { return !now.Before(p.End) })
+	next = next[max(0, len(next)-maxPrefixes):]
 	return next, !slices.Equal(l.at(now), next.at(now))
 }
 

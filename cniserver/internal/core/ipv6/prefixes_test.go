@@ -5,9 +5,12 @@ package ipv6
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
+	"math"
 	"net"
 	"net/netip"
+	"path/filepath"
 	"slices"
 	"testing"
 	"time"
@@ -128,5 +131,28 @@ func TestPrefixesInFrames(t *testing.T) {
 				t.Errorf("%s, %d of %d bytes: got %v", name, n, len(c.frame), got)
 			}
 		}
+	}
+}
+
+// TestFloodOfPrefixes checks that the router's next advertisement counts after a host has filled the table with endless prefixes.
+func TestFloodOfPrefixes(t *testing.T) {
+	now := time.Unix(1e9, 0)
+	router := []validPrefix{{netip.MustParsePrefix("2001:db8:ffff::/64"), time.Hour}}
+	var flood []validPrefix
+	for i := range maxPrefixes {
+		flood = append(flood, validPrefix{netip.MustParsePrefix(fmt.Sprintf("2001:db8:%x::/64", i)), math.MaxUint32 * time.Second})
+	}
+	before, after := newPrefixTable(), newPrefixTable()
+	var a state.Attachment
+	before.file = filepath.Join(t.TempDir(), "prefixes")
+	before.noteAdvertised(a.Segment(), now, router)
+	before.noteAdvertised(a.Segment(), now, flood)
+	if err := errors.Join(before.save(), after.load(before.file)); err != nil {
+		t.Fatal(err)
+	}
+	changed := after.noteAdvertised(a.Segment(), time.Now(), router)
+	after.noteAdvertised(a.Segment(), time.Now(), []validPrefix{{netip.MustParsePrefix("2001:db8:bad::/64"), flood[0].lifetime}})
+	if got := after.coverageOf(a).advertised; !changed || len(got) != maxPrefixes || !slices.Contains(got, router[0].Prefix) {
+		t.Errorf("got %v, changed %t; want %d prefixes with %s", got, changed, maxPrefixes, router[0].Prefix)
 	}
 }
