@@ -88,7 +88,7 @@ func (t *Tracker) notePrefixes(key string, frame []byte) {
 	if advertised := advertisedPrefixes(frame); len(advertised) > 0 && t.prefixes.noteAdvertised(a.Segment(), time.Now(), advertised) {
 		for key, other := range t.attachments.All() {
 			if isWatched(other) && other.Segment() == a.Segment() {
-				t.scheduleSync(key, 0)
+				t.scheduleSync(key, ipv6Delay)
 			}
 		}
 	}

@@ -71,6 +71,8 @@ type podState struct {
 	duplicates []netip.Addr
 	// changes limits how often changes of the addresses are written to the pod's annotation.
 	changes *rate.Limiter
+	// prefixChanges limits how often changes of the advertised prefixes are written to the record and the filters.
+	prefixChanges *rate.Limiter
 	// prefixes are the IPv6 prefixes that were last found on the pod's link.
 	prefixes []netip.Prefix
 	// socket receives the advertisements and DHCPv6 replies that go to the port. It may be nil.
@@ -143,6 +145,7 @@ func (t *Tracker) podStateOf(key string) *podState {
 	if t.podStates[key] == nil {
 		t.podStates[key] = &podState{
 			changes:       rate.NewLimiter(rate.Every(changeInterval), changesAtOnce),
+			prefixChanges: rate.NewLimiter(rate.Every(changeInterval), changesAtOnce),
 			solicitations: rate.NewLimiter(rate.Every(changeInterval), changesAtOnce),
 		}
 	}

@@ -77,3 +77,49 @@ func TestRenumbered(t *testing.T) {
 		}
 	}
 }
+
+// TestChangingPrefixes checks how often a host's advertisements can change an attachment's record, and so its filters.
+func TestChangingPrefixes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log, records := slog.New(slog.DiscardHandler), cnitest.NewStore(t)
+		checks := reconcile.New(cnitest.NewStore(t), log)
+		tracker := NewTracker(records, nil, nil, nil, nil, nil, checks, log)
+		checks.Register(tracker.Checks()...)
+		go checks.Run(t.Context())
+		a := state.Attachment{ContainerID: "c", IfName: "net1"}
+		changes := 0
+		advertise := func(n int, lifetime time.Duration) (isRecorded bool) {
+			prefix := netip.PrefixFrom(netip.AddrFrom16([16]byte{0x20, 7: byte(n)}), 64)
+			tracker.prefixes.noteAdvertised(a.Segment(), time.Now(), []validPrefix{{prefix, lifetime}})
+			before := a.AdvertisedPrefixes
+			if a = tracker.followPrefixes(a); !slices.Equal(before, a.AdvertisedPrefixes) {
+				changes++
+			}
+			return slices.Contains(a.AdvertisedPrefixes, prefix)
+		}
+		if !advertise(0, time.Hour) {
+			t.Error("the first prefix has to wait")
+		}
+		for range 50 {
+			advertise(1, time.Hour)
+			advertise(1, 0)
+		}
+		if !advertise(2, time.Hour) {
+			t.Error("a new prefix has to wait, because a host toggles another")
+		}
+		for n := range 50 {
+			advertise(3+n, time.Hour)
+		}
+		if changes > changesAtOnce {
+			t.Errorf("the record has changed %d times, want at most %d", changes, changesAtOnce)
+		}
+		time.Sleep(changeInterval)
+		if !advertise(52, time.Hour) {
+			t.Error("a postponed prefix isn't recorded")
+		}
+		time.Sleep(changesAtOnce * changeInterval)
+		if advertise(52, 0) {
+			t.Error("a withdrawn prefix stays")
+		}
+	})
+}

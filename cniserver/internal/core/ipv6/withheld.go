@@ -36,12 +36,24 @@ func (t *Tracker) readCoveredAddresses(a state.Attachment, netns *podif.Netns, l
 	return now, nil
 }
 
-// followPrefixes returns an attachment with the prefixes that are advertised now, and records them for its filters.
+// followPrefixes returns an attachment with the prefixes that are advertised now, and records them for its filters. It schedules
+// another sync if the rate limit delays this.
 func (t *Tracker) followPrefixes(a state.Attachment) state.Attachment {
-	if advertised := t.prefixes.coverageOf(a).advertised; !slices.Equal(advertised, a.AdvertisedPrefixes) {
-		a.AdvertisedPrefixes = advertised
-		t.saveAttachment(a)
+	advertised := t.prefixes.coverageOf(a).advertised
+	if slices.Equal(advertised, a.AdvertisedPrefixes) {
+		return a
 	}
+	t.mu.Lock()
+	limit := t.podStateOf(a.Key()).prefixChanges
+	t.mu.Unlock()
+	// A withdrawal waits until the limit is unused. So a host that toggles a prefix leaves room for a router's new one.
+	hasNew := len(without(advertised, a.AdvertisedPrefixes)) > 0
+	if !hasNew && limit.Tokens() < changesAtOnce || !limit.Allow() {
+		t.scheduleSync(a.Key(), changeInterval)
+		return a
+	}
+	a.AdvertisedPrefixes = advertised
+	t.saveAttachment(a)
 	return a
 }
 
