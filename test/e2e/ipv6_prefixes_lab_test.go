@@ -8,6 +8,7 @@ package e2e
 import (
 	"fmt"
 	"net/netip"
+	"os"
 	"slices"
 	"strings"
 	"syscall"
@@ -153,4 +154,22 @@ func TestIPv6PrefixesOfQuietRouter(t *testing.T) {
 	}
 	w.send(router, broadcast, onLink("2001:db8:3::/64"))
 	w.waitForGuestIPv6(g, 4)
+}
+
+// TestFailedAddClosesPrefixSocket checks that the socket for router advertisements doesn't outlast its port.
+func TestFailedAddClosesPrefixSocket(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, site.Options{})
+	w.enableIPv6(nil)
+	w.restartWithFault("error after do plug")
+	pod, netns := w.newPod("web", 0)
+	w.assertCallFails(0, w.Attach("ADD", pod, w.lan, netns), 999, "after do plug")
+	w.eventually(func() string {
+		sockets, err := os.ReadFile(fmt.Sprintf("/proc/%d/net/packet", w.NodePID(0)))
+		w.must(err)
+		if slices.Contains(strings.Fields(string(sockets)), "-1") { // That is the index of a deleted interface.
+			return "a packet socket has outlasted its interface:\n" + string(sockets)
+		}
+		return ""
+	})
 }

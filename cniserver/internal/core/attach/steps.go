@@ -89,7 +89,7 @@ func (s *Attacher) plug(ctx context.Context, a *state.Add, netns *podif.Netns) e
 		return err
 	}
 	s.hooks.Plugged(ctx, a.Attachment)
-	return s.ipv6.Listen(a) // The undo of "follow IPv6 addresses" ends that.
+	return s.ipv6.Listen(a)
 }
 
 // acquireIPv6 reports a pod that gets no IPv6 address without waiting for its ADD to fail.
@@ -99,7 +99,7 @@ func (s *Attacher) acquireIPv6(ctx context.Context, a *state.Add, netns *podif.N
 
 func (s *Attacher) unplug(ctx context.Context, a state.Attachment) error {
 	s.hooks.Unplugging(a)
-	return s.interfaces.Unplug(ctx, a)
+	return errors.Join(s.ipv6.Forget(ctx, a), s.interfaces.Unplug(ctx, a)) // Forget closes the socket that plug has opened.
 }
 
 // applyLease applies the lease to the pod's interface, unless the lease belongs to a guest.
