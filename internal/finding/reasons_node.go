@@ -120,7 +120,7 @@ var nodeEvents = []Row{{
 }, {
 	Reason: podevent.IPv6AddressRefused, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod",
 	Meaning: "The pod or VM has set an IPv6 address that no advertised prefix, DHCPv6 lease or NetworkGrant covers, so port security doesn't allow it.",
-	Remedy:  "Correct the address. If its prefix belongs on the network, have a router advertise it, or [grant a range in it](../guides/static-addresses.md#ipv6-and-several-interfaces).",
+	Remedy:  "Correct the address. If its prefix belongs on the network, have a router advertise it. Or, for a VM, [grant a range with the address and set `adoption.enabled`](../guides/import-vms.md#open-a-whole-range). A pod must be recreated with it as a [static address](../guides/static-addresses.md#ipv6-and-several-interfaces).",
 }, {
 	Reason: podevent.DeviceNotAllocated, Subject: Workload, Impact: Advice, Event: "Warning", On: "Pod",
 	Meaning: "Kubernetes did not allocate the SR-IOV device that the pod's NAD asks for. Without its SR-IOV device, a pod gets an ordinary interface, and a VM doesn't start.",

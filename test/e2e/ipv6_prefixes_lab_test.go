@@ -156,6 +156,33 @@ func TestIPv6PrefixesOfQuietRouter(t *testing.T) {
 	w.waitForGuestIPv6(g, 4)
 }
 
+// TestRemedyForRefusedIPv6 follows the advice of the Event IPv6AddressRefused for a running guest.
+func TestRemedyForRefusedIPv6(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, site.Options{})
+	w.enableIPv6(nil)
+	g := w.startDualGuest("vm1", 0)
+	w.waitForGuestIPv6(g, 0)
+	static := netip.MustParsePrefix("2001:db8:1::17/64")
+	w.runIn(g.Netns, "ip", "addr", "add", static.String(), "dev", "eth0")
+	w.waitForRefusedIPv6(g.vm.pod, g.vm.port(), static)
+	w.apply(`apiVersion: ovn-dhcp-ipam.io/v1alpha1
+kind: NetworkGrant
+metadata: {name: imported}
+spec:
+  network: {networkAttachmentDefinition: default/lan}
+  namespaces: [default]
+  ranges: [{addresses: "2001:db8:1::10-2001:db8:1::4f", subnet: "2001:db8:1::/64"}]
+  adoption: {enabled: true}
+`)
+	w.waitForPing(g.Netns, "-I", static.Addr().String(), routerPrefix6.Addr().String())
+	if !slices.ContainsFunc(w.podEvents(g.vm.pod), func(e corev1.Event) bool {
+		return e.Reason == "IPv6AddressRefused" && strings.Contains(e.Message, "adoption.enabled")
+	}) {
+		t.Error("the Event doesn't name the setting that has helped")
+	}
+}
+
 // TestFailedAddClosesPrefixSocket checks that the socket for router advertisements doesn't outlast its port.
 func TestFailedAddClosesPrefixSocket(t *testing.T) {
 	t.Parallel()

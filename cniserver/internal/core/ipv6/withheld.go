@@ -98,10 +98,19 @@ func (t *Tracker) solicitPrefixes(ctx context.Context, a state.Attachment) (next
 	})
 	if isAttached && len(addrs) > 0 {
 		t.pods.Event(ctx, a, corev1.EventTypeWarning, podevent.IPv6AddressRefused, fmt.Sprintf(
-			"network %s: the node doesn't accept %s: it has seen no router advertisement, DHCPv6 lease or NetworkGrant that covers it",
-			a.Network, strings.Join(podnet.Texts(addrs), " or ")))
+			"network %s: the node doesn't accept %s: it has seen no router advertisement, DHCPv6 lease or NetworkGrant that covers it; "+
+				"if the address is correct, have a router advertise its prefix, or %s",
+			a.Network, strings.Join(podnet.Texts(addrs), " or "), describeGrant(a)))
 	}
 	return reconcile.Done, nil
+}
+
+// describeGrant says how a NetworkGrant comes to cover an attachment's address. A range alone doesn't.
+func describeGrant(a state.Attachment) string {
+	if a.IsVM() {
+		return "grant the namespace a range with the address in a NetworkGrant with adoption.enabled (docs/guides/import-vms.md#open-a-whole-range)"
+	}
+	return "recreate the pod with it as a static address from a granted range (docs/guides/static-addresses.md#ipv6-and-several-interfaces)"
 }
 
 // findRouters solicits routers through an attachment's port, and waits for their answers. It does nothing if the node can't send

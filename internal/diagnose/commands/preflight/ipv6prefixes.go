@@ -26,7 +26,7 @@ func (a *analysis) ipv6Prefixes() {
 	}
 	a.unknown("IPv6 prefixes", "no other address shows that a router advertises the prefix of %s", plaintext.FirstFew(guests, namedPods))
 	a.todo("The guests under \"IPv6 prefixes\" keep their addresses until they restart. If such an address is static, and no router advertises its prefix, " +
-		"grant a range in that prefix (docs/guides/ipv6.md#which-addresses-are-accepted).")
+		"grant the VM's namespace a range with the address in a NetworkGrant with adoption.enabled (docs/guides/import-vms.md#open-a-whole-range).")
 }
 
 // guestsInUnknownPrefixes describes the guests' IPv6 addresses that nothing in the API vouches for. The API doesn't have the routers'
