@@ -136,7 +136,7 @@ func (x *exchange) multicast6(ctx context.Context, q query6, tries int) (Lease, 
 				return q.server != nil // otherwise another server may know the lease
 			}
 			if q.kind == dhcpv6.MessageTypeConfirm {
-				return reason == nil // one positive reply outweighs all negative ones (RFC 8415, 18.2.10.3)
+				return reason == nil || q.isFirstReplyFinal // one positive reply outweighs all negative ones (RFC 8415, 18.2.10.3)
 			}
 			return q.kind != dhcpv6.MessageTypeSolicit || try > 0 || preferred >= math.MaxUint8
 		})

@@ -34,6 +34,8 @@ type query6 struct {
 	// isRetransmission is true if the exchange has just sent the same query, so that the node's limit on sent frames
 	// counts it as a retransmission.
 	isRetransmission bool
+	// isFirstReplyFinal is true if a negative reply to a CONFIRM can't be outweighed by a later one.
+	isFirstReplyFinal bool
 	// wait is how long to wait for a reply to each transmission. If it is 0, the wait starts at a second and doubles.
 	wait time.Duration
 }

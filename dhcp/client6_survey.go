@@ -5,8 +5,11 @@ package dhcp
 
 import (
 	"context"
+	"errors"
 	"net"
 	"net/netip"
+
+	"github.com/insomniacslk/dhcp/dhcpv6"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/neigh"
 )
@@ -34,4 +37,17 @@ func Survey6(ctx context.Context, link *Link) ([]Station, error) {
 		found = append(found, Station{Addr: answer.Server, HardwareAddr: answer.ServerHW})
 	}
 	return found, ctx.Err()
+}
+
+// IsOnLink asks the DHCPv6 servers whether an address belongs on a client's link (CONFIRM, RFC 8415, 18.3.3). That changes no lease. It is
+// an error if no server answers in about three seconds.
+//
+// The first reply decides. The client sees it too, and could then get a positive one by sending another address with the same transaction ID.
+func IsOnLink(ctx context.Context, link *Link, client net.HardwareAddr, addr netip.Addr) (bool, error) {
+	q := query6{kind: dhcpv6.MessageTypeConfirm, addr: addr, isFirstReplyFinal: true}
+	_, err := newExchange(link.raw(), Config{HardwareAddr: client, IPv6: true}).multicast6(ctx, q, 2)
+	if _, isRejected := errors.AsType[*rejectionError](err); isRejected {
+		return false, nil
+	}
+	return err == nil, err
 }

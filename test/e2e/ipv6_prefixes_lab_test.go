@@ -13,6 +13,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/mdlayher/packet"
 	corev1 "k8s.io/api/core/v1"
@@ -154,6 +155,44 @@ func TestIPv6PrefixesOfQuietRouter(t *testing.T) {
 	}
 	w.send(router, broadcast, onLink("2001:db8:3::/64"))
 	w.waitForGuestIPv6(g, 4)
+}
+
+// TestIPv6LeaseThatNodeMissed has a guest use an address of a DHCPv6 server without asking for it, as after a restart with a stored
+// lease. No router advertises the prefix.
+func TestIPv6LeaseThatNodeMissed(t *testing.T) {
+	t.Parallel()
+	router := netip.MustParsePrefix("2001:db8:5::1/64")
+	stored, foreign := netip.MustParsePrefix("2001:db8:5::a07/64"), netip.MustParsePrefix("2001:db8:bad::7/64")
+	check := func(w *world) *dualGuest {
+		g := w.startDualGuest("vm1", 0)
+		w.waitForGuestIPv6(g, 0)
+		w.runIn(g.Netns, "ip", "addr", "add", foreign.String(), "dev", "eth0")
+		w.runIn(g.Netns, "ip", "addr", "add", stored.String(), "dev", "eth0")
+		w.waitForRefusedIPv6(g.vm.pod, g.vm.port(), foreign)
+		w.runIn(g.Netns, "ip", "addr", "del", foreign.String(), "dev", "eth0")
+		w.waitForGuestIPv6(g, 1)
+		w.waitForPing(g.Netns, "-I", stored.Addr().String(), router.Addr().String())
+		return g
+	}
+	t.Run("dnsmasq", func(t *testing.T) {
+		t.Parallel()
+		w := newWorld(t, site.Options{Lab: lab.Options{DNSMasqArgs: []string{"--dhcp-range=2001:db8:5::a00,2001:db8:5::aff,64,10m"}}})
+		w.enableIPv6(nil)
+		w.changePhysAddr("add", router)
+		check(w)
+	})
+	t.Run("Kea", func(t *testing.T) {
+		t.Parallel()
+		w := newWorld(t, site.Options{})
+		w.enableIPv6(nil)
+		w.changePhysAddr("add", router)
+		kea, err := w.Lab.StartKea6(t.Context(), router.Masked(), time.Hour)
+		w.must(err)
+		check(w)
+		if n := kea.Granted(stored.Addr()); n > 0 {
+			t.Errorf("the server has written the lease of %s %d times", stored, n)
+		}
+	})
 }
 
 // TestRemedyForRefusedIPv6 follows the advice of the Event IPv6AddressRefused for a running guest.

@@ -22,6 +22,6 @@
 //
 // A guest, or a pod with CAP_NET_ADMIN, can set any address and any route. So a new address is published only if an advertised
 // prefix, a DHCPv6 reply or a grant covers it (prefixes.go). The node reads the first two from the frames that go to each port,
-// and keeps a prefix for its valid lifetime, also while the daemon is down. It solicits the routers before it reports an address
-// as refused, because it may have missed an advertisement (withheld.go). A later advertisement still lets that address in.
+// and keeps a prefix for its valid lifetime, also while the daemon is down. It asks the routers and DHCPv6 servers before it reports an
+// address as refused, because it may have missed a message (withheld.go). A later advertisement still lets that address in.
 package ipv6

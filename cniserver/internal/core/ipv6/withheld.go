@@ -5,6 +5,7 @@ package ipv6
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -18,6 +19,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/reconcile"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
@@ -74,8 +76,7 @@ func (t *Tracker) noteWithheld(a state.Attachment, now *state.IPv6) {
 	}
 }
 
-// solicitPrefixes asks the routers for their prefixes, and then reports the new addresses that are still withheld. An answer
-// arrives at the port's socket like any other advertisement.
+// solicitPrefixes asks the network about the new addresses that are withheld, and then reports those that nothing covers.
 func (t *Tracker) solicitPrefixes(ctx context.Context, a state.Attachment) (next time.Duration, err error) {
 	var addrs []netip.Addr
 	isAllowed := false
@@ -85,13 +86,10 @@ func (t *Tracker) solicitPrefixes(ctx context.Context, a state.Attachment) (next
 	if !isAllowed {
 		return changeInterval, nil
 	}
-	if err := findRouters(ctx, a); err != nil {
+	if err := t.askNetwork(ctx, a, addrs); err != nil {
 		return reconcile.Done, err
 	}
-	if err := backoff.Sleep(ctx, ipv6Delay); err != nil { // The port's socket may not have been read yet.
-		return reconcile.Done, err
-	}
-	_, addrs = t.prefixes.coverageOf(a).split(a, nil, withGuestPrefix(addrs))
+	addrs = t.uncovered(a, addrs)
 	isAttached := t.withPodState(a.Key(), func(n *podState) {
 		addrs = slices.DeleteFunc(addrs, func(addr netip.Addr) bool { return !slices.Contains(n.withheld, addr) })
 		n.refused = append(n.refused, addrs...)
@@ -113,9 +111,15 @@ func describeGrant(a state.Attachment) string {
 	return "recreate the pod with it as a static address from a granted range (docs/guides/static-addresses.md#ipv6-and-several-interfaces)"
 }
 
-// findRouters solicits routers through an attachment's port, and waits for their answers. It does nothing if the node can't send
-// there, or if that would draw the traffic of a guest that has migrated away.
-func findRouters(ctx context.Context, a state.Attachment) error {
+func (t *Tracker) uncovered(a state.Attachment, addrs []netip.Addr) []netip.Addr {
+	_, withheld := t.prefixes.coverageOf(a).split(a, nil, withGuestPrefix(addrs))
+	return withheld
+}
+
+// askNetwork solicits routers through an attachment's port, whose socket gets their answers like any other advertisement. It then asks the
+// DHCPv6 servers about a guest's addresses that are still not covered. A restarted guest only confirms its lease, and the reply to that has
+// no address. Nothing is sent if the node can't send there, or if that would draw the traffic of a guest that has migrated away.
+func (t *Tracker) askNetwork(ctx context.Context, a state.Attachment, addrs []netip.Addr) error {
 	if a.IsVM() && (a.HasVF() || podif.CheckGuestAttached(a) != nil) {
 		return nil
 	}
@@ -124,5 +128,25 @@ func findRouters(ctx context.Context, a state.Attachment) error {
 		return err
 	}
 	defer link.Close()
-	return probe.AwaitRouters(ctx, link, a)
+	if err := probe.AwaitRouters(ctx, link, a); err != nil {
+		return err
+	}
+	if err := backoff.Sleep(ctx, ipv6Delay); err != nil || !a.IsVM() { // The port's socket may not have been read yet.
+		return err
+	}
+	for _, addr := range t.uncovered(a, addrs) {
+		isOnLink, err := dhcp.IsOnLink(a.WithFrameBudget(ctx), (*dhcp.Link)(link), a.HardwareAddr(), addr)
+		if errors.Is(err, rawlink.ErrNoAnswer) {
+			return ctx.Err()
+		}
+		if err != nil {
+			return err
+		}
+		if isOnLink { // The next sync accepts the address, which then needs no cover any more.
+			confirmed := []validPrefix{{netip.PrefixFrom(addr, addr.BitLen()), 2 * changeInterval}}
+			t.withPodState(a.Key(), func(*podState) { t.prefixes.noteLeased(a.Key(), time.Now(), confirmed) }) // A DEL may have come meanwhile.
+			t.scheduleSync(a.Key(), 0)
+		}
+	}
+	return nil
 }
