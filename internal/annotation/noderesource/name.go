@@ -14,7 +14,7 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/validate/content"
+	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/segment"
 )
@@ -43,7 +43,7 @@ func NameOf(on segment.Segment) corev1.ResourceName {
 	default:
 		name = fmt.Sprintf("%s.%d", on.PhysicalNetwork, on.VLAN)
 	}
-	if len(content.IsLabelKey(Prefix+name)) > 0 {
+	if len(validation.IsQualifiedName(Prefix+name)) > 0 {
 		name = digest(on.Key())
 	}
 	return corev1.ResourceName(Prefix + name)

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/validate/content"
+	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/segment"
 )
@@ -34,7 +34,7 @@ func FuzzNames(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		name := NameOf(segment.Segment{PhysicalNetwork: text, VLAN: 1})
 		for _, key := range []string{"requests." + string(name), AnsweredLabel(name), AsksLabel(text)} {
-			if errs := content.IsLabelKey(key); len(errs) > 0 {
+			if errs := validation.IsQualifiedName(key); len(errs) > 0 {
 				t.Errorf("%q: %v", key, errs)
 			}
 		}

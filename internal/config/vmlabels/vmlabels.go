@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"k8s.io/apimachinery/pkg/api/validate/content"
+	"k8s.io/apimachinery/pkg/util/validation"
 )
 
 // Flag is the name of the controller's flag that has the Prefixes.
@@ -39,7 +39,7 @@ func (p Prefixes) validate() error {
 		if strings.TrimRight(prefix, "/-_.") != prefix {
 			shortestKey += "x"
 		}
-		if !strings.Contains(prefix, "/") || len(content.IsLabelKey(shortestKey)) > 0 {
+		if !strings.Contains(prefix, "/") || len(validation.IsQualifiedName(shortestKey)) > 0 {
 			return fmt.Errorf("prefix %q: must be the beginning of a label key, with its domain in lower case and the slash, and without wildcards or spaces, such as security.example.com/", prefix)
 		}
 		if !CanCover(prefix) {

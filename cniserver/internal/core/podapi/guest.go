@@ -14,8 +14,8 @@ import (
 	"github.com/containernetworking/cni/pkg/types"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/api/validate/content"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/cnierr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
@@ -229,7 +229,7 @@ func (r *Reader) findMigrationSourcePod(ctx context.Context, target *corev1.Pod)
 // doesn't have them. It relies on the instance's UID, since KubeVirt names the namespace only from 1.9 on.
 func (r *Reader) findUnverifiedMigrationSource(ctx context.Context, receiver kubeVirtObject) (*corev1.Pod, kubeVirtObject, error) {
 	uid := receiver.migrationStateField("sourceState", "virtualMachineInstanceUID")
-	if uid == "" || len(content.IsLabelValue(uid)) > 0 {
+	if uid == "" || len(validation.IsValidLabelValue(uid)) > 0 {
 		return nil, nil, nil
 	}
 	pods, err := r.api.ListPods(ctx, corev1.NamespaceAll, map[string]string{labelCreatedBy: uid})

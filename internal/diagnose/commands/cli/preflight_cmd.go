@@ -14,7 +14,6 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-	"k8s.io/apimachinery/pkg/api/validate/content"
 	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/client-go/tools/clientcmd"
 
@@ -131,7 +130,7 @@ func (c *preflightCommand) passOn(flags []*pflag.Flag) (omitted []string) {
 }
 
 func (c *preflightCommand) parseMetadata() (err error) {
-	if c.Labels, err = parsePairs("label", c.labels, content.IsLabelValue); err != nil {
+	if c.Labels, err = parsePairs("label", c.labels, validation.IsValidLabelValue); err != nil {
 		return err
 	}
 	if value, isSet := c.Labels[kubeuser.AppLabel]; isSet {
@@ -149,7 +148,7 @@ func parsePairs(flag string, pairs []string, checkValue func(string) []string) (
 		if !isPair {
 			return nil, fmt.Errorf("flag --%s: %q is not KEY=VALUE", flag, pair)
 		}
-		if mistakes := append(content.IsLabelKey(key), checkValue(value)...); len(mistakes) > 0 {
+		if mistakes := append(validation.IsQualifiedName(key), checkValue(value)...); len(mistakes) > 0 {
 			return nil, fmt.Errorf("flag --%s: %q: %s", flag, pair, mistakes[0])
 		}
 		parsed[key] = value
