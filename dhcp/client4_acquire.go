@@ -39,6 +39,31 @@ const (
 	rebootTries = 5
 )
 
+// Retransmission changes those delays. A field that is 0 changes nothing.
+type Retransmission struct {
+	// LongestDiscoverWait is the longest time between two DISCOVERs. One below 50 ms counts as 50 ms.
+	LongestDiscoverWait time.Duration
+	// RequestTimeout is how long a slow server has to answer the REQUEST for its offer, if that is longer than the usual six seconds.
+	RequestTimeout time.Duration
+}
+
+// delay returns how long to wait for an answer to try n of a query.
+func (r Retransmission) delay(q query4, n int) time.Duration {
+	if q.isRequest || r.LongestDiscoverWait == 0 {
+		return retransmitDelay(firstWait, n)
+	}
+	longest := max(r.LongestDiscoverWait, firstWait)
+	return min(varied(backoff.Delay(firstWait, longest, n)), longest)
+}
+
+// requestTries returns how many REQUESTs for an offer it takes to fill RequestTimeout, even with the shortest delays.
+func (r Retransmission) requestTries() (tries int) {
+	for waited := time.Duration(0); waited < r.RequestTimeout; tries++ {
+		waited += backoff.Delay(firstWait, longestWait, tries) * 3 / 4
+	}
+	return max(tries, requestTries)
+}
+
 // maxMessageSize is the largest message that servers may send (option 57), in bytes. The default of 576 is too small
 // for many routes or search domains. 1400 fits into one frame on any network that pods use, so no reply is fragmented.
 const maxMessageSize = 1400
@@ -145,7 +170,7 @@ func (x *exchange) requestOffer(ctx context.Context, offer Lease) (Lease, error)
 	if err := x.reportSelectedOffer(offer); err != nil {
 		return Lease{}, err
 	}
-	lease, err := x.broadcast(ctx, query4{isRequest: true, addr: offer.Addr.Addr(), server: offer.Server}, requestTries)
+	lease, err := x.broadcast(ctx, query4{isRequest: true, addr: offer.Addr.Addr(), server: offer.Server}, x.keeper.retransmission.requestTries())
 	if err != nil || x.cfg.acceptsAddr(lease.Addr) {
 		return lease, err
 	}
@@ -219,7 +244,7 @@ func (x *exchange) broadcast(ctx context.Context, q query4, tries int) (Lease, e
 			m.SetBroadcast()
 		}
 		frame := ether.UDPFrame(x.cfg.HardwareAddr, ether.Broadcast(), from, serverBroadcastAddr(), dhcpwire.Encode(m))
-		lease, err := x.sendAndAwait(ctx, q, frame, retransmitDelay(firstWait, try))
+		lease, err := x.sendAndAwait(ctx, q, frame, x.keeper.retransmission.delay(q, try))
 		if !errors.Is(err, rawlink.ErrNoAnswer) {
 			return lease, err
 		}

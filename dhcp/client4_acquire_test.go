@@ -189,6 +189,34 @@ func TestAcquireLateOffer(t *testing.T) {
 	})
 }
 
+// TestRetransmissionSettings has a server that makes its first offer after five minutes, and then takes 30 seconds for the ACK.
+func TestRetransmissionSettings(t *testing.T) {
+	for _, longest := range []time.Duration{time.Second, time.Minute} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+			defer cancel()
+			began, last := time.Now(), time.Now()
+			var longestSeen time.Duration
+			w := newWire(t, func(s sent) [][]byte {
+				if s.dhcp.MessageType() == dhcpv4.MessageTypeDiscover {
+					longestSeen, last = max(longestSeen, time.Since(last)), time.Now()
+				}
+				if time.Since(began) < 5*time.Minute || s.dhcp.MessageType() == dhcpv4.MessageTypeRequest && time.Since(last) < 30*time.Second {
+					return nil
+				}
+				return honest(s)
+			})
+			settings := Retransmission{LongestDiscoverWait: longest, RequestTimeout: 35 * time.Second}
+			if _, err := acquire4(ctx, w, testConfig(), keeperOptions{retransmission: settings}); err != nil {
+				t.Fatal(err)
+			}
+			if longestSeen > longest || longestSeen < longest*3/4 {
+				t.Errorf("the longest time between DISCOVERs is %v, want about %v and no more", longestSeen, longest)
+			}
+		})
+	}
+}
+
 // TestAcquireStartsOver: if no REQUEST is answered, the client starts over with a DISCOVER in a new transaction.
 func TestAcquireStartsOver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

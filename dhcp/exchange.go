@@ -60,6 +60,8 @@ type keeperOptions struct {
 	now func() time.Time
 	// metrics may be nil.
 	metrics *keeperMetrics
+	// retransmission is KeeperConfig.Retransmission.
+	retransmission Retransmission
 }
 
 // newExchange returns an exchange without a Keeper.
@@ -112,9 +114,10 @@ func acquireOn(ctx context.Context, c conn, ifname string, cfg Config, opts keep
 // retransmitDelay returns how long to wait after try n, counted from 0. The delay starts at first and doubles with
 // each try, up to longestWait. It varies at random by up to a quarter, so that clients that started together drift apart.
 func retransmitDelay(first time.Duration, n int) time.Duration {
-	d := backoff.Delay(first, longestWait, n)
-	return d*3/4 + rand.N(d/2)
+	return varied(backoff.Delay(first, longestWait, n))
 }
+
+func varied(d time.Duration) time.Duration { return d*3/4 + rand.N(d/2) }
 
 // send sends a DHCP message. Unless the link is gone, it only notes an error, and the message counts as lost.
 func (x *exchange) send(frame []byte) error {

@@ -74,6 +74,8 @@ type KeeperConfig struct {
 	// for a long lease. The waits then grow from a minute to about this limit. It is for callers that report Keeper.Renewals, since
 	// only the next attempt shows that an outage is over.
 	LongestRenewalWait time.Duration
+	// Retransmission changes how DHCPv4 clients repeat their messages while they have no lease. Optional.
+	Retransmission Retransmission
 	// KeyContext derives the context of the exchanges and callbacks for a key. It must not
 	// block, and may call no method of the Keeper but Data. Optional.
 	KeyContext func(ctx context.Context, key string) context.Context

@@ -277,7 +277,7 @@ func (k *Keeper) withConn(lock *keyLock, r leaseRecord, leased netip.Addr, excha
 
 // exchangeOptions returns the options that all of the Keeper's exchanges have: its clock and its metrics.
 func (k *Keeper) exchangeOptions() keeperOptions {
-	return keeperOptions{now: k.Now, metrics: k.metrics}
+	return keeperOptions{now: k.Now, metrics: k.metrics, retransmission: k.cfg.Retransmission}
 }
 
 // optionsForNewAddress is exchangeOptions for an exchange that may give a key another address.

@@ -35,11 +35,16 @@ func (o *dhcpOptions) addStockFlags(set *pflag.FlagSet) {
 		o.pidFile = path
 		return nil
 	})
-	for _, name := range []string{"timeout", "resendmax"} {
-		set.Func(name, "not supported, because the `duration` between requests is fixed", func(string) error {
-			return errors.New("this daemon repeats unanswered requests on a fixed schedule, which the flag can't change; " +
-				"remove the flag, and use --resendtimeout to limit how long a pod waits for its lease")
-		})
+	set.Func("timeout", "`duration` for which a slow DHCP server may leave the request for its offer unanswered; it has about 6s in any case", positiveDuration(&o.Retransmission.RequestTimeout))
+	set.Func("resendmax", "longest `duration` between two requests while no DHCP server answers (default: about 4s)", positiveDuration(&o.Retransmission.LongestDiscoverWait))
+}
+
+func positiveDuration(value *time.Duration) func(string) error {
+	return func(text string) (err error) {
+		if *value, err = time.ParseDuration(text); err == nil && *value <= 0 {
+			return errors.New("must be more than 0")
+		}
+		return err
 	}
 }
 

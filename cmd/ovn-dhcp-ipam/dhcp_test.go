@@ -44,10 +44,20 @@ func TestDHCPCommandLines(t *testing.T) {
 	}
 }
 
+func TestStockRetransmissionFlags(t *testing.T) {
+	o, err := parseDHCPFlags(strings.Fields("daemon -timeout 2s -resendmax 8s"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if r := o.Retransmission; r.RequestTimeout != 2*time.Second || r.LongestDiscoverWait != 8*time.Second || o.Timeout != stockResendTimeout {
+		t.Errorf("got %+v, and %v for a lease", r, o.Timeout)
+	}
+}
+
 func TestDHCPCommandLineErrors(t *testing.T) {
 	for line, want := range map[string]string{
-		"daemon -timeout 2s":       `"2s" for "--timeout" flag: this daemon repeats unanswered requests on a fixed schedule`,
-		"daemon -resendmax 8s":     `"8s" for "--resendmax" flag: this daemon repeats unanswered requests on a fixed schedule`,
+		"daemon -timeout 2":        `"2" for "--timeout" flag: time: missing unit`,
+		"daemon -resendmax 0s":     `"0s" for "--resendmax" flag: must be more than 0`,
 		"daemon -resendtimeout 0s": "flag --resendtimeout: 0s: must be more than 0",
 		"daemon -pidfile dhcp.pid": `"dhcp.pid" for "--pidfile" flag: must be an absolute path`,
 		"daemon -socket /s":        `in -socket; see "ovn-dhcp-ipam dhcp daemon --help"`,

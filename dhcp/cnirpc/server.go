@@ -54,6 +54,8 @@ type Config struct {
 	Probe bool
 	// Broadcast asks servers to broadcast their answers to a first transmission too, and not only to retransmissions.
 	Broadcast bool
+	// Retransmission changes how the client repeats its messages. Optional.
+	Retransmission dhcp.Retransmission
 	// MaxFrameRate caps the frames a second that the server sends. It is
 	// at least 5, or 0 to limit only retransmissions.
 	MaxFrameRate int
@@ -99,15 +101,16 @@ func New(cfg Config) (*Server, error) {
 		return nil, err
 	}
 	s.keeper, err = dhcp.NewKeeper(dhcp.KeeperConfig{
-		Dir:         filepath.Join(cfg.StateDir, "leases"),
-		Root:        cfg.HostPrefix,
-		OnChange:    s.applyLease,
-		OnLost:      s.removeLease,
-		SetLifetime: s.setLifetime,
-		OnGone:      s.releaseLeaseOfGoneInterface,
-		SendRelease: s.releaseViaUplink,
-		Metrics:     cfg.Metrics,
-		Log:         cfg.Log,
+		Dir:            filepath.Join(cfg.StateDir, "leases"),
+		Root:           cfg.HostPrefix,
+		OnChange:       s.applyLease,
+		OnLost:         s.removeLease,
+		SetLifetime:    s.setLifetime,
+		OnGone:         s.releaseLeaseOfGoneInterface,
+		SendRelease:    s.releaseViaUplink,
+		Metrics:        cfg.Metrics,
+		Retransmission: cfg.Retransmission,
+		Log:            cfg.Log,
 		KeyContext: func(ctx context.Context, key string) context.Context {
 			return withNamespaceFrameBudget(ctx, s.keeper.Data(key))
 		},
