@@ -90,4 +90,14 @@ func testHealthRepeatsPreflight(t *testing.T) {
 		t.Errorf("health doubts the right directory:\n%s", out)
 	}
 	says(health+" --as reader", "namespace isolation is not known: .* forbidden.* not checked.*paths.cniBin")
+
+	// Multus reads its ConfigMap only when it starts.
+	kubectl(`
+{apiVersion: v1, kind: Pod, metadata: {name: multus, namespace: kube-system, labels: {app: multus}}, spec: {containers: [{name: multus, image: multus}]}}`, create)
+	for started, want := range map[string]string{"2020": "not known: pod kube-system/multus is older than", "2120": "on"} {
+		kubectl("", `-n kube-system patch pod multus --subresource status --patch {"status":{"containerStatuses":[`+
+			`{"name":"multus","image":"multus","imageID":"","ready":true,"restartCount":0,"state":{"running":{"startedAt":"`+started+`-01-01T00:00:00Z"}}}]}}`)
+		says(health, "namespace isolation is "+want)
+	}
+	kubectl("", "-n kube-system delete pod multus --force")
 }

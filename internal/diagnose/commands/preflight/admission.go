@@ -36,8 +36,11 @@ func (a *analysis) admission() {
 	a.proxy(admission)
 	a.nodeSelector(admission)
 	a.verdict(admission)
-	if a.hasObstacle && admission.lacksNamespace() {
-		a.todo("The pods were tried in namespace %s. If the policies treat %s differently, create it and run this again.", standInNamespace, a.options.Namespace)
+	if admission.lacksNamespace() {
+		a.todo("Once namespace %s exists, run this again to check the policies there.", a.options.Namespace)
+	}
+	if a.cluster.isOpenShift() {
+		a.unknown("security constraints", "not checked, because OpenShift judges a dry run by your rights, and our pods by those that the chart grants them")
 	}
 }
 
@@ -60,6 +63,17 @@ func (a *analysis) obstacle(format string, args ...any) {
 // rejected quotes the API server on a line of its own, so that a long message doesn't cut the advice short.
 func (a *analysis) rejected(what string, err error) {
 	a.obstacle("The API server rejects %s: %v", what, err)
+}
+
+// rejectedPod is rejected for a dry run in our namespace, and adds the advice. A rejection in the stand-in namespace proves nothing,
+// because policies often treat that one specially.
+func (a *analysis) rejectedPod(admission *Admission, what string, err error, advice string) {
+	if admission.lacksNamespace() {
+		a.unknown(dryRunSubject, "not checked, because namespace %s stood in for the missing one, and rejects %s: %v", standInNamespace, what, err)
+		return
+	}
+	a.rejected(what, err)
+	a.todo("%s", advice)
 }
 
 // namespace creates a missing namespace. Helm would create it without the label for Pod Security.
@@ -112,8 +126,8 @@ func (a *analysis) podSecurity(admission *Admission) {
 	label := a.kubectl(labelAsPrivileged(a.options.Namespace))
 	switch {
 	case rejection != nil && (level == privileged || !isFromPlugin(rejection)):
-		a.rejected("the privileges of "+workload, rejection)
-		a.todo("Exempt namespace %s from that policy: the daemons can't work without the host's network and directories.", a.options.Namespace)
+		a.rejectedPod(admission, "the privileges of "+workload, rejection,
+			fmt.Sprintf("Exempt namespace %s from that policy: the daemons can't work without the host's network and directories.", a.options.Namespace))
 	case level == privileged, isAccepted, admission.lacksNamespace():
 	case rejection == nil && level == "":
 		a.unknown(subject, "not checked; if the cluster enforces it by default, run: %s", label)
@@ -140,12 +154,12 @@ func (a *Admission) hasAllVerdicts() bool {
 // priority deals with clusters such as GKE's, which allow the system's priority classes only in namespaces with a quota for them.
 func (a *analysis) priority(admission *Admission) {
 	workload, rejection := admission.need(withoutPriority)
-	if rejection == nil || admission.isOfStandIn(rejection) {
+	if rejection == nil {
 		return
 	}
 	if !lacksCoveringQuota(rejection) {
-		a.rejected("the priority class of "+workload, rejection)
-		a.todo("Allow that class in namespace %s, or set the values node.priorityClassName and controller.priorityClassName to another.", a.options.Namespace)
+		a.rejectedPod(admission, "the priority class of "+workload, rejection,
+			fmt.Sprintf("Allow that class in namespace %s, or set the values node.priorityClassName and controller.priorityClassName to another.", a.options.Namespace))
 		return
 	}
 	classes := admission.manifests.priorityClasses()
@@ -232,11 +246,6 @@ func (a *analysis) nodeSelector(admission *Admission) {
 	a.todo("Our pods get the node selector %s, so only such nodes can have DHCP networks. For all nodes, %s", labels.Set(admission.Trials[i].NodeSelector), advice)
 }
 
-// isOfStandIn reports whether a rejection is probably from a quota or LimitRange that only the stand-in namespace has.
-func (a *Admission) isOfStandIn(rejection error) bool {
-	return a.lacksNamespace() && isFromPlugin(rejection)
-}
-
 // verdict says how the dry run has ended.
 func (a *analysis) verdict(admission *Admission) {
 	if admission.TrialsErr != nil {
@@ -248,42 +257,36 @@ func (a *analysis) verdict(admission *Admission) {
 		case t.Err != nil:
 			a.unknown(dryRunSubject, "not checked whether policies accept %s: %v", t.Workload, t.Err)
 			return
-		case admission.isOfStandIn(t.Rejection):
-			a.unknown(dryRunSubject, "not checked, because namespace %s stood in for the missing one, and rejects %s: %v", standInNamespace, t.Workload, t.Rejection)
-			return
 		case t.Rejection != nil:
-			a.rejected(t.Workload, t.Rejection)
-			a.todo("%s", a.adviceOnRejection(t.Rejection))
-			if t.BorrowsAccount && !isFromPlugin(t.Rejection) {
-				a.todo("If it is about the service account default, ignore it. Only the dry run uses that account, because the chart has yet to create ours.")
-			}
+			a.rejectedPod(admission, t.Workload, t.Rejection, a.adviceOnRejection(t))
 			return
 		}
 	}
-	if a.hasObstacle {
-		return
-	}
 	_, forbidsPrivileges := admission.need(withoutPrivileges)
-	where := "namespace " + a.options.Namespace
-	if admission.lacksNamespace() {
-		where = "namespace " + standInNamespace + ", which stood in for the missing one"
+	switch {
+	case a.hasObstacle:
+	case admission.lacksNamespace():
+		a.unknown(dryRunSubject, "whether policies accept our pods in namespace %s, because it doesn't exist, and they may treat namespace %s differently",
+			a.options.Namespace, standInNamespace)
+	case forbidsPrivileges == nil:
+		a.found(dryRunSubject, "the API server accepts our pods in namespace %s", a.options.Namespace)
+	default:
+		a.found(dryRunSubject, "apart from their access to the host, the API server accepts our pods in namespace %s", a.options.Namespace)
+		a.unknown(dryRunSubject, "whether other policies allow that access, because Pod Security answers first; run this again once the namespace has its label")
 	}
-	if forbidsPrivileges == nil {
-		a.found(dryRunSubject, "the API server accepts our pods in %s", where)
-		return
-	}
-	a.found(dryRunSubject, "apart from their access to the host, the API server accepts our pods in %s", where)
-	a.unknown(dryRunSubject, "whether other policies allow that access, because Pod Security answers first; run this again once the namespace has its label")
 }
 
-func (a *analysis) adviceOnRejection(rejection error) string {
-	if isFromPlugin(rejection) {
+func (a *analysis) adviceOnRejection(t Trial) string {
+	if isFromPlugin(t.Rejection) {
 		return fmt.Sprintf("Correct what that message names in namespace %s, and run this again.", a.options.Namespace)
 	}
 	advice := "If it demands a label or an annotation, run this again with --label KEY=VALUE or --annotation KEY=VALUE. " +
 		"Otherwise add a value of the chart that meets the demand, or have the namespace exempted."
 	if a.options.Image == "" {
 		advice += " If it is about the image, pass --image."
+	}
+	if t.BorrowsAccount {
+		advice += " If it is about the service account default, ignore it. Only the dry run uses that account, because the chart has yet to create ours."
 	}
 	return advice
 }

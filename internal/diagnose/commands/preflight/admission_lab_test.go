@@ -105,6 +105,7 @@ func TestAdviceGetsPastAdmission(t *testing.T) {
 		{"quota", hardenedCluster.testQuota},
 		{"limit-range", hardenedCluster.testLimitRange},
 		{"proxy", hardenedCluster.testProxy},
+		{"stand-in", hardenedCluster.testStandIn},
 		{"policies", hardenedCluster.testValidatingPolicies},
 	} {
 		c.options.Namespace = scenario.namespace
@@ -115,7 +116,7 @@ func TestAdviceGetsPastAdmission(t *testing.T) {
 }
 
 func (c hardenedCluster) testMissingNamespace() {
-	report := c.await("missing doesn't exist", "apart from their access to the host, the API server accepts", "ResourceQuota for them")
+	report := c.await("missing doesn't exist", "whether policies accept our pods in namespace missing", "ResourceQuota for them", "Once namespace missing exists")
 	if _, err := c.plane.Client.CoreV1().Namespaces().Get(c.Context(), "missing", metav1.GetOptions{}); err == nil || len(c.pods("")) > 0 {
 		c.Error("the dry run has created something")
 	}
@@ -228,6 +229,15 @@ func (c hardenedCluster) demand(name, resources, expression string) {
 ---
 {apiVersion: admissionregistration.k8s.io/v1, kind: ValidatingAdmissionPolicyBinding, metadata: {name: %[1]s}, spec: {policyName: %[1]s, validationActions: [Deny]}}`,
 		name, resources, expression))
+}
+
+// testStandIn has a policy that forbids only the namespace in which the dry run takes place while ours is missing.
+func (c hardenedCluster) testStandIn() {
+	c.demand("no-default", "pods", "request.namespace != 'default'")
+	if report := c.await("stood in for the missing one", "the rule no-default is broken"); report.Command == "" {
+		c.Errorf("a rejection in another namespace blocks the command:\n%s", report.Text())
+	}
+	c.shell("kubectl delete validatingadmissionpolicybinding no-default")
 }
 
 // testValidatingPolicies begins without the namespace, where Pod Security would answer before the policies.

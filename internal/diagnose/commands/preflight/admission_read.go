@@ -14,7 +14,7 @@ import (
 )
 
 // standInNamespace takes the place of a namespace that doesn't exist yet, because the API server rejects even a dry run there.
-// Like a new namespace, it usually has no labels, and policies don't exempt it.
+// It shows what our pods need everywhere, such as limits, but gives no verdict: OpenShift exempts it, and some policies forbid it.
 const standInNamespace = metav1.NamespaceDefault
 
 // Admission is what the API server says about our pods. Each error says why the field before it is not known.

@@ -10,6 +10,7 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strings"
 
 	authorizationv1 "k8s.io/api/authorization/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -224,8 +225,12 @@ func statusOf(err error) metav1.Status {
 	return status.Status()
 }
 
-// isRejection reports whether an error is a verdict on the object. A webhook that doesn't answer gives none.
+// isRejection reports whether an error is a verdict on the object. A webhook that doesn't answer gives none. Nor does OpenShift's
+// check of security context constraints, which knows nothing yet of those that the chart grants.
 func isRejection(err error) bool {
+	if isFromPlugin(err) && strings.Contains(err.Error(), "any security context constraint") {
+		return false
+	}
 	codes := []int32{http.StatusBadRequest, http.StatusForbidden, http.StatusUnprocessableEntity}
 	return slices.Contains(codes, statusOf(err).Code) || lacksCoveringQuota(err)
 }

@@ -16,6 +16,9 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
 )
 
+// usualMaxPods is the kubelet's default for maxPods.
+const usualMaxPods = 110
+
 func (a *analysis) multus() {
 	ds := a.cluster.multus()
 	if ds == nil {
@@ -28,6 +31,10 @@ func (a *analysis) multus() {
 	}
 	if advice := multusMemoryAdvice(ds); advice != "" {
 		a.todo("%s", advice)
+	}
+	if limit := a.cluster.Multus.ConnectionLimit; limit > 0 && limit < usualMaxPods && isThick(ds) {
+		a.todo("Remove connectionLimit from Multus' configuration, or raise it from %d to the kubelet's maxPods: once that many pods wait for a DHCP server, "+
+			"no other pod on their node can start or stop (docs/installation/kubernetes.md#thin-and-thick-multus).", limit)
 	}
 	image := containers(ds)[0].Image // the API refuses a DaemonSet without containers
 	_, tag := SplitImage(image)
@@ -76,6 +83,8 @@ func (c Cluster) isolation() assess.NamespaceIsolation {
 		return assess.NamespaceIsolation{Unknown: "found no DaemonSet of Multus"}
 	case c.MultusErr != nil:
 		return assess.NamespaceIsolation{Unknown: c.MultusErr.Error()}
+	case c.MultusRestartErr != nil:
+		return assess.NamespaceIsolation{Unknown: c.MultusRestartErr.Error()}
 	case !c.Multus.NamespaceIsolation:
 		return assess.NamespaceIsolation{Enabled: new(false)}
 	}

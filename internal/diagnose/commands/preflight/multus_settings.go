@@ -32,6 +32,8 @@ type MultusSettings struct {
 	GlobalNamespaces string `json:"globalNamespaces"`
 	// BinDir is searched for plugins before the container runtime's directories. It is /opt/cni/bin if it is empty.
 	BinDir string `json:"binDir"`
+	// ConnectionLimit caps the simultaneous calls of thick Multus on a node. It is 0 for no limit.
+	ConnectionLimit int `json:"connectionLimit"`
 }
 
 // exemptNamespaces returns the namespaces whose NADs all pods may use. A list replaces "default", and doesn't add to it.

@@ -5,6 +5,7 @@ package preflight
 
 import (
 	"errors"
+	"strings"
 	"testing"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -95,4 +96,13 @@ func TestNamespaceIsolation(t *testing.T) {
 		}
 	}
 	contains(t, Cluster{}.isolation().String(), "not known")
+}
+
+func TestConnectionLimit(t *testing.T) {
+	for settings, isTooLow := range map[string]bool{`{}`: false, `{"connectionLimit": 110}`: false, `{"connectionLimit": 4}`: true} {
+		cluster := clusterWithMultus(thickMultus("/opt/cni/bin"), map[string]string{"daemon-config.json": settings})
+		if text := Analyze(cluster, Options{}).Text(); strings.Contains(text, "connectionLimit") != isTooLow {
+			t.Errorf("with %s, the report is:\n%s", settings, text)
+		}
+	}
 }

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -61,6 +62,8 @@ type Cluster struct {
 	// Multus has the settings of Multus' DaemonSet, if there is one.
 	Multus    MultusSettings
 	MultusErr error
+	// MultusRestartErr says why its pods may be running with other settings.
+	MultusRestartErr error
 
 	// ServesKubeOVN says that the API has Kube-OVN's resources, which every user may find out.
 	ServesKubeOVN bool
@@ -143,9 +146,15 @@ func Read(ctx context.Context, config *rest.Config, o Options) (Cluster, error) 
 func (c *Cluster) readDaemonSets(ctx context.Context, client kubernetes.Interface, namespace string) {
 	c.DaemonSets, c.DaemonSetsErr = daemonSets(ctx, client, namespace)
 	if multus := c.multus(); multus != nil {
+		var changed time.Time
 		c.Multus, c.MultusErr = readMultusSettings(multus, func(name string) (*corev1.ConfigMap, error) {
-			return client.CoreV1().ConfigMaps(multus.Namespace).Get(ctx, name, metav1.GetOptions{})
+			configMap, err := client.CoreV1().ConfigMaps(multus.Namespace).Get(ctx, name, metav1.GetOptions{})
+			if err == nil && lastChangeOfData(configMap).After(changed) {
+				changed = lastChangeOfData(configMap)
+			}
+			return configMap, err
 		})
+		c.MultusRestartErr = checkMultusRestarted(ctx, client, multus, changed)
 	}
 	if node := c.kubeOVNNode(); node != nil {
 		c.KubeOVNController, c.KubeOVNControllerErr = readKubeOVNController(ctx, client, node.Namespace)

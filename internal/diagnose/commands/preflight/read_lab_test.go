@@ -66,7 +66,7 @@ func TestPrintedCommandInstalls(t *testing.T) {
 	must(t, err)
 	report = Analyze(cluster, options)
 	contains(t, report.Text(), "Create the pull secret dhcp/pull")
-	contains(t, report.Text(), "the API server accepts our pods in namespace default")
+	contains(t, report.Text(), "whether policies accept our pods in namespace dhcp")
 	if strings.Contains(report.Text(), "DPU") || strings.Contains(report.Command, "--set-json") {
 		t.Errorf("the cluster has no DPU, and demands nothing of pods:\n%s", report.Text())
 	}
