@@ -20,13 +20,14 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/observer"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/jsonpath"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/addrspan"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// Printer prints attachments as they come, and keeps none of them.
+// Printer prints attachments. Unless its output needs them all, it prints them as they come, and keeps none.
 type Printer interface {
 	// Print prints some attachments.
 	Print(attachments []Attachment) error
@@ -34,8 +35,8 @@ type Printer interface {
 	End(unread []string) error
 }
 
-// NewPrinter returns a Printer for a format: "" or "wide" for a table, "json" or
-// "yaml". now is the clock for the ends of leases, nil for time.Now. If watch is true, the output has no end, and JSON is
+// NewPrinter returns a Printer for a format: "" or "wide" for a table, "json", "yaml", "name", or
+// "jsonpath=" and a template. now is the clock for the ends of leases, nil for time.Now. If watch is true, the output has no end, and JSON is
 // one object on a line for each attachment.
 func NewPrinter(w io.Writer, format string, watch bool, now func() time.Time) (Printer, error) {
 	if now == nil {
@@ -47,7 +48,13 @@ func NewPrinter(w io.Writer, format string, watch bool, now func() time.Time) (P
 			return append(data, '\n'), err
 		}}, nil
 	}
+	if text, ok := strings.CutPrefix(format, jsonpath.Format); ok {
+		path, err := jsonpath.Parse(text)
+		return &template{w: w, path: path, watch: watch, now: now}, err
+	}
 	switch format {
+	case "name":
+		return podNames{w}, nil
 	case "", "wide":
 		return &table{w: w, wide: format == "wide", now: now}, nil
 	case "json":
@@ -55,7 +62,7 @@ func NewPrinter(w io.Writer, format string, watch bool, now func() time.Time) (P
 	case "yaml":
 		return &document{w: w, now: now, before: "items:\n", none: "items: []\n", end: "unread: %s\n", encode: encodeYAMLItem}, nil
 	}
-	return nil, fmt.Errorf("%q is not json, yaml or wide", format)
+	return nil, fmt.Errorf("%q is not json, yaml, wide, name or jsonpath=TEMPLATE", format)
 }
 
 func encodeJSON(value any) ([]byte, error) {
@@ -120,6 +127,8 @@ type table struct {
 	wide   bool
 	now    func() time.Time
 	widths []int
+	// hasNoHeaders leaves out every line that is no attachment's.
+	hasNoHeaders bool
 }
 
 func (t *table) Print(attachments []Attachment) error {
@@ -129,7 +138,10 @@ func (t *table) Print(attachments []Attachment) error {
 		if t.wide {
 			header = append(header, "BINDING", "GATEWAY", "SERVER", "LOGICAL PORT", "REACHABILITY")
 		}
-		rows, t.widths = append(rows, append(header, "PROBLEMS")), make([]int, len(header)+1)
+		t.widths = make([]int, len(header)+1)
+		if !t.hasNoHeaders {
+			rows = append(rows, append(header, "PROBLEMS"))
+		}
 	}
 	for _, a := range attachments {
 		rows = append(rows, t.row(a.At(t.now())))
@@ -283,7 +295,7 @@ func (a Attachment) turnedOffNotes() []string {
 
 func (t *table) End(unread []string) error {
 	var b strings.Builder
-	if t.widths == nil {
+	if t.widths == nil && !t.hasNoHeaders {
 		b.WriteString("No attachments match.\n")
 	}
 	for _, what := range unread {

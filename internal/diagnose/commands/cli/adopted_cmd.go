@@ -42,7 +42,7 @@ $ adopted -A`),
 	}
 	c.add(cmd)
 	cmd.Flags().BoolVarP(&c.allNamespaces, "all-namespaces", "A", false, "List the addresses of all namespaces")
-	c.output.add(cmd, "Output `format`: json or yaml (default: a table)")
+	c.output.add(cmd, "Output `format`: json, yaml or jsonpath=TEMPLATE (default: a table)")
 	return cmd
 }
 

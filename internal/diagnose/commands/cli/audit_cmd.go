@@ -58,7 +58,7 @@ $ audit -n shop -o yaml > grants.yaml`),
 		},
 	}
 	source.addObjects(cmd)
-	c.output.add(cmd, "Output `format`: yaml for the proposed NetworkGrants, or json for the whole report")
+	c.output.add(cmd, "Output `format`: yaml for the proposed NetworkGrants, or json or jsonpath=TEMPLATE for the whole report")
 	flags := cmd.Flags()
 	flags.BoolVarP(&c.allNamespaces, "all-namespaces", "A", false, "List the workloads of all namespaces")
 	flags.StringVarP(&c.selector, "selector", "l", "", "List only pods that match this label `selector`")
@@ -169,10 +169,10 @@ func (c *auditCommand) print(text auditview.Text) error {
 		fmt.Fprint(os.Stderr, text.BesideGrants())
 	}
 	switch {
-	case c.output == formatJSON:
-		return c.output.print(text.AuditReport)
 	case c.output == formatYAML:
 		return printProposedGrants(os.Stdout, text.Grants)
+	case c.output.isDocument():
+		return c.output.print(text.AuditReport)
 	case len(text.Workloads) == 0:
 		return nil
 	}

@@ -62,7 +62,7 @@ The exit status is 0 only if everything could be checked and is healthy, and no 
 $ health --wait --timeout 10m`),
 		RunE: c.run,
 	}
-	c.output.add(cmd, "Output `format`: json or yaml, which include all networks and problems (default: text)")
+	c.output.add(cmd, "Output `format`: json, yaml or jsonpath=TEMPLATE, which include all networks and problems (default: text)")
 	flags := cmd.Flags()
 	flags.BoolVarP(&c.allNamespaces, "all-namespaces", "A", false, "Check all namespaces and the NetworkGrants (the default without -n)")
 	flags.BoolVar(&c.full, "full", false, "Print each case of a problem, and what doesn't fit the terminal")

@@ -65,6 +65,12 @@ func TestKubectl(t *testing.T) {
 	}{
 		{line: "ovn-dhcp", want: "cache"},
 		{line: "ovn-dhcp -n default status -owide -l app=web", want: "web", unwanted: "cache"},
+		{line: "ovn-dhcp status -o name -l app=web", want: "pod/web\n", unwanted: "cache"},
+		{line: "ovn-dhcp status --no-headers", want: "cache", unwanted: "NAMESPACE"},
+		{line: "ovn-dhcp status --sort-by .pod -o jsonpath={.items[*].pod}", want: "cache web"},
+		{line: "ovn-dhcp status --sort-by .pod --watch", want: "can't be sorted", status: 1},
+		{line: "ovn-dhcp trace pod/web -o jsonpath=<{[0].network}>", want: "<default/lan>", status: 1},
+		{line: "ovn-dhcp health -o jsonpath={.state", want: "flag -o: template", status: 1},
 		{line: "ovn-dhcp -n kube-system trace pod/web", want: "not found", status: 1},
 		{line: "ovn-dhcp --as nobody", want: `User "nobody" cannot list`, status: 1},
 		{line: "ovn-dhcp --version", want: "ovn-dhcp-ipam "},

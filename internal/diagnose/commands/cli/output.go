@@ -19,6 +19,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/commands/netcheck"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/commands/traceview"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/jsonpath"
 )
 
 // outputFormat is the value of -o for a command that prints either text or one document. The zero value stands for text.
@@ -37,12 +38,25 @@ func (f *outputFormat) add(cmd *cobra.Command, usage string) {
 
 func (f outputFormat) check() error {
 	if f != "" && !f.isDocument() {
-		return fmt.Errorf("flag -o: %q is not json or yaml", string(f))
+		return fmt.Errorf("flag -o: %q is not json, yaml or jsonpath=TEMPLATE", string(f))
+	}
+	if text, ok := f.template(); ok {
+		if _, err := jsonpath.Parse(text); err != nil {
+			return fmt.Errorf("flag -o: %w", err)
+		}
 	}
 	return nil
 }
 
-func (f outputFormat) isDocument() bool { return f == formatJSON || f == formatYAML }
+func (f outputFormat) template() (text string, ok bool) {
+	return strings.CutPrefix(string(f), jsonpath.Format)
+}
+
+// isDocument reports whether the output is a document, or values from one.
+func (f outputFormat) isDocument() bool {
+	_, hasTemplate := f.template()
+	return f == formatJSON || f == formatYAML || hasTemplate
+}
 
 // print prints the result of a command as a document.
 func (f outputFormat) print(result any) error {
@@ -55,8 +69,14 @@ func (f outputFormat) print(result any) error {
 	return err
 }
 
-// encode returns a document that is safe for a terminal, and ends with a line break.
+// encode returns a document that is safe for a terminal. It ends with a line break, unless a template decides that.
 func (f outputFormat) encode(result any) ([]byte, error) {
+	if text, ok := f.template(); ok {
+		var out bytes.Buffer
+		path, _ := jsonpath.Parse(text) // check has accepted it.
+		err := path.Print(&out, result)
+		return out.Bytes(), err
+	}
 	document, err := json.MarshalIndent(result, "", "  ")
 	if err != nil {
 		return nil, err

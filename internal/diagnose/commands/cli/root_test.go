@@ -152,7 +152,7 @@ func TestCompletion(t *testing.T) {
 		"trace pod/other ":   ":4",
 		"status -namespace ": "default shop :4",
 		"status --node ":     "node1 node2 :4",
-		"-o ":                "json wide yaml :4",
+		"-o ":                "json name wide yaml :4",
 	} {
 		args := append([]string{"--objects", dir}, strings.Split(line, " ")...)
 		out, err := printed(t, func() error { return Run(t.Context(), completer, args) })

@@ -32,6 +32,8 @@ type statusCommand struct {
 	source           *sourceFlags
 	allNamespaces    bool
 	selector, output string
+	sortBy           string
+	noHeaders        bool
 }
 
 func newStatus(program string, source *sourceFlags) *cobra.Command {
@@ -62,9 +64,11 @@ $ status 0a58.c000.0239`),
 	flags.StringVar(&c.network, "network", "", "List only interfaces on the NetworkAttachmentDefinition `[NAMESPACE/]NAME`")
 	flags.BoolVar(&c.troubled, "problems", false, "List only interfaces that don't work or are at risk")
 	flags.BoolVarP(&c.watch, "watch", "w", false, "After listing, watch for changes; -o json then prints one interface per line")
-	flags.StringVarP(&c.output, "output", "o", "", "Output `format`: json, yaml or wide")
+	flags.StringVarP(&c.output, "output", "o", "", "Output `format`: json, yaml, wide, name or jsonpath=TEMPLATE")
+	flags.BoolVar(&c.noHeaders, "no-headers", false, "Print a table without its header")
+	flags.StringVar(&c.sortBy, "sort-by", "", "Sort the list by a `field` of -o json, such as .address or .node")
 	source.addDaemonNamespace(cmd, "the daemons' pods")
-	completeFlag(cmd, "output", oneOf("json", "wide", "yaml"))
+	completeFlag(cmd, "output", oneOf("json", "name", "wide", "yaml"))
 	completeFlag(cmd, "node", source.completeNodes)
 	return cmd
 }
@@ -78,9 +82,9 @@ func (c *statusCommand) run(ctx context.Context, args []string) error {
 	if err != nil {
 		return fmt.Errorf("flag --selector: %q: %w", c.selector, err)
 	}
-	printer, err := status.NewPrinter(os.Stdout, c.output, c.watch, time.Now)
+	printer, err := c.printer()
 	if err != nil {
-		return fmt.Errorf("flag -o: %w", err)
+		return err
 	}
 	from, api, err := c.source.open()
 	if err != nil {
@@ -107,7 +111,27 @@ func (c *statusCommand) run(ctx context.Context, args []string) error {
 		}
 		return selector.Matches(labels.Set(pod.Labels))
 	}
-	return listAttachments(ctx, from, c.statusOptions, gapWarner{printer, c.output == string(formatJSON) || c.output == string(formatYAML)})
+	return listAttachments(ctx, from, c.statusOptions, gapWarner{printer, outputFormat(c.output).isDocument()})
+}
+
+func (c *statusCommand) printer() (status.Printer, error) {
+	printer, err := status.NewPrinter(os.Stdout, c.output, c.watch, time.Now)
+	if err != nil {
+		return nil, fmt.Errorf("flag -o: %w", err)
+	}
+	if c.noHeaders {
+		status.WithoutHeaders(printer)
+	}
+	if c.sortBy == "" {
+		return printer, nil
+	}
+	if c.watch {
+		return nil, errors.New("flag --sort-by: a list that --watch keeps extending can't be sorted")
+	}
+	if printer, err = status.SortedBy(printer, c.sortBy); err != nil {
+		return nil, fmt.Errorf("flag --sort-by: %w", err)
+	}
+	return printer, nil
 }
 
 // gapWarner names what could not be read on the standard error, where no pipe hides it. A document lists that too.

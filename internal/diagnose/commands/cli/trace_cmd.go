@@ -65,7 +65,7 @@ $ trace network shop/lan -l node-role.kubernetes.io/worker`),
 	source.addObjects(cmd)
 	flags := cmd.Flags()
 	flags.StringVar(&c.network, "network", "", "Check only the NetworkAttachmentDefinition `[NAMESPACE/]NAME`")
-	c.output.add(cmd, "Output `format`: json or yaml, which include all checks (default: text, up to the first failure)")
+	c.output.add(cmd, "Output `format`: json, yaml or jsonpath=TEMPLATE, which include all checks (default: text, up to the first failure)")
 	flags.StringVar(&c.daemons.pluginType, "plugin-type", "", "CNI plugin `type` that the daemons serve (default: ovn-dhcp if the network has that type, otherwise ovn-k8s-cni-overlay)")
 	source.addDaemonNamespace(cmd, "the daemons' pods")
 	flags.Var((*socketList)(&c.daemons.nodeSocket), "node-socket", "Query the node daemon on this Unix `socket` instead of through the API server; in a comma-separated list, put the socket of the pod's node first")
