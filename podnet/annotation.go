@@ -17,6 +17,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/limit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plaintext"
 )
 
@@ -206,10 +207,6 @@ type wireEntry struct {
 	Admission *Admission `json:"admission,omitzero"`
 }
 
-// maxEntries limits how many logical ports a pod can get through its annotation, since
-// the pod's owner may be able to write the annotation.
-const maxEntries = 256
-
 // ParseNetworks parses the value of Annotation; "" stands for one that is not set. Entries
 // are parsed when they are asked for, so a broken one does not affect the others.
 func ParseNetworks(value string) (Networks, error) {
@@ -225,10 +222,15 @@ func (k AnnotationKey) Parse(value string) (Networks, error) {
 	if err := json.Unmarshal([]byte(value), &n.entries); err != nil {
 		return n, fmt.Errorf("annotation %s is not a JSON object: %w", k, err)
 	}
-	if len(n.entries) > maxEntries {
-		return Networks{}, fmt.Errorf("annotation %s has %d entries, but a pod can have only %d", k, len(n.entries), maxEntries)
+	if err := checkEntries(k, len(n.entries)); err != nil {
+		return Networks{}, err
 	}
 	return n, nil
+}
+
+// checkEntries limits how many logical ports a pod can get through its annotation, since the pod's owner may be able to write that.
+func checkEntries(k AnnotationKey, count int) error {
+	return limit.Check("annotation "+k.String(), count, "entries", limit.Attachments)
 }
 
 // String returns the value for the annotation, with sorted keys.
@@ -342,8 +344,12 @@ func isAssignable(a netip.Addr) bool {
 
 // With returns n with the entry of a NAD key set. The entry keeps those fields that this version doesn't know, since
 // a newer one may have written them. So do the objects in it that entrySchema lists.
+// It rejects a 257th entry, with which none could be read any more.
 func (n Networks) With(key string, entry Entry) (Networks, error) {
-	old := n.entries[key]
+	old, exists := n.entries[key]
+	if err := checkEntries(n.annotation, len(n.entries)+1); err != nil && !exists {
+		return n, fmt.Errorf("with entry %q: %w", key, err)
+	}
 	if entry.Migration == nil {
 		var kept struct {
 			Migration *Migration `json:"migration"`

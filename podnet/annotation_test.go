@@ -15,6 +15,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/limit"
 )
 
 var comparePlain = cmp.Options{cmpopts.EquateComparable(netip.Addr{}, netip.Prefix{})}
@@ -129,7 +131,7 @@ func TestEntryRefuses(t *testing.T) {
 
 // TestManyEntries checks that an annotation with too many entries is refused: each entry costs OVN a port.
 func TestManyEntries(t *testing.T) {
-	for n, ok := range map[int]bool{maxEntries: true, maxEntries + 1: false} {
+	for n, ok := range map[int]bool{limit.Attachments: true, limit.Attachments + 1: false} {
 		entries := map[string]any{}
 		for i := range n {
 			entries[fmt.Sprint("ns/lan/", i+1)] = map[string]string{"mac_address": "02:00:00:00:00:01"}

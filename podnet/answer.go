@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"slices"
 	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/limit"
 )
 
 // Answer is what OVN tells the guest of a virtual machine besides its address and
@@ -37,7 +39,7 @@ const (
 // whether a value fits.
 const (
 	// MaxAnswerAddrs is the greatest number of addresses in an option.
-	MaxAnswerAddrs = 16
+	MaxAnswerAddrs = limit.DNSServers
 	// MaxAnswerRoutes is the greatest number of routes in option 121 besides the default route, at nine bytes each.
 	MaxAnswerRoutes = 27
 	// MaxAnswerSearch is the greatest length of all names in the search list together, as encoded.

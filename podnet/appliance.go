@@ -10,14 +10,16 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/limit"
 )
 
 // Limits of an Appliance and of an ApplianceGrant.
 const (
 	// MaxRoutedPrefixes is the greatest number of routed prefixes of an attachment, and also that of the subnets on its link.
-	MaxRoutedPrefixes = 32
+	MaxRoutedPrefixes = limit.RoutedPrefixes
 	// MaxVirtualMACs is the greatest number of virtual MAC addresses of an attachment.
-	MaxVirtualMACs = 8
+	MaxVirtualMACs = limit.VirtualMACs
 	// MaxStations is the greatest number of further stations behind a NIC.
 	MaxStations = 32
 )

@@ -15,9 +15,9 @@ import (
 	"github.com/containernetworking/cni/pkg/types"
 	"github.com/containernetworking/cni/pkg/utils"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	utilerrors "k8s.io/apimachinery/pkg/util/errors"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/limit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/parse/jsonerr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ipamoption"
 )
@@ -170,8 +170,8 @@ type (
 const maxOptionLen = 255
 
 // ParseNetConf decodes and validates the configuration of a network with
-// ipam.type dhcp. Its error names each wrong field and the field's value. Unknown
-// fields are ignored.
+// ipam.type dhcp. Its error names the first wrong fields with their values, and counts
+// the rest. Unknown fields are ignored.
 func ParseNetConf(config []byte) (*NetConf, error) {
 	conf := &NetConf{}
 	if err := json.Unmarshal(config, conf); err != nil {
@@ -182,26 +182,30 @@ func ParseNetConf(config []byte) (*NetConf, error) {
 	conf.Role = strings.ToLower(strings.TrimSpace(conf.Role))
 	conf.MTU = cmp.Or(conf.MTU, defaultMTU(conf.Topology))
 	conf.PhysicalNetworkName = cmp.Or(conf.PhysicalNetworkName, conf.Name)
-	if err := conf.validate().ToAggregate(); err != nil {
-		return nil, fmt.Errorf("network configuration: %w", fieldErrors{err})
+	mistakes := conf.DHCP.checkLimits()
+	for _, err := range conf.validate() {
+		mistakes.Add(err)
+	}
+	if err := mistakes.Err(); err != nil {
+		return nil, fmt.Errorf("network configuration: %w", err)
 	}
 	conf.MTU = min(conf.MTU, maxLinkMTU)
 	return conf, nil
 }
 
-// fieldErrors has the same message as its Aggregate, whose own method takes time in the square of the number of errors.
-// A NAD can have an error in each of many thousand options.
-type fieldErrors struct{ utilerrors.Aggregate }
-
-func (e fieldErrors) Error() string {
-	var messages []string
-	for _, err := range e.Errors() {
-		messages = append(messages, err.Error())
+// checkLimits returns a mistake for each list that is too long.
+func (i *IPAM) checkLimits() (mistakes limit.Mistakes) {
+	mistakes.Add(
+		limit.Check("ipam.provide", len(i.Provide), "options", limit.DHCPOptions),
+		limit.Check("ipam.request", len(i.Request), "options", limit.DHCPOptions),
+	)
+	if i.Relay != nil {
+		mistakes.Add(
+			limit.Check("ipam.relay.nodes", len(i.Relay.Nodes), "nodes", limit.GatewayNodes),
+			limit.Check("ipam.relay.nodeSubnets", len(i.Relay.NodeSubnets), "nodes", limit.NodeSubnets),
+		)
 	}
-	if len(messages) == 1 {
-		return messages[0]
-	}
-	return "[" + strings.Join(messages, ", ") + "]"
+	return mistakes
 }
 
 // whyNoSubnets explains why subnets and excludeSubnets are rejected.

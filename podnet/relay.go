@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"slices"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/util/validation"
@@ -17,9 +16,6 @@ import (
 
 // defaultOverlayMTU is the MTU of a layer2 or layer3 network whose configuration has none. It leaves room for the tunnel.
 const defaultOverlayMTU = 1400
-
-// maxGatewayNodes limits ipam.relay.nodes. Each gateway node probes all other nodes (BFD).
-const maxGatewayNodes = 8
 
 // maxSubnetBits leaves room for the router and one more host.
 const maxSubnetBits = 30
@@ -204,16 +200,15 @@ func validateGatewayNodes(path *field.Path, nodes []string) (errs field.ErrorLis
 	if len(nodes) == 0 {
 		return field.ErrorList{field.Required(path, "must name the nodes that have the uplink")}
 	}
-	if len(nodes) > maxGatewayNodes {
-		return field.ErrorList{field.TooMany(path, len(nodes), maxGatewayNodes)}
-	}
+	seen := map[string]bool{}
 	for i, node := range nodes {
 		switch {
 		case len(validation.IsDNS1123Subdomain(node)) > 0:
 			errs = append(errs, field.Invalid(path.Index(i), node, "must be the name of a node"))
-		case slices.Contains(nodes[:i], node):
+		case seen[node]:
 			errs = append(errs, field.Duplicate(path.Index(i), node))
 		}
+		seen[node] = true
 	}
 	return errs
 }

@@ -51,7 +51,7 @@ func TestParseLayer2Refuses(t *testing.T) {
 		{`["a","b"]`, `[]`, `ipam.relay.nodes: Required value`},
 		{`["a","b"]`, `["a","a"]`, `ipam.relay.nodes[1]: Duplicate value: "a"`},
 		{`["a","b"]`, `["a,b"]`, `ipam.relay.nodes[0]: Invalid value: "a,b"`},
-		{`["a","b"]`, `["a","b","c","d","e","f","g","h","i"]`, `must have at most 8 items`},
+		{`["a","b"]`, `["a","b","c","d","e","f","g","h","i"]`, `has 9 nodes, but the limit is 8`},
 		{`"dhcp",`, `"dhcp","ipv6":"auto",`, `ipam.ipv6: Invalid value: "auto": must be off on topology layer2`},
 		{`"dhcp",`, `"dhcp","ipv4":"static",`, `ipam.ipv4: Invalid value: "static": must be dhcp on topology layer2`},
 		{`"dhcp",`, `"dhcp","ipv4":"off",`, `ipam.ipv4: Invalid value: "off": must be dhcp on topology layer2`},

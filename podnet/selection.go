@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/limit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/parse/jsonerr"
 )
 
@@ -49,11 +50,18 @@ func ParseSelections(value, podNamespace string) ([]Selection, error) {
 	if !isJSON && strings.ContainsAny(value, `[{":`) { // The error doesn't quote it, since it may have another plugin's secrets.
 		return nil, fmt.Errorf("annotation %s is neither a list of names nor a JSON list in [ ]", SelectionAnnotation)
 	}
+	const field = "annotation " + SelectionAnnotation
 	var selections []Selection
 	if isJSON {
+		if err := limit.CheckJSON(field, value, limit.JSONValues); err != nil {
+			return nil, err
+		}
 		var elements []element
 		if err := json.Unmarshal([]byte(value), &elements); err != nil {
 			return nil, fmt.Errorf("annotation %s is not a JSON list of network selection elements: %w", SelectionAnnotation, jsonerr.Explain([]byte(value), err))
+		}
+		if err := limit.Check(field, len(elements), "networks", limit.Selections); err != nil {
+			return nil, err
 		}
 		for _, e := range elements {
 			former, _ := e.InterfaceRequest.(string)
@@ -61,6 +69,9 @@ func ParseSelections(value, podNamespace string) ([]Selection, error) {
 			selections = append(selections, e.Selection)
 		}
 	} else {
+		if err := limit.Check(field, strings.Count(value, ",")+1, "networks", limit.Selections); err != nil {
+			return nil, err
+		}
 		for item := range strings.SplitSeq(value, ",") {
 			path, ifname, _ := strings.Cut(item, "@")
 			namespace, name, ok := strings.Cut(path, "/")

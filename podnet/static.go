@@ -11,15 +11,16 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/limit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/addrspan"
 )
 
 // Limits of a Static.
 const (
 	// MaxVirtualIPs is the greatest number of virtual IPs of an attachment, where consecutive addresses count as one.
-	MaxVirtualIPs = 16
+	MaxVirtualIPs = limit.VirtualIPRanges
 	// MaxVirtualAddrs is the greatest number of virtual IPs of an attachment, where each address counts.
-	MaxVirtualAddrs = 512
+	MaxVirtualAddrs = limit.VirtualIPs
 	// StaticIPv6Bits is the prefix length of a static IPv6 address.
 	StaticIPv6Bits = 64
 )

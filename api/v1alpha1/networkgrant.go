@@ -55,6 +55,7 @@ type NetworkGrantSpec struct {
 
 	// Namespaces are the names of the namespaces that get the grant. They need not exist yet.
 	// +kubebuilder:validation:MinItems=1
+	// +kubebuilder:validation:MaxItems=10000
 	// +kubebuilder:validation:items:MaxLength=63
 	// +kubebuilder:validation:items:Pattern=`^[a-z0-9]([a-z0-9-]*[a-z0-9])?$`
 	// +listType=set
@@ -213,6 +214,7 @@ type Privileges struct {
 	// advertisements. A Gateway can have the gateway of this grant's ranges as a static address, virtual IP or adopted address.
 	// Each role affects every host on the VLAN.
 	// +kubebuilder:validation:MinItems=1
+	// +kubebuilder:validation:MaxItems=16
 	// +kubebuilder:validation:items:Enum=DHCPServer;DHCPRelay;IPv6Router;Gateway
 	// +listType=set
 	Roles []string `json:"roles,omitempty"`

@@ -12,6 +12,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/validation"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/limit"
 )
 
 // Annotations of a Service.
@@ -86,12 +88,9 @@ func parseNetwork(value, ownNamespace string) (string, error) {
 	return namespace + "/" + name, nil
 }
 
-// maxSelector limits the time that a tenant's selector takes for each changed pod.
-const maxSelector = 4096
-
 func parseSelector(value string) (labels.Selector, error) {
-	if len(value) > maxSelector {
-		return nil, fmt.Errorf("annotation %s: %.320q: has %d bytes, but the limit is %d", selectorAnnotation, value, len(value), maxSelector)
+	if err := limit.Check("annotation "+selectorAnnotation, len(value), "bytes", limit.ServiceSelectorBytes); err != nil {
+		return nil, err
 	}
 	selector, err := labels.Parse(value)
 	if err != nil {

@@ -22,6 +22,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/limit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/grants/staticrange"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -408,6 +409,14 @@ func TestMigration(t *testing.T) {
 	})
 }
 
+func TestLongestSelector(t *testing.T) {
+	for length, isValid := range map[int]bool{limit.ServiceSelectorBytes: true, limit.ServiceSelectorBytes + 1: false} {
+		if _, err := parseSelector("app" + strings.Repeat(" ", length-3)); (err == nil) != isValid {
+			t.Errorf("%d bytes: error %v", length, err)
+		}
+	}
+}
+
 // TestMistakes checks that a Service with a problem keeps the addresses that are still its pods', and gets no others.
 func TestMistakes(t *testing.T) {
 	annotate := func(key, value string) func(*bench) {
@@ -419,7 +428,7 @@ func TestMistakes(t *testing.T) {
 	}{
 		{annotate(selectorAnnotation, "app in db"), podevent.InvalidService, `ovn-dhcp-ipam/selector: "app in db"`},
 		{annotate(selectorAnnotation, " "), podevent.InvalidService, "must be a label selector"},
-		{annotate(selectorAnnotation, strings.Repeat("a,", maxSelector)), podevent.InvalidService, "8192 bytes"},
+		{annotate(selectorAnnotation, strings.Repeat("a,", limit.ServiceSelectorBytes)), podevent.InvalidService, "8192 bytes"},
 		{annotate(networkAnnotation, "ns/net/1"), podevent.InvalidService, `ovn-dhcp-ipam/network: "ns/net/1"`},
 		{annotate(networkAnnotation, ""), podevent.InvalidService, `ovn-dhcp-ipam/network: ""`},
 		{annotate(networkAnnotation, "nte"), podevent.NetworkUnusable, "ns/nte does not exist"},

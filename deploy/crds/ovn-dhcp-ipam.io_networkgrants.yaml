@@ -165,6 +165,7 @@ spec:
                   maxLength: 63
                   pattern: ^[a-z0-9]([a-z0-9-]*[a-z0-9])?$
                   type: string
+                maxItems: 10000
                 minItems: 1
                 type: array
                 x-kubernetes-list-type: set
@@ -275,6 +276,7 @@ spec:
                       - IPv6Router
                       - Gateway
                       type: string
+                    maxItems: 16
                     minItems: 1
                     type: array
                     x-kubernetes-list-type: set

@@ -50,6 +50,7 @@ var manifestDigests = []string{
 	"c2b26fdc4fd002023bfccddf2ffa765ed16336ee668196a1750938422819419e", // networkgrants.ovn-dhcp-ipam.io
 	"f5a0fc463ddad98fe67edd1c3b05c512291171fe58e1841c95ae8737ab0d2950", // networkgrants.ovn-dhcp-ipam.io
 	"602435dc4b9baae42af95f9c5d600801559b3943b174ccf2e36c93dae02e4268", // networkgrants.ovn-dhcp-ipam.io
+	"af4e1f7fcccdcd80f58f17dee81e7a65bdc636cb8bd08508974f3cf7d45bf2be", // networkgrants.ovn-dhcp-ipam.io
 }
 
 var crdResource = schema.GroupVersionResource{Group: "apiextensions.k8s.io", Version: "v1", Resource: "customresourcedefinitions"}

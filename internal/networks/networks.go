@@ -196,10 +196,10 @@ func (c *Controller) isOutOfStepIn(network *v1.ClusterUserDefinedNetwork, namesp
 	if !cudn.Served(network) {
 		return false
 	}
-	selected, err := c.selects(network, namespace)
+	selector, err := cudn.NamespaceSelector(network)
 	nad, there := get[podnet.NetworkAttachmentDefinition](c.nads, namespace+"/"+network.Name)
 	has := there && metav1.IsControlledBy(nad, network)
-	return err == nil && selected != has
+	return err == nil && c.selects(network, selector, namespace) != has
 }
 
 // awaitServed returns when the API has the CRDs of all objects, or when ctx ends.

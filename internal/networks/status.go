@@ -19,6 +19,7 @@ import (
 
 	v1 "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/limit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
@@ -53,7 +54,7 @@ func (o outcome) condition() metav1.Condition {
 		c.Status, c.Reason = metav1.ConditionTrue, podevent.NetworkAttachmentDefinitionCreated
 		c.Message = fmt.Sprintf("NetworkAttachmentDefinition has been created in following namespaces: [%s]", strings.Join(o.namespaces, ", "))
 	}
-	for _, warning := range o.warnings {
+	for _, warning := range limit.Few(o.warnings) {
 		c.Message += "; " + plaintext.Escape(warning)
 	}
 	if len(c.Message) > maxMessage {

@@ -214,28 +214,19 @@ func (c *Controller) forget(ctx context.Context, network string) error {
 
 // selected returns the namespaces in which a network should have a NAD, sorted.
 func (c *Controller) selected(network *v1.ClusterUserDefinedNetwork) ([]string, error) {
-	var names []string
-	for _, name := range c.namespaces.GetStore().ListKeys() {
-		ok, err := c.selects(network, name)
-		if err != nil {
-			return nil, err
-		}
-		if ok {
-			names = append(names, name)
-		}
+	selector, err := cudn.NamespaceSelector(network)
+	if err != nil {
+		return nil, err
 	}
+	names := slices.DeleteFunc(c.namespaces.GetStore().ListKeys(), func(name string) bool { return !c.selects(network, selector, name) })
 	slices.Sort(names)
 	return names, nil
 }
 
-// selects reports whether a network should have a NAD in a namespace.
-func (c *Controller) selects(network *v1.ClusterUserDefinedNetwork, namespace string) (bool, error) {
-	selector, err := metav1.LabelSelectorAsSelector(&network.Spec.NamespaceSelector)
-	if err != nil {
-		return false, fmt.Errorf("spec.namespaceSelector: %w", err)
-	}
+// selects reports whether a network with this selector should have a NAD in a namespace.
+func (c *Controller) selects(network *v1.ClusterUserDefinedNetwork, selector labels.Selector, namespace string) bool {
 	n, there := get[metav1.PartialObjectMetadata](c.namespaces, namespace)
-	return there && network.DeletionTimestamp == nil && n.DeletionTimestamp == nil && selector.Matches(labels.Set(n.Labels)), nil
+	return there && network.DeletionTimestamp == nil && n.DeletionTimestamp == nil && selector.Matches(labels.Set(n.Labels))
 }
 
 // ownership is how a NAD relates to the network of the same name.

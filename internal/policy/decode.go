@@ -77,7 +77,7 @@ var topLevelFields = []string{"apiVersion", "kind", "metadata", "spec", "status"
 
 // decodeSpec decodes the spec of an object strictly. A field of the spec with an error anywhere in it stays unset,
 // and the others are still decoded: an invalid policy needs its pods and directions. The fields in first have the
-// first claim to maxElements.
+// first claim to limit.PolicyElements.
 func decodeSpec[T any](v *validator, object map[string]any, first ...string) T {
 	for _, name := range unknownFields(object, topLevelFields...) {
 		v.note(field.NewPath(name), object[name], errUnknownField.Error())
@@ -89,21 +89,41 @@ func decodeSpec[T any](v *validator, object map[string]any, first ...string) T {
 	if !ok && raw != nil {
 		v.note(at, raw, "must be an object")
 	}
-	others := sets.List(sets.KeySet(fields).Delete(first...))
-	for _, name := range slices.Concat(first, others) {
-		if !v.precheck(at.Child(name), name, fields[name]) {
-			continue
-		}
-		part := map[string]any{name: fields[name]}
-		decoded, before := spec, v.errors()
-		if unmarshalStrict(part, &decoded) != nil {
-			v.locate(at, "spec", part, func(part any) error { return unmarshalStrict(part, new(T)) })
-		}
-		if v.errors() == before {
-			spec = decoded
+	decode := func(names []string) {
+		for _, name := range names {
+			spec = withField(v, spec, at, name, fields[name])
 		}
 	}
+	decode(first)
+	if others := sets.List(sets.KeySet(fields).Delete(first...)); v.countFields(at, len(others)) {
+		decode(others)
+	}
 	return spec
+}
+
+// withField returns a spec with one more field decoded. The spec stays as it is if that field has an error.
+func withField[T any](v *validator, spec T, at *field.Path, name string, value any) T {
+	if !v.precheck(at.Child(name), name, value) {
+		return spec
+	}
+	part := map[string]any{name: value}
+	decoded, before := spec, v.errors()
+	if unmarshalStrict(part, &decoded) != nil {
+		v.locate(at, "spec", part, func(part any) error { return unmarshalStrict(part, new(T)) })
+	}
+	if v.errors() > before {
+		return spec
+	}
+	return decoded
+}
+
+// maxKnownFields is more fields than any object in a spec has.
+const maxKnownFields = 8
+
+// countFields is like count for the fields of an object. They count only if there must be unknown ones among them, each
+// of which is decoded on its own.
+func (v *validator) countFields(at *field.Path, n int) bool {
+	return n <= maxKnownFields || v.count(at, n)
 }
 
 // unmarshalStrict decodes a JSON value into a struct. After errUnknownField, all known fields are set.
@@ -139,7 +159,11 @@ func (v *validator) precheck(at *field.Path, name string, value any) bool {
 			check(at.Index(i), "", element)
 		}
 	case map[string]any:
-		if name == "matchLabels" && !v.count(at, len(value)) {
+		count := v.countFields
+		if name == "matchLabels" {
+			count = v.count
+		}
+		if !count(at, len(value)) {
 			return false
 		}
 		for _, key := range slices.Sorted(maps.Keys(value)) {

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/limit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/namedport"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 )
@@ -109,7 +110,7 @@ func (s Set) ForNumber(number int) nbdb.AddressSet {
 type Numbers func(template string) []int
 
 // Resolve returns Rows together with the port groups and ACLs for named ports. The pods' owners choose how many numbers
-// a name has, so it leaves out the rules that would exceed maxElements. The rows are valid even then, and the error says
+// a name has, so it leaves out the rules that would exceed limit.PolicyElements. The rows are valid even then, and the error says
 // what is missing.
 func (c Compiled) Resolve(numbersOf Numbers) (nbdb.Rows, error) {
 	rows := c.Rows
@@ -194,7 +195,7 @@ func (r namedRule) allowNumber(e end, number int) allowance {
 // a row of its own, which changes with its pods.
 const rowElements = 10
 
-// fittingRules are the first of a policy's named rules, as far as they expand to at most maxElements.
+// fittingRules are the first of a policy's named rules, as far as they expand to at most limit.PolicyElements.
 type fittingRules struct {
 	rules []namedRule
 	// templates holds the names of their templates. No other template gets rows.
@@ -204,7 +205,7 @@ type fittingRules struct {
 // fitNamedRules returns the named rules that are within the limit. The error says which are left out.
 func (c Compiled) fitNamedRules(numbersOf Numbers) (fittingRules, error) {
 	f := fittingRules{templates: map[string]bool{}}
-	room := maxElements
+	room := limit.PolicyElements
 	for _, r := range c.namedRules {
 		weights := r.templateWeights()
 		room -= r.elements(numbersOf)
@@ -215,7 +216,7 @@ func (c Compiled) fitNamedRules(numbersOf Numbers) (fittingRules, error) {
 		}
 		if room < 0 {
 			return f, fmt.Errorf("the named ports allow nothing from port %q of %s rule %d on, because the pods' numbers for them expand to more than %d elements; use numbers instead",
-				r.port.Name, r.direction, r.index, maxElements)
+				r.port.Name, r.direction, r.index, limit.PolicyElements)
 		}
 		f.rules = append(f.rules, r)
 		for template := range weights {

@@ -6,6 +6,8 @@ package policy
 import (
 	"strings"
 	"testing"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/limit"
 )
 
 func TestManyNumbersOfANamedPortAreLimited(t *testing.T) {
@@ -26,7 +28,7 @@ spec:
 				t.Fatal(err)
 			}
 			rows, err := p.Compile(testNetwork).Resolve(func(string) []int { return numbers })
-			if want := min(rules*len(numbers), maxElements-rowElements*len(numbers)); len(rows.ACLs) != want || (err != nil) != wantError {
+			if want := min(rules*len(numbers), limit.PolicyElements-rowElements*len(numbers)); len(rows.ACLs) != want || (err != nil) != wantError {
 				t.Errorf("%d %s rules: got %d ACLs and the error %v, want %d", rules, direction, len(rows.ACLs), err, want)
 			}
 		}

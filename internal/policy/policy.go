@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/limit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 )
 
@@ -101,7 +102,10 @@ func (v *validator) policyFor(u *unstructured.Unstructured) []string {
 		v.note(at, text, "must name at least one NetworkAttachmentDefinition")
 	}
 	slices.Sort(out)
-	return slices.Compact(out)
+	out = slices.Compact(out)
+	// The policy keeps the NADs past the limit, or its pods would not be isolated on their networks.
+	v.mistakes.Add(limit.Check(at.String(), len(out), "NADs", limit.PolicyNADs))
+	return out
 }
 
 // impliedTypes returns the directions of a policy of which no policyTypes were decoded: Ingress alone if it is certain

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/limit"
 )
 
 // policyYAML returns a policy with this spec, which is in YAML's flow style.
@@ -154,7 +156,7 @@ func TestPolicyFailsClosed(t *testing.T) {
 			if err == nil || !strings.Contains(err.Error(), tt.err) {
 				t.Errorf("error %v, want %s", err, tt.err)
 			}
-			if err != nil && len(err.Error()) > maxErrors*3*(maxShown+10) {
+			if err != nil && len(err.Error()) > limit.Named*3*(maxShown+10) {
 				t.Errorf("the error has %d bytes", len(err.Error()))
 			}
 			if p.Pods.Key() != tt.pods || isolated(p) != tt.isolated {

@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/limit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -47,7 +48,6 @@ type qosRule struct {
 // Limits of NetworkQoS, and the priorities of its rows.
 const (
 	maxQoSPriority  = 100
-	maxQoSRules     = 20
 	maxDSCP         = 63
 	maxBandwidth    = 1<<32 - 1
 	qosPriorityBase = 10000
@@ -62,6 +62,10 @@ func ParseQoS(u *unstructured.Unstructured) (*QoS, error) {
 	q := &QoS{Namespace: u.GetNamespace(), Name: u.GetName()}
 	at := field.NewPath("spec")
 	spec := decodeSpec[qosSpec](v, u.Object)
+	v.mistakes.Add(
+		limit.Check("spec.networkSelectors", len(spec.NetworkSelectors), "selectors", limit.QoSNetworkSelectors),
+		limit.Check("spec.egress", len(spec.Egress), "rules", limit.QoSRules),
+	)
 	if err := v.err(); err != nil {
 		return nil, err
 	}
@@ -75,9 +79,6 @@ func ParseQoS(u *unstructured.Unstructured) (*QoS, error) {
 	}
 	if len(q.networks) == 0 {
 		v.note(at.Child("networkSelectors"), "", "must select at least one network: the default network is not supported")
-	}
-	if len(q.rules) > maxQoSRules {
-		v.note(at.Child("egress"), len(q.rules), "too many rules, the limit is "+strconv.Itoa(maxQoSRules))
 	}
 	q.Pods = &Selector{namespace: q.Namespace, pods: pods}
 	if err := v.err(); err != nil {

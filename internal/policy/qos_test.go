@@ -71,7 +71,7 @@ func TestQoSErrors(t *testing.T) {
 		qosYAML(`{dscp: 1, classifier: {to: [{ipBlock: {cidr: 10.0.0.0/8}, podSelector: {}}]}}`): `ipBlock can't be combined`,
 		qosYAML(`{dscp: 1, classifier: {ports: [{port: http}]}}`):                                `spec.egress[0].classifier.ports[0].port: "http"`,
 		qosYAML(`{dscp: 1, classifier: {ports: [{protocol: IGMP}]}}`):                            `spec.egress[0].classifier.ports[0].protocol: "IGMP"`,
-		qosYAML(strings.Repeat(`{dscp: 1}, `, 21)):                                               `spec.egress: 21: too many rules, the limit is 20`,
+		qosYAML(strings.Repeat(`{dscp: 1}, `, 21)):                                               `spec.egress has 21 rules, but the limit is 20`,
 		strings.Replace(qosYAML(`{dscp: 1}`), "priority: 1", "priority: 101", 1):                 `spec.priority: 101: must be a number from 0 to 100`,
 		strings.Replace(qosYAML(`{dscp: 1}`), "priority: 1", "podSelector: x", 1):                `spec.podSelector: "x": must be an object`,
 		strings.Replace(qosYAML(`{dscp: 1}`), "v1alpha1", "v1", 1):                               `apiVersion: "k8s.ovn.org/v1"`,

@@ -17,6 +17,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 	"k8s.io/utils/ptr"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/limit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/namedport"
 )
 
@@ -143,7 +144,7 @@ func (v *validator) block(at *field.Path, spec *networkingv1.IPBlock) []netip.Pr
 	for i, text := range spec.Except {
 		except = append(except, v.prefix(at.Child("except").Index(i), text))
 	}
-	if v.errors() > before || v.elements > maxElements {
+	if v.errors() > before || v.elements > limit.PolicyElements {
 		return nil
 	}
 	for i, e := range except {
@@ -167,11 +168,11 @@ func (v *validator) prefix(at *field.Path, s string) netip.Prefix {
 }
 
 // cut returns prefixes that cover p without parts. It halves p until each piece is free of parts, or inside one.
-// One part can make 128 pieces, so it stops as soon as it has more than maxElements.
+// One part can make 128 pieces, so it stops as soon as it has more than limit.PolicyElements.
 func cut(p netip.Prefix, parts []netip.Prefix) []netip.Prefix { return appendPieces(nil, p, parts) }
 
 func appendPieces(pieces []netip.Prefix, p netip.Prefix, parts []netip.Prefix) []netip.Prefix {
-	if len(pieces) > maxElements {
+	if len(pieces) > limit.PolicyElements {
 		return pieces
 	}
 	parts = slices.DeleteFunc(slices.Clone(parts), func(part netip.Prefix) bool { return !part.Overlaps(p) })

@@ -5,7 +5,6 @@ package policy
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -16,46 +15,36 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/apimachinery/pkg/util/validation/field"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/limit"
 )
 
-// Limits to what an object can cost.
-const (
-	// maxElements is how many rules, peers, prefixes and ports an object may have together.
-	// Prefixes count as they are in a match, after exceptions are cut out.
-	maxElements = 10000
-	// maxErrors is how many errors are reported. Further ones are only counted.
-	maxErrors = 8
-	// maxShown is how many bytes an error shows of each of its parts: the field, the wrong value,
-	// and the explanation.
-	maxShown = 200
-)
+// maxShown is how many bytes an error shows of each of its parts: the field, the wrong value, and the explanation.
+const maxShown = 200
 
 // validator checks the fields of an object while they are converted, and collects what is wrong with them.
 type validator struct {
-	errs     []string
-	more     int // errors beyond maxErrors
+	mistakes limit.Mistakes
 	elements int
 }
 
-func (v *validator) errors() int { return len(v.errs) + v.more }
+func (v *validator) errors() int { return v.mistakes.Len() }
 
-func (v *validator) err() error {
-	if v.errors() == 0 {
-		return nil
-	}
-	text := strings.Join(v.errs, "; ")
-	if v.more > 0 {
-		text += fmt.Sprintf("; and %d more", v.more)
-	}
-	return errors.New(text)
-}
+func (v *validator) err() error { return v.mistakes.Err() }
 
 func (v *validator) note(at *field.Path, value any, why string) {
-	if len(v.errs) == maxErrors {
-		v.more++
-		return
-	}
-	v.errs = append(v.errs, fmt.Sprintf("%s: %s: %s", shorten(at.String()), shorten(show(value)), shorten(why)))
+	v.mistakes.Add(fieldError{at, value, why})
+}
+
+// fieldError is formatted only if it is among the few that an error names.
+type fieldError struct {
+	at    *field.Path
+	value any
+	why   string
+}
+
+func (e fieldError) Error() string {
+	return fmt.Sprintf("%s: %s: %s", shorten(e.at.String()), shorten(show(e.value)), shorten(e.why))
 }
 
 // show returns a value as the user could have written it.
@@ -77,16 +66,16 @@ func shorten(s string) string {
 	return strings.ToValidUTF8(s[:maxShown], "") + "…"
 }
 
-// count adds n elements, and reports whether the object is still within maxElements.
+// count adds n elements, and reports whether the object is still within limit.PolicyElements.
 func (v *validator) count(at *field.Path, n int) bool {
 	before := v.elements
 	v.elements += n
-	if v.elements <= maxElements {
+	if v.elements <= limit.PolicyElements {
 		return true
 	}
-	if before <= maxElements {
+	if before <= limit.PolicyElements {
 		v.note(at, v.elements, fmt.Sprintf(
-			"too many rules, peers, address blocks, ports and labels, the limit is %d in total", maxElements))
+			"too many rules, peers, address blocks, ports and labels, the limit is %d in total", limit.PolicyElements))
 	}
 	return false
 }

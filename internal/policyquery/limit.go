@@ -3,8 +3,7 @@
 
 package policyquery
 
-// maxElementsOnAllNetworks limits the elements of a policy or QoS times its networks, each of which has a copy of the rows.
-const maxElementsOnAllNetworks = 50000
+import "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/limit"
 
 // MaxNetworks returns how many networks a policy or QoS with this many elements may apply to.
-func MaxNetworks(elements int) int { return maxElementsOnAllNetworks / max(1, elements) }
+func MaxNetworks(elements int) int { return limit.PolicyElementsOnAllNetworks / max(1, elements) }

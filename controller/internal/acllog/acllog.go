@@ -16,6 +16,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/limit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 )
 
@@ -33,6 +34,9 @@ func Parse(value string) (s Severities, mistakes []string) {
 	if value == "" {
 		return Severities{}, nil
 	}
+	if err := limit.CheckJSON("the annotation", value, limit.ACLLoggingValues); err != nil {
+		return Severities{}, []string{"nothing is logged: " + err.Error()}
+	}
 	var fields struct {
 		Severities
 		Pass string // for admin network policies
@@ -49,22 +53,22 @@ func Parse(value string) (s Severities, mistakes []string) {
 	}
 	s.Deny = checked("deny", fields.Deny, "dropped")
 	s.Allow = checked("allow", fields.Allow, "allowed")
+	quote := func(key string) string { return fmt.Sprintf("%.64q", key) }
 	if unknown := unknownKeys(value); len(unknown) > 0 {
-		mistakes = append(mistakes, fmt.Sprintf("keys other than deny and allow have no effect: %.64q", unknown))
+		mistakes = append(mistakes, fmt.Sprintf("keys other than deny and allow have no effect: %s", limit.FewOf(unknown, quote)))
 	}
 	return s, mistakes
 }
 
-// unknownKeys returns the first few keys of a JSON object that OVN-Kubernetes ignores.
+// unknownKeys returns the keys of a JSON object that OVN-Kubernetes ignores.
 func unknownKeys(value string) []string {
 	var object map[string]json.RawMessage
 	if json.Unmarshal([]byte(value), &object) != nil {
 		return nil
 	}
-	unknown := slices.DeleteFunc(slices.Sorted(maps.Keys(object)), func(key string) bool {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(object)), func(key string) bool {
 		return slices.Contains([]string{"allow", "deny", "pass"}, strings.ToLower(key))
 	})
-	return unknown[:min(len(unknown), 5)]
 }
 
 // Rates, in lines per second of one ACL on one node.

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/limit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 )
 
@@ -28,6 +29,9 @@ func TestParse(t *testing.T) {
 		{`{"deny": "alert", "allow": true}`, Severities{}, `nothing is logged: "{\"deny\": \"alert\", \"allow\": true}"`},
 		{`{"deny": "alert", "pass": 1}`, Severities{}, "nothing is logged"},
 		{`alert`, Severities{}, `nothing is logged: "alert"`},
+		{`{"deny": "info", "x": [` + strings.Repeat("0,", limit.ACLLoggingValues-4) + `0]}`, Severities{Deny: "info"}, `no effect: ["x"]`},
+		{`{"deny": "info", "x": [` + strings.Repeat("0,", limit.ACLLoggingValues-3) + `0]}`, Severities{}, "the limit is 256"},
+		{`{"a":1, "b":1, "c":1, "d":1, "e":1, "f":1, "g":1, "h":1, "i":1, "j":1}`, Severities{}, `"h" and 2 more]`},
 		{strings.Repeat("x", 100000), Severities{}, "nothing is logged"},
 	} {
 		got, mistakes := Parse(tt.value)

@@ -15,6 +15,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/collections"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/limit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
@@ -192,7 +193,7 @@ func (r *Reporter) Messages(o object.Ref) map[string]string {
 	}
 	out := map[string]string{}
 	for reason, m := range messages {
-		out[reason] = plaintext.Line(strings.Join(m, "; "))
+		out[reason] = plaintext.Line(strings.Join(limit.Few(m), "; "))
 	}
 	return out
 }

@@ -15,6 +15,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/limit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -151,15 +152,16 @@ func (e Evidence) statusAddresses() (all []netip.Addr, err error) {
 	if e.Published == "" && e.hostCIDRs == "" {
 		texts += e.external
 	}
+	var mistakes limit.Mistakes
 	for text := range strings.FieldsSeq(texts) {
 		a, invalid := netip.ParseAddr(text)
 		if invalid != nil {
-			err = errors.Join(err, fmt.Errorf("status.addresses: %w", invalid))
+			mistakes.Add(fmt.Errorf("status.addresses: %w", invalid))
 			continue
 		}
 		all = append(all, a)
 	}
-	return all, err
+	return all, mistakes.Err()
 }
 
 // withAddress adds an address to the interface that has its subnet, or else as an untagged interface of its own.

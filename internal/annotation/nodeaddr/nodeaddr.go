@@ -13,6 +13,8 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/limit"
 )
 
 const (
@@ -101,6 +103,9 @@ func parse(text string) (interfaces []Interface, err error) {
 func decode(annotation, text string, into any) error {
 	if text == "" {
 		return nil
+	}
+	if err := limit.CheckJSON("annotation "+annotation, text, limit.NodeValues); err != nil {
+		return err
 	}
 	if err := json.Unmarshal([]byte(text), into); err != nil {
 		return fmt.Errorf("annotation %s: %w", annotation, err)

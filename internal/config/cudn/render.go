@@ -14,9 +14,11 @@ import (
 	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
 	v1 "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/limit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -81,6 +83,11 @@ func Check(network *v1.ClusterUserDefinedNetwork) error {
 	}
 	_, err := podnet.ParseNetConf([]byte(Render(network, "any", "any").Spec.Config))
 	return err
+}
+
+// NamespaceSelector returns the selector of the namespaces in which a network has a NAD.
+func NamespaceSelector(network *v1.ClusterUserDefinedNetwork) (labels.Selector, error) {
+	return limit.Selector("spec.namespaceSelector", &network.Spec.NamespaceSelector)
 }
 
 // Render returns the NAD of a served network for one namespace. pluginType is the type in its CNI
@@ -156,7 +163,7 @@ func Validate(network *v1.ClusterUserDefinedNetwork) error {
 	localnet := network.Spec.Network.Localnet
 	vlan := localnet.VLAN
 	const fromServer = "must be unset with ipam.mode DHCP"
-	var errs field.ErrorList
+	var mistakes limit.Mistakes
 	for _, f := range []struct {
 		name  string
 		value any
@@ -171,14 +178,13 @@ func Validate(network *v1.ClusterUserDefinedNetwork) error {
 		{"vlan", vlan, vlan == nil || vlan.Mode == "Access" && vlan.Access != nil && vlan.Access.ID > 0, "must have mode Access and an access.id"},
 	} {
 		if !f.valid {
-			errs = append(errs, field.Invalid(field.NewPath("spec", "network", "localnet", f.name), f.value, f.why))
+			mistakes.Add(field.Invalid(field.NewPath("spec", "network", "localnet", f.name), f.value, f.why))
 		}
 	}
-	if _, err := metav1.LabelSelectorAsSelector(&network.Spec.NamespaceSelector); err != nil {
-		errs = append(errs, field.Invalid(field.NewPath("spec", "namespaceSelector"), field.OmitValueType{}, err.Error()))
-	}
-	if len(errs) > 0 {
-		return errs.ToAggregate()
+	_, selectorErr := NamespaceSelector(network)
+	mistakes.Add(selectorErr)
+	if err := mistakes.Err(); err != nil {
+		return err
 	}
 	return Check(network)
 }

@@ -11,6 +11,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/limit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/parse/spelling"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plugintype"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -98,7 +99,7 @@ var stringMember = regexp.MustCompile(`"([\w. -]+)"\s*:\s*"([^"]*)"`)
 // and even in invalid JSON. A ClusterUserDefinedNetwork calls the IPAM's type "mode".
 func findTypeValues(config string) []string {
 	var types []string
-	for _, match := range stringMember.FindAllStringSubmatch(config, -1) {
+	for _, match := range stringMember.FindAllStringSubmatch(config, limit.JSONValues) {
 		if _, ok := spelling.Nearest(match[1], []string{"type", "ipam", "ipam.type", "mode"}); ok {
 			types = append(types, match[2])
 		}

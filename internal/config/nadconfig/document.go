@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/limit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/parse/jsonerr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/parse/jsonkeys"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/parse/jsonobject"
@@ -39,6 +40,9 @@ func splitPlugins(config []byte, top jsonobject.Object, pluginType string) (conf
 			continue
 		}
 		if plugins := m.Value.Elements; len(plugins) > 0 {
+			if err := limit.Check("network configuration: the list", len(plugins), "plugins", limit.Plugins); err != nil {
+				return configDocument{}, err
+			}
 			return configDocument{list: top, plugins: plugins, ours: indexOfOurPlugin(plugins, pluginType)}, nil
 		}
 		if m.Key == "plugins" {

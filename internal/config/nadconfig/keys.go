@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/limit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/parse/jsonkeys"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/parse/jsonobject"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/parse/spelling"
@@ -51,11 +52,13 @@ type keyChecker struct {
 	set      map[string]json.RawMessage
 	mistakes []Mistake
 	unknown  []string
+	// unexpected holds the paths of all keys that their object doesn't allow, whether they are mistakes or not.
+	unexpected []string
 }
 
 // checkKeys returns our misspelled, misplaced and duplicate keys in a NAD's configuration, and the paths of the other
-// keys that have no effect.
-func checkKeys(d configDocument) (mistakes []Mistake, unknown []string) {
+// keys that have no effect. It returns only an error if there are too many to examine.
+func checkKeys(d configDocument) (mistakes []Mistake, unknown []string, _ error) {
 	c := keyChecker{set: map[string]json.RawMessage{}}
 	if d.list != nil {
 		c.prefix = fmt.Sprintf("plugins[%d].", d.ours)
@@ -68,6 +71,9 @@ func checkKeys(d configDocument) (mistakes []Mistake, unknown []string) {
 			c.findMisplacedKeys(plugin, fmt.Sprintf("plugins[%d].", i))
 		}
 	}
+	if err := limit.Check("network configuration: spec.config", len(c.unexpected), "unknown keys", limit.UnknownKeys); err != nil {
+		return nil, nil, fmt.Errorf("%w: %s", err, listKeys(c.unexpected))
+	}
 	for _, m := range c.mistakes {
 		if c.isHarmless(m) {
 			c.unknown = append(c.unknown, m.Key)
@@ -75,7 +81,7 @@ func checkKeys(d configDocument) (mistakes []Mistake, unknown []string) {
 			mistakes = append(mistakes, m)
 		}
 	}
-	return mistakes, c.unknown
+	return mistakes, c.unknown, nil
 }
 
 // isHarmless reports whether a misspelled or misplaced key only repeats the value of the correct key, or its default.
@@ -99,6 +105,12 @@ func (c *keyChecker) checkObject(o jsonobject.Object, path string, s *objectSche
 		if jsonkeys.Contains(s.accepted, m.Key) {
 			c.findMisplacedKeys(m.Value.Object, path+m.Key+".")
 			continue
+		}
+		if !jsonkeys.Contains(s.keys, m.Key) {
+			c.unexpected = append(c.unexpected, path+m.Key)
+		}
+		if len(c.unexpected) > limit.UnknownKeys && !slices.Contains(s.keys, m.Key) {
+			continue // Known keys are still followed, so that the error has the true number.
 		}
 		meantScope, key := s.resolveKey(m.Key)
 		correction := jsonobject.Member{Key: key, Value: m.Value}

@@ -15,6 +15,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/limit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/parse/jsonobject"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ipamoption"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -62,6 +63,9 @@ func Read(name, config, daemonType string) Config {
 	if !c.Ours {
 		return c
 	}
+	if c.Err = checkSize(config); c.Err != nil {
+		return c
+	}
 	text := []byte(config)
 	return c.withSettings(name, text, jsonobject.Parse(text).Object)
 }
@@ -82,7 +86,9 @@ func (c Config) withSettings(name string, config []byte, top jsonobject.Object) 
 		c.Err = err
 		return c
 	}
-	c.Mistakes, c.Unknown = checkKeys(doc)
+	if c.Mistakes, c.Unknown, c.Err = checkKeys(doc); c.Err != nil {
+		return c
+	}
 	written := doc.ourPluginConfig()
 	c.Unsupported = macSecurityWarning(written)
 	c.Conf, c.Err = parsePlugin(name, written, pluginType)
@@ -104,8 +110,11 @@ func (c Config) withSettings(name string, config []byte, top jsonobject.Object) 
 // ReadCall reads the configuration of a CNI call. The runtime has called this plugin, so a configuration that is
 // meant for another one is an error.
 func ReadCall(config []byte, pluginType string) Config {
-	top := jsonobject.Parse(config).Object
 	c := identify(string(config), pluginType)
+	if c.Err = checkSizeOfCall(config); c.Err != nil {
+		return c
+	}
+	top := jsonobject.Parse(config).Object
 	c.Runtime = readRuntime(config, top)
 	if c.Ours {
 		return c.withSettings("", config, top)
@@ -151,7 +160,7 @@ func (c Config) Refusal() error {
 	if len(c.Mistakes) == 0 {
 		return c.Err
 	}
-	return errors.New("network configuration: " + joinFirstFew(c.Mistakes, "; ", Mistake.String))
+	return errors.New("network configuration: " + strings.Join(limit.FewOf(c.Mistakes, Mistake.String), "; "))
 }
 
 // Warning names the keys that have no effect, or not the intended one; "" if there are none.
@@ -161,7 +170,7 @@ func (c Config) Warning() string {
 		warnings = append(warnings, c.Unsupported)
 	}
 	if len(c.Unknown) > 0 {
-		warnings = append(warnings, "these keys have no effect: "+joinFirstFew(c.Unknown, ", ", quoteASCII))
+		warnings = append(warnings, "these keys have no effect: "+listKeys(c.Unknown))
 	}
 	if c.Conf != nil {
 		if misread := ipamoption.Warning(c.Conf.DHCP.Provide); misread != "" {
@@ -174,20 +183,8 @@ func (c Config) Warning() string {
 	return "network configuration: " + strings.Join(warnings, "; ")
 }
 
-// maxNamed is how many keys a message names. An Event's message has at most 1,024 bytes.
-const maxNamed = 6
-
-// joinFirstFew formats and joins the first maxNamed items, and says how many more there are.
-func joinFirstFew[T any](all []T, separator string, format func(T) string) string {
-	var parts []string
-	for _, one := range all[:min(len(all), maxNamed)] {
-		parts = append(parts, format(one))
-	}
-	if len(all) > maxNamed {
-		parts = append(parts, fmt.Sprintf("and %d more", len(all)-maxNamed))
-	}
-	return strings.Join(parts, separator)
-}
+// listKeys quotes the first few paths of keys, and counts the rest.
+func listKeys(paths []string) string { return strings.Join(limit.FewOf(paths, quoteASCII), ", ") }
 
 // maxQuoted is how many characters of a key or value a message shows.
 const maxQuoted = 60

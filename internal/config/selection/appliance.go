@@ -34,6 +34,9 @@ func parseAppliance(value, namespace string, attachments []string, nadKey string
 	if err != nil {
 		return nil, err
 	}
+	if err := checkKeyCount(written); err != nil {
+		return nil, err
+	}
 	requests := map[string]*podnet.Appliance{}
 	for _, name := range slices.Sorted(maps.Keys(written)) {
 		key, err := resolveNADKey(name, namespace, attachments)

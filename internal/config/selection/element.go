@@ -10,14 +10,12 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/limit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/parse/jsonobject"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/parse/spelling"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
-
-// maxReported limits how many fields of an element a message names.
-const maxReported = 8
 
 // knownFields are the fields of the Network Plumbing Working Group's specification 1.3 and of Multus 4.2.
 var knownFields = []string{
@@ -80,10 +78,7 @@ func (e Element) Check() (ignored []string, err error) {
 		}
 		seen[f.Key] = true
 	}
-	if more := len(ignored) - maxReported; more > 0 {
-		ignored = append(ignored[:maxReported], fmt.Sprintf("%d more fields are ignored", more))
-	}
-	return ignored, nil
+	return limit.Few(ignored), nil
 }
 
 // nearestKnownField returns the known field that a name stands for, even if the name is misspelled.
@@ -154,7 +149,7 @@ func argsForOtherPlugins(value jsonobject.Value) []string {
 			paths = append(paths, "cni-args."+arg.Key)
 		}
 	}
-	return paths[:min(len(paths), maxReported)]
+	return paths[:min(len(paths), limit.Named)]
 }
 
 // IgnoredFieldMessages returns a message for each field of a pod's selection of the NAD namespace/name that none of the
@@ -168,7 +163,7 @@ func IgnoredFieldMessages(fields []Delegated, namespace, name string, others nad
 		if f.nad != namespace+"/"+name && f.nad != "/"+name {
 			continue
 		}
-		if why := f.whyNoPluginReceives(others.Plugins); why != "" && len(messages) < maxReported {
+		if why := f.whyNoPluginReceives(others.Plugins); why != "" && len(messages) < limit.Named {
 			messages = append(messages, fmt.Sprintf("field %.64q is ignored: %s", f.field, why))
 		}
 	}

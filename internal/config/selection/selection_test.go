@@ -38,7 +38,7 @@ func TestCheck(t *testing.T) {
 		`"mtu":1400`:                      `unknown field "mtu" is ignored`,
 		`"ipam-claim-reference":"vm.lan"`: `"ipam-claim-reference" is ignored`,
 		`"default-route":[ ]`:             `"default-route" is empty`,
-		strings.Repeat(`"color":1,`, 20):  "12 more fields",
+		strings.Repeat(`"color":1,`, 20):  "and 12 more",
 	} {
 		ignored, err := elementWith(fields).Check()
 		got := strings.Join(ignored, "; ")

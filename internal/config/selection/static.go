@@ -10,10 +10,12 @@ import (
 	"net/netip"
 	"path"
 	"slices"
+	"strconv"
 	"strings"
 
 	kjson "sigs.k8s.io/json"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/limit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/parse/spelling"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/trunk"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/addrspan"
@@ -30,10 +32,6 @@ const (
 	annotationPrefix = "ovn-dhcp-ipam/"
 	anyNamespace     = "*"
 )
-
-// maxAttachments is how many entries podnet allows a pod. It limits the keys of an annotation, since each can expand to
-// hundreds of addresses.
-const maxAttachments = 256
 
 // StaticRequest returns the static addresses, virtual IPs and privileges that the pod requests for the attachment with a NAD key,
 // or nil for none. A mistake in the annotations is an error on every attachment, since the pod would otherwise start
@@ -124,8 +122,8 @@ func parseAddressesByNAD(value, namespace string, attachments []string, parse fu
 	if len(duplicates) > 0 {
 		return nil, fmt.Errorf("invalid value %.200q: %w", value, duplicates[0])
 	}
-	if len(written) > maxAttachments {
-		return nil, fmt.Errorf("it has %d keys, but a pod can have only %d attachments", len(written), maxAttachments)
+	if err := checkKeyCount(written); err != nil {
+		return nil, err
 	}
 	out := map[string][]netip.Addr{}
 	for _, name := range slices.Sorted(maps.Keys(written)) {
@@ -143,6 +141,11 @@ func parseAddressesByNAD(value, namespace string, attachments []string, parse fu
 	return out, nil
 }
 
+// checkKeyCount limits the keys of an annotation that has one for each attachment. Each can expand to hundreds of addresses.
+func checkKeyCount(written map[string]json.RawMessage) error {
+	return limit.Check("it", len(written), "keys", limit.Attachments)
+}
+
 // resolveNADKey returns the NAD key that a key in an annotation of a pod in namespace stands for. attachments are the NAD
 // keys that it may name.
 func resolveNADKey(name, namespace string, attachments []string) (string, error) {
@@ -151,7 +154,7 @@ func resolveNADKey(name, namespace string, attachments []string) (string, error)
 		key = namespace + "/" + name
 	}
 	if !slices.Contains(attachments, key) && !slices.Contains(attachments, anyNamespace+"/"+path.Base(key)) {
-		return "", fmt.Errorf("key %.200q: the pod doesn't select this network, only %q", name, attachments)
+		return "", fmt.Errorf("key %.200q: the pod doesn't select this network, only %s", name, limit.FewOf(attachments, strconv.Quote))
 	}
 	return key, nil
 }
@@ -170,6 +173,9 @@ func parseVirtualIPs(texts []string) ([]netip.Addr, error) {
 }
 
 func parseOwnAddresses(texts []string) ([]netip.Addr, error) {
+	if err := limit.Check("it", len(texts), "addresses", limit.StaticAddresses); err != nil {
+		return nil, fmt.Errorf("%w: an interface has at most one of IPv4 and one of IPv6", err)
+	}
 	var addrs []netip.Addr
 	for _, text := range texts {
 		if p, err := netip.ParsePrefix(text); err == nil {

@@ -13,6 +13,8 @@ import (
 	"strings"
 
 	"k8s.io/apimachinery/pkg/util/validation"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/limit"
 )
 
 const (
@@ -38,8 +40,11 @@ func Parse(text string) (List, error) {
 	return list, list.Validate()
 }
 
-// Validate returns an error for an element that no NAD can match.
+// Validate returns an error for an element that no NAD can match, or for a list that is too long.
 func (l List) Validate() error {
+	if err := limit.Check("the list", len(l), "elements", limit.Namespaces); err != nil {
+		return err
+	}
 	for _, element := range l {
 		namespace, name, isNAD := strings.Cut(element, "/")
 		isValid := len(validation.IsDNS1123Label(namespace)) == 0 && (!isNAD || len(validation.IsDNS1123Subdomain(name)) == 0)

@@ -19,6 +19,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 	kjson "sigs.k8s.io/json"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/limit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -26,7 +27,7 @@ import (
 const Annotation = "ovn-dhcp-ipam/trunks"
 
 // MaxVLANs is the most tagged VLANs that a VM can have on all of its NICs together.
-const MaxVLANs = 100
+const MaxVLANs = limit.TrunkVLANs
 
 // KubeVirt names a pod's interface by this prefix, and by the beginning of the SHA-256 of the NIC's name.
 const (
@@ -65,6 +66,9 @@ func Parse(annotations map[string]string, namespace string) ([]VLAN, error) {
 	duplicates, err := kjson.UnmarshalStrict([]byte(value), &byNIC, kjson.DisallowDuplicateFields)
 	if err != nil || len(duplicates) > 0 {
 		return nil, fmt.Errorf(`annotation %s: invalid value %.200q: must be a JSON object with one list of NetworkAttachmentDefinitions' names for each NIC, such as {"lan": ["dmz", "db"]}`, Annotation, value)
+	}
+	if err := limit.Check("annotation "+Annotation, len(byNIC), "NICs", limit.Attachments); err != nil {
+		return nil, err
 	}
 	var vlans []VLAN
 	for _, nic := range slices.Sorted(maps.Keys(byNIC)) {

@@ -12,6 +12,8 @@ import (
 	"strings"
 
 	"k8s.io/apimachinery/pkg/util/validation"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/limit"
 )
 
 // Flag is the name of the controller's flag that has the Prefixes.
@@ -29,7 +31,7 @@ func Parse(list string) (Prefixes, error) {
 	for prefix := range strings.SplitSeq(list, ",") {
 		prefixes = append(prefixes, strings.TrimSpace(prefix))
 	}
-	return prefixes, prefixes.validate()
+	return prefixes, cmp.Or(limit.Check("the list", len(prefixes), "prefixes", limit.LabelPrefixes), prefixes.validate())
 }
 
 // validate returns an error that names the first invalid prefix.

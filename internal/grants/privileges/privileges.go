@@ -6,12 +6,14 @@
 package privileges
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/limit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/parse/spelling"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -44,6 +46,13 @@ func (w *Written) FieldsOfStaticRanges() map[string]any {
 // Parse checks the fields. The lists of the result are sorted, and have no duplicates.
 func (w Written) Parse() (podnet.Privileges, error) {
 	out := podnet.Privileges{Stations: w.stations}
+	if err := cmp.Or(
+		limit.Check("routedPrefixes", len(w.routedPrefixes), "prefixes", limit.RoutedPrefixes),
+		limit.Check("virtualMACs", len(w.virtualMACs), "addresses", limit.VirtualMACs),
+		limit.Check("roles", len(w.roles), "roles", limit.Roles),
+	); err != nil {
+		return out, err
+	}
 	for _, text := range w.routedPrefixes {
 		p, err := podnet.ParseRoutedPrefix(text)
 		if err != nil {
@@ -67,12 +76,6 @@ func (w Written) Parse() (podnet.Privileges, error) {
 	}
 	if w.stations < 0 || w.stations > podnet.MaxStations {
 		return out, fmt.Errorf("stations: invalid value %d: must be from 0 to %d", w.stations, podnet.MaxStations)
-	}
-	if len(w.routedPrefixes) > podnet.MaxRoutedPrefixes {
-		return out, fmt.Errorf("routedPrefixes: %d prefixes: at most %d are possible", len(w.routedPrefixes), podnet.MaxRoutedPrefixes)
-	}
-	if len(w.virtualMACs) > podnet.MaxVirtualMACs {
-		return out, fmt.Errorf("virtualMACs: %d addresses: at most %d are possible", len(w.virtualMACs), podnet.MaxVirtualMACs)
 	}
 	return Union(out), nil
 }

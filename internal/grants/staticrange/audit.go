@@ -6,22 +6,21 @@ package staticrange
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"slices"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1alpha1"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/limit"
 )
 
 // auditedPods returns the selector of the pods that a grant puts into audit mode, or nil if it has no such mode. After an
 // error, the selector matches all pods that the grant may be meant for.
 func auditedPods(spec v1alpha1.NetworkGrantSpec) (labels.Selector, error) {
-	selector, err := metav1.LabelSelectorAsSelector(cmp.Or(spec.PodSelector, &metav1.LabelSelector{}))
+	selector, err := limit.Selector("spec.podSelector", cmp.Or(spec.PodSelector, &metav1.LabelSelector{}))
 	if err != nil {
 		selector = labels.Everything()
-		err = fmt.Errorf("spec.podSelector: %w", err)
 	}
 	switch {
 	case spec.PortSecurity == v1alpha1.PortSecurityAudit:

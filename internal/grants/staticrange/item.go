@@ -4,12 +4,13 @@
 package staticrange
 
 import (
-	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
 
 	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/limit"
 )
 
 // Item is what an administrator grants in one piece. A mistake makes the whole item void, but no other.
@@ -49,13 +50,13 @@ func (it Item) Mistake() error {
 	return fmt.Errorf("%s: %w", it.Origin, it.Err)
 }
 
-// Mistakes returns the mistakes of all void items, or nil if there is none.
+// Mistakes returns an error about the void items, or nil if there is none.
 func Mistakes(items []Item) error {
-	var errs []error
+	var mistakes limit.Mistakes
 	for _, it := range items {
-		errs = append(errs, it.Mistake())
+		mistakes.Add(it.Mistake())
 	}
-	return errors.Join(errs...)
+	return mistakes.Err()
 }
 
 // WithNamespaces returns a copy of an item that is granted to these namespaces.

@@ -21,6 +21,7 @@ import (
 	kjson "sigs.k8s.io/json"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1alpha1"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/limit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/parse/jsonerr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/grants/privileges"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -47,23 +48,37 @@ type Object struct {
 // ParseObject reads a NetworkGrant. It repeats the CRD's checks, which a directory of objects doesn't make.
 func ParseObject(from *unstructured.Unstructured) Object {
 	spec, decodeErr := decodeSpec(from)
+	spec, limitErr := withinLimits(spec)
 	network, networkErr := networkName(spec.Network)
 	selector, selectorErr := namespaceSelector(spec)
 	ranges, rangesErr := rangesOf(spec)
 	rules, rulesErr := rulesOf(spec, ranges)
 	audited, auditErr := auditedPods(spec)
 	it := Item{Origin: v1alpha1.NetworkGrantKind + " " + from.GetName(), Network: network, AuditedPods: audited}
-	it.Err = cmp.Or(decodeErr, networkErr, selectorErr, auditErr, rangesErr, rulesErr)
+	it.Err = cmp.Or(decodeErr, limitErr, networkErr, selectorErr, auditErr, rangesErr, rulesErr)
 	if it.Err == nil {
 		it.Ranges, it.Appliances = ranges, rules
 	} else {
 		it.salvageSpec(spec)
+		it.unbounded = it.unbounded || limitErr != nil
 	}
 	o := Object{Item: it.WithNamespaces(spec.Namespaces), Selector: selector, NAD: spec.Network.NetworkAttachmentDefinition, namesNetwork: spec.Network.Name != ""}
 	o.Mode = spec.PortSecurity
 	o.isNew = from.GetGeneration() == 1
 	o.readStatus(from)
 	return o
+}
+
+// withinLimits returns a spec without the ranges and subnets past their limits, and an error if it had any. Even a void grant
+// compares these with each other, and with those of other grants.
+func withinLimits(spec v1alpha1.NetworkGrantSpec) (v1alpha1.NetworkGrantSpec, error) {
+	err := cmp.Or(
+		limit.Check("spec.ranges", len(spec.Ranges), "ranges", limit.GrantRanges),
+		limit.Check("spec.subnets", len(spec.Subnets), "subnets", limit.GrantSubnets),
+	)
+	spec.Ranges = spec.Ranges[:min(len(spec.Ranges), limit.GrantRanges)]
+	spec.Subnets = spec.Subnets[:min(len(spec.Subnets), limit.GrantSubnets)]
+	return spec, err
 }
 
 func (it *Item) salvageSpec(spec v1alpha1.NetworkGrantSpec) {
@@ -114,9 +129,9 @@ func namespaceSelector(spec v1alpha1.NetworkGrantSpec) (labels.Selector, error) 
 	if spec.NamespaceSelector == nil {
 		return nil, below("spec", written{namespaces: spec.Namespaces}.checkNamespaces())
 	}
-	selector, err := metav1.LabelSelectorAsSelector(spec.NamespaceSelector)
+	selector, err := limit.Selector("spec.namespaceSelector", spec.NamespaceSelector)
 	if err != nil {
-		return nil, fmt.Errorf("spec.namespaceSelector: %w", err)
+		return nil, err
 	}
 	if selector.Empty() {
 		return nil, errors.New("spec.namespaceSelector: must not be empty; for all namespaces, use matchExpressions: [{key: kubernetes.io/metadata.name, operator: Exists}]")
@@ -142,25 +157,34 @@ func rangesOf(spec v1alpha1.NetworkGrantSpec) (Ranges, error) {
 		return nil, err
 	}
 	var ranges Ranges
+	var mistakes limit.Mistakes
 	for i, from := range spec.Ranges {
-		path := fmt.Sprintf("spec.ranges[%d]", i)
-		if _, _, err := parseAddresses(from.Addresses); err != nil {
-			return nil, invalid(path+".addresses", from.Addresses, err.Error())
+		r, err := rangeOf(from, ranges)
+		mistakes.Add(below(fmt.Sprintf("spec.ranges[%d]", i), err))
+		if err == nil {
+			r.Adoption = adoption
+			ranges = append(ranges, r)
 		}
-		r, err := writtenRange(from).parse()
-		if err != nil {
-			return nil, below(path, err)
-		}
-		if slices.ContainsFunc(ranges, r.contradicts) {
-			return nil, invalid(path+".addresses", from.Addresses, "overlaps an earlier range, which has another subnet or gateway")
-		}
-		r.Adoption = adoption
-		ranges = append(ranges, r)
+	}
+	if err := mistakes.Err(); err != nil {
+		return nil, err
 	}
 	if grantsGatewayRole(spec) {
 		return withGatewayRanges(ranges)
 	}
 	return ranges, nil
+}
+
+// rangeOf reads one range of a grant, which must agree with the earlier ones.
+func rangeOf(from v1alpha1.AddressRange, earlier Ranges) (Range, error) {
+	if _, _, err := parseAddresses(from.Addresses); err != nil {
+		return Range{}, invalid("addresses", from.Addresses, err.Error())
+	}
+	r, err := writtenRange(from).parse()
+	if err == nil && slices.ContainsFunc(earlier, r.contradicts) {
+		err = invalid("addresses", from.Addresses, "overlaps an earlier range, which has another subnet or gateway")
+	}
+	return r, err
 }
 
 func adoptionOf(spec v1alpha1.NetworkGrantSpec) (*Adoption, error) {
@@ -191,12 +215,16 @@ func nilIfZero[T comparable](value T) *T {
 // rulesOf returns a rule for each of a grant's further subnets, and those that have its privileges.
 func rulesOf(spec v1alpha1.NetworkGrantSpec, ranges Ranges) (Appliances, error) {
 	var rules Appliances
+	var mistakes limit.Mistakes
 	for i, text := range spec.Subnets {
 		subnet, err := written{subnet: string(text)}.parseWithoutRange()
 		if err != nil {
-			return nil, fmt.Errorf("spec.subnets[%d]: %w", i, err)
+			mistakes.Add(fmt.Errorf("spec.subnets[%d]: %w", i, err))
 		}
 		rules = append(rules, ApplianceRule{Subnet: subnet})
+	}
+	if err := mistakes.Err(); err != nil {
+		return nil, err
 	}
 	granted, err := privilegesOf(spec, rules.subnets(ranges))
 	switch {

@@ -16,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 	"sigs.k8s.io/yaml"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/limit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/grants/privileges"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/addrspan"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -42,28 +43,50 @@ func ParseFlag(text string) ([]Item, error) {
 }
 
 func parseList(origin, text string, named bool) ([]Item, error) {
-	items, err := parseItems(text, named)
+	elements, err := parseElements(text)
 	if err != nil {
-		items = parseEachBlock(text, named)
+		elements = parseEachBlock(text)
 	}
-	if err != nil && len(items) == 0 {
+	if err != nil && len(elements) == 0 {
 		return []Item{{Origin: origin, Err: err, unbounded: true}}, err
+	}
+	var items []Item
+	for _, e := range elements[:min(len(elements), limit.StaticRanges)] {
+		items = append(items, e.item(named))
 	}
 	for i := range items {
 		it := &items[i]
 		it.Origin = origin
-		for _, earlier := range items[:i] {
-			it.Err = cmp.Or(it.Err, it.checkAgainst(earlier))
+		for j := 0; j < i && it.Err == nil; j++ {
+			if it.MayConflict(&items[j]) {
+				it.Err = it.checkAgainst(items[j])
+			}
 		}
 		if it.Err != nil {
 			it.Err = fmt.Errorf("[%d].%w", i, it.Err)
 		}
 	}
+	if err := limit.Check("the list", len(elements), "items", limit.StaticRanges); err != nil {
+		items = append(items, Item{Origin: origin}.Voided(fmt.Errorf("%w, so the further ones have no effect", err)))
+	}
 	return items, nil
 }
 
-// parseItems reads a list without a mistake in its syntax.
-func parseItems(text string, named bool) ([]Item, error) {
+// element is an item of a list whose fields have not been read. err is set if it has a mistake in its syntax.
+type element struct {
+	fields map[string]json.RawMessage
+	err    error
+}
+
+func (e element) item(named bool) Item {
+	if e.err != nil {
+		return Item{}.Voided(e.err)
+	}
+	return parseItem(e.fields, named)
+}
+
+// parseElements reads a list without a mistake in its syntax.
+func parseElements(text string) ([]element, error) {
 	if separator.MatchString(strings.TrimSpace(text)) {
 		return nil, errors.New(`must be one list: remove "---"`)
 	}
@@ -78,30 +101,34 @@ func parseItems(text string, named bool) ([]Item, error) {
 	if json.Unmarshal(data, &objects) != nil {
 		return nil, fmt.Errorf("invalid value %.100q: must be a list of objects, each with namespaces, and with range and subnet or with a privilege", text)
 	}
-	var items []Item
+	var elements []element
 	for _, fields := range objects {
-		items = append(items, parseItem(fields, named))
+		elements = append(elements, element{fields: fields})
 	}
-	return items, nil
+	return elements, nil
 }
 
 // parseEachBlock reads the items of a list in YAML's block style one by one, so that a mistake in the syntax of one
 // leaves the others readable. It returns nil for any other text.
-func parseEachBlock(text string, named bool) []Item {
+func parseEachBlock(text string) []element {
 	match := firstDash.FindStringSubmatch(text)
 	if match == nil {
 		return nil
 	}
 	dash := match[1]
-	var items []Item
+	var elements []element
 	for block := range strings.SplitSeq(text[len(match[0]):], "\n"+dash) {
-		parsed, err := parseItems(dash+block, named)
-		if err != nil {
-			parsed = []Item{{Err: err, unbounded: true}}
+		if len(elements) >= limit.StaticRanges {
+			elements = append(elements, element{}) // It is only counted.
+			continue
 		}
-		items = append(items, parsed...)
+		parsed, err := parseElements(dash + block)
+		if err != nil {
+			parsed = []element{{err: err}}
+		}
+		elements = append(elements, parsed...)
 	}
-	return items
+	return elements
 }
 
 // written is an item of the list as an administrator writes it.
@@ -258,6 +285,9 @@ func (w written) checkNamespaces() error {
 	if len(w.namespaces) == 0 {
 		return errors.New("namespaces: must list the namespaces that may use the range or the privileges")
 	}
+	if err := limit.Check("namespaces", len(w.namespaces), "names", limit.Namespaces); err != nil {
+		return err
+	}
 	for _, namespace := range w.namespaces {
 		if len(validation.IsDNS1123Label(namespace)) > 0 {
 			return invalid("namespaces", namespace, "must be the name of a namespace")
@@ -277,8 +307,8 @@ func (w written) stations(subnet netip.Prefix) (gateway netip.Addr, dns []netip.
 			return gateway, nil, invalid("gateway", w.gateway, "must be an address in "+subnet.String())
 		}
 	}
-	if len(w.dns) > podnet.MaxAnswerAddrs {
-		return gateway, nil, fmt.Errorf("dns: %d servers: at most %d are possible", len(w.dns), podnet.MaxAnswerAddrs)
+	if err := limit.Check("dns", len(w.dns), "servers", limit.DNSServers); err != nil {
+		return gateway, nil, err
 	}
 	for _, text := range w.dns {
 		server, err := netip.ParseAddr(text)

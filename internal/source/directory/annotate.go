@@ -23,6 +23,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/dependency"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/limit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -63,7 +64,7 @@ func (d *Dir) notFound(of schema.GroupResource, namespace, name string) error {
 	if len(problems) == 0 {
 		return err
 	}
-	return fmt.Errorf("%w; %s", err, strings.Join(problems[:min(len(problems), 2*maxProblems)], "; "))
+	return fmt.Errorf("%w; %s", err, strings.Join(problems[:min(len(problems), 2*limit.Named)], "; "))
 }
 
 // AnnotatePod implements controller.AnnotatePod. No other program that uses the directory's lock
@@ -135,7 +136,7 @@ func withAnnotation(text []byte, key Key, uid types.UID, annotation, value strin
 		return nil, err
 	}
 	text = slices.Concat(text[:e.document.start], encoded, text[e.document.end:])
-	if len(text) > maxFileSize {
+	if len(text) > limit.FileBytes {
 		return nil, fmt.Errorf("with the annotation, %w", errTooLarge)
 	}
 	return text, nil

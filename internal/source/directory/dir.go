@@ -34,6 +34,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/keylock"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/limit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plugintype"
 )
 
@@ -192,7 +193,7 @@ func load(path string) file {
 		return unreadable("the file is ignored: its extension must be in lower case")
 	case !info.Mode().IsRegular():
 		return unreadable("it is not a regular file")
-	case info.Size() > maxFileSize:
+	case info.Size() > limit.FileBytes:
 		return unreadable(errTooLarge.Error())
 	}
 	text, err := readText(path)

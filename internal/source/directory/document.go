@@ -19,12 +19,11 @@ import (
 	"golang.org/x/text/transform"
 	utilyaml "k8s.io/apimachinery/pkg/util/yaml"
 	kjson "sigs.k8s.io/json"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/limit"
 )
 
-// maxFileSize is more than etcd stores of one object. Parsing YAML can take 200 times as much memory.
-const maxFileSize = 2 << 20
-
-var errTooLarge = fmt.Errorf("the file exceeds the limit of %d MiB; split it", maxFileSize>>20)
+var errTooLarge = fmt.Errorf("the file exceeds the limit of %d MiB; split it", limit.FileBytes>>20)
 
 // readText returns a file as UTF-8. Like kubectl, it follows a byte order mark.
 func readText(path string) ([]byte, error) {
@@ -33,11 +32,11 @@ func readText(path string) ([]byte, error) {
 		return nil, err
 	}
 	defer f.Close()
-	data, err := io.ReadAll(io.LimitReader(f, maxFileSize+1))
+	data, err := io.ReadAll(io.LimitReader(f, limit.FileBytes+1))
 	if err != nil {
 		return nil, err
 	}
-	if len(data) > maxFileSize {
+	if len(data) > limit.FileBytes {
 		return nil, errTooLarge
 	}
 	data, _, err = transform.Bytes(unicode.BOMOverride(transform.Nop), data)
@@ -128,7 +127,7 @@ func splitJSON(text []byte, start, line int) (documents []document, ok bool) {
 const (
 	// maxExpandedSize limits a file with its aliases expanded. The YAML library limits only the number of
 	// aliases, so that a small file with a long string could fill any memory.
-	maxExpandedSize = 4 * maxFileSize
+	maxExpandedSize = 4 * limit.FileBytes
 	// nodeSize is what each key and value counts besides its text.
 	nodeSize = 16
 	// maxDepth also ends an alias that contains itself.

@@ -20,31 +20,31 @@ import (
 	"k8s.io/client-go/kubernetes/scheme"
 
 	v1 "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/limit"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/cudn"
 )
 
-// Limits to what is reported of one file.
-const (
-	maxProblems      = 10
-	maxProblemLength = 500
-)
+// maxProblemLength limits what is reported of one problem.
+const maxProblemLength = 500
 
 // file is a file as it was when it was read.
 type file struct {
 	info     fs.FileInfo
 	entries  map[Key]entry
 	problems []string
+	// unnamed counts the problems beyond the first few.
+	unnamed int
 	// incomplete means that the file may be meant to have objects that are not in entries.
 	incomplete bool
 }
 
 func (f *file) report(format string, args ...any) {
-	if len(f.problems) == maxProblems {
-		f.problems = append(f.problems, "further problems are not shown")
+	if len(f.problems) == limit.Named {
+		f.unnamed++
+		return
 	}
-	if len(f.problems) < maxProblems {
-		f.problems = append(f.problems, fmt.Sprintf("%.*s", maxProblemLength, fmt.Sprintf(format, args...)))
-	}
+	f.problems = append(f.problems, fmt.Sprintf("%.*s", maxProblemLength, fmt.Sprintf(format, args...)))
 }
 
 // refuse reports a part of the file that can't be read.
@@ -80,6 +80,9 @@ func decode(text []byte) file {
 		if doc.value != nil {
 			f.add(&doc, doc.value)
 		}
+	}
+	if f.unnamed > 0 {
+		f.problems = append(f.problems, "this list leaves out "+plaintext.Count(f.unnamed, "more problem"))
 	}
 	return f
 }
@@ -165,10 +168,7 @@ func (f *file) keep(previous map[Key]entry) {
 		return
 	}
 	slices.Sort(kept)
-	if len(kept) > maxProblems {
-		kept = append(kept[:maxProblems], "and more")
-	}
-	f.problems = append(f.problems, "until you fix the file, the last good version stays in effect for "+strings.Join(kept, ", "))
+	f.problems = append(f.problems, "until you fix the file, the last good version stays in effect for "+strings.Join(limit.Few(kept), ", "))
 }
 
 // entry is an object of a file.

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/text/encoding/unicode"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/limit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -170,7 +171,7 @@ func TestAnnotatingLosesNothing(t *testing.T) {
 	for text, want := range map[string]string{
 		policyYAML + webYAML: "hides an object",
 		webYAML + "spec: [":  "syntax error",
-		fmt.Sprint(pod("ns", "web", "u1"), strings.Repeat(" ", maxFileSize-100)): "limit of 2 MiB",
+		fmt.Sprint(pod("ns", "web", "u1"), strings.Repeat(" ", limit.FileBytes-100)): "limit of 2 MiB",
 	} {
 		put(t, dir, "a.yaml", text)
 		if err := annotateWeb(t, d); err == nil || !strings.Contains(err.Error(), want) || content() != text {
@@ -200,7 +201,7 @@ func TestMistakesAreReported(t *testing.T) {
 		{webYAML + "----\n" + dbYAML, "", "separator"},
 		{"kind: List\nItems: []", "", `field "items"`},
 		{"[" + pod("ns", "web", "u1") + "]", "", "use kind List"},
-		{strings.Repeat("#", maxFileSize+1), "", "limit of 2 MiB"},
+		{strings.Repeat("#", limit.FileBytes+1), "", "limit of 2 MiB"},
 		{"a: &a " + strings.Repeat("x", 50000) + "\nb: [" + strings.Repeat("*a,", 1000) + "]", "", "aliases expanded"},
 		{"a: &a [*a]", "", "levels deep"},
 		{edit(networkYAML, "vlan", "VLAN"), "", `unknown field "spec.network.localnet.VLAN"`},
@@ -232,7 +233,7 @@ func TestMistakeKeepsPolicyAcrossRestarts(t *testing.T) {
 		"number":        edit(policyYAML, "lan}", "lan, ticket: 7}"),
 		"namespace":     edit(policyYAML, "namespace", "nameSpace"),
 		"empty":         "",
-		"too large":     strings.Repeat("#", maxFileSize+1),
+		"too large":     strings.Repeat("#", limit.FileBytes+1),
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()

@@ -8,7 +8,6 @@ import (
 	"reflect"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -92,7 +91,7 @@ func (d *Dir) wantedNAD(key Key) *unstructured.Unstructured {
 		maps.Copy(set, namespace.GetLabels())
 	}
 	set[corev1.LabelMetadataName] = key.Namespace
-	selector, _ := metav1.LabelSelectorAsSelector(&network.Spec.NamespaceSelector) // cudn.Validate has accepted it
+	selector, _ := cudn.NamespaceSelector(network) // cudn.Validate has accepted it
 	if !selector.Matches(set) {
 		return nil
 	}

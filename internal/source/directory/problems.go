@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/util/sets"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/limit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/policy"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -117,6 +118,7 @@ func (d *Dir) problemsOf(key Key) []string {
 				messages = append(messages, fmt.Sprintf("%s %s does not exist", kindNAD, nad))
 			}
 		}
+		messages = limit.Few(messages)
 	case kindNAD:
 		text, _, _ := unstructured.NestedString(object.Object, "spec", "config")
 		config := nadconfig.Read(key.Namespace+"/"+key.Name, text, "")

@@ -155,6 +155,9 @@ func (p *Preparer) readInput(ctx context.Context, c cnicall.Call, config nadconf
 		return in, invalidRequest(in.Pod, cmp.Or(in.wrongNADName, err))
 	}
 	in.Request.NADKey = p.Attachments.FreeNADKey(c.ContainerID, c.IfName, in.Request.NADKey)
+	if err := checkAttachmentLimit(in.Pod, p.Pods.Annotation(), in.Request.NADKey); err != nil {
+		return in, invalidRequest(in.Pod, err)
+	}
 	in.Guest, err = p.Pods.FindGuest(ctx, in.Pod, c.IfName, in.Request.Request, config.Conf)
 	if err != nil {
 		return in, err

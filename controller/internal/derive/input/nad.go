@@ -16,6 +16,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/limit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/parse/spelling"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plugintype"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/cudn"
@@ -78,7 +79,7 @@ func parseNAD(u *unstructured.Unstructured, pluginType string, leftToOtherPlugin
 		if n.Conf != nil && pluginType == plugintype.OVNKubernetes && n.isGenerated() {
 			warnings = append(warnings, n.applyLearnAnnotation()...)
 		}
-		n.misplaced = strings.Join(warnings, "; ")
+		n.misplaced = strings.Join(limit.Few(warnings), "; ")
 	}
 	n.OtherPlugins = read.OtherPlugins
 	n.HasDevices = nadconfig.NamesDevices(u.GetAnnotations())
