@@ -32,13 +32,16 @@ func (s *Server) networkStatusCheck() reconcile.Check {
 	}
 }
 
-// needsNetworkStatusUpdate reports whether the daemon has to correct an attachment's addresses in Multus' annotation
+// needsNetworkStatusUpdate returns the test of whether the daemon has to correct an attachment's addresses in Multus' annotation
 // network-status.
 //
 // That annotation is compared with the attachment's entry whenever the pod changes. So it doesn't matter which daemon
 // has found an address, or whether Multus writes before or after it. A pod that is current costs no request.
-func (s *Server) needsNetworkStatusUpdate(pod *corev1.Pod, a state.Attachment) bool {
-	return s.cfg.UpdateNetworkStatus && s.pods.IsNetworkStatusStale(pod, a)
+func (s *Server) needsNetworkStatusUpdate(pod *corev1.Pod) func(state.Attachment) bool {
+	if !s.cfg.UpdateNetworkStatus {
+		return func(state.Attachment) bool { return false }
+	}
+	return s.pods.IsNetworkStatusStale(pod)
 }
 
 // updateNetworkStatus writes an attachment's addresses into network-status. An attachment whose ADD is under way is

@@ -36,29 +36,59 @@ type element struct {
 	Interface string   `json:"interface"`
 	MAC       string   `json:"mac"`
 	IPs       []string `json:"ips"`
+
+	index int // in the list
+}
+
+// List is a parsed value of the annotation.
+type List struct {
+	raw []json.RawMessage
+	// readable holds the elements that can be read, by their interface.
+	readable map[string][]element
+}
+
+// Parse reads a value of the annotation. One that is no list has no elements.
+func Parse(value string) (l List) {
+	if json.Unmarshal([]byte(value), &l.raw) != nil {
+		return List{}
+	}
+	l.readable = map[string][]element{}
+	for i, raw := range l.raw {
+		e := element{index: i}
+		if json.Unmarshal(raw, &e) == nil {
+			l.readable[e.Interface] = append(l.readable[e.Interface], e)
+		}
+	}
+	return l
+}
+
+// IsStale reports whether Update would change the list.
+func (l List) IsStale(iface Interface) bool {
+	_, isStale := l.findStale(iface)
+	return isStale
+}
+
+// findStale returns the index of an interface's element, and whether that has other addresses.
+func (l List) findStale(iface Interface) (index int, isStale bool) {
+	for _, e := range l.readable[iface.Name] {
+		if e.describes(iface) {
+			return e.index, !slices.Equal(slices.Sorted(slices.Values(e.IPs)), slices.Sorted(slices.Values(iface.ips())))
+		}
+	}
+	return 0, false
 }
 
 // Update returns a value of the annotation in which the element of an interface lists its addresses, except for
 // link-local ones. All other elements and fields keep their content and order. It returns value itself if the element
 // is current, is missing, or can't be read.
 func Update(value string, iface Interface) string {
-	var elements []json.RawMessage
-	if json.Unmarshal([]byte(value), &elements) != nil {
+	l := Parse(value)
+	i, isStale := l.findStale(iface)
+	if !isStale {
 		return value
 	}
-	ips := iface.ips()
-	for i, raw := range elements {
-		var e element
-		if json.Unmarshal(raw, &e) != nil || !e.describes(iface) {
-			continue
-		}
-		if slices.Equal(slices.Sorted(slices.Values(e.IPs)), slices.Sorted(slices.Values(ips))) {
-			return value
-		}
-		elements[i] = withIPs(raw, ips)
-		return encodeList(elements)
-	}
-	return value
+	l.raw[i] = withIPs(l.raw[i], iface.ips())
+	return encodeList(l.raw)
 }
 
 // describes reports whether the element is that of an interface. An element with another MAC address is left from a

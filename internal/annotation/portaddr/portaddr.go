@@ -11,6 +11,7 @@ import (
 	"cmp"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
@@ -206,10 +207,24 @@ func (c Client) List() List {
 			add(host(a), Static, c.requestPhase(Granted))
 		}
 	}
+	list = slices.Grow(list, len(virtual))
 	for _, a := range virtual {
 		add(host(a), Virtual, c.requestPhase(Confirmed))
 	}
 	return list
+}
+
+// ListOf returns what List has for one IP address. Its cost doesn't grow with the number of virtual IPs.
+func (c Client) ListOf(ip netip.Addr) List {
+	if c.Static != nil {
+		narrowed := *c.Static
+		narrowed.Virtual = nil
+		if c.Static.RequestsVirtualIP(ip) {
+			narrowed.Virtual = []netip.Addr{ip}
+		}
+		c.Static = &narrowed
+	}
+	return slices.DeleteFunc(c.List(), func(a Address) bool { return a.Addr() != ip })
 }
 
 func (c Client) leasePhase() Phase {
@@ -332,21 +347,39 @@ func AreSiblings(nadKey, other string) bool {
 	return nadKey != other && podnet.NADName(nadKey) == podnet.NADName(other) && isSharingNIC(nadKey) && isSharingNIC(other)
 }
 
-func isSharingNIC(nadKey string) bool {
+// SiblingKeys returns all keys for which AreSiblings holds.
+func SiblingKeys(nadKey string) (keys []string) {
 	for n := range maxSharingNICs {
-		if nadKey == podnet.NADKey(podnet.NADName(nadKey), n) {
-			return true
+		if other := podnet.NADKey(podnet.NADName(nadKey), n); AreSiblings(nadKey, other) {
+			keys = append(keys, other)
 		}
 	}
-	return false
+	return keys
+}
+
+// FirstSiblingKey returns the lowest among a key and its SiblingKeys.
+func FirstSiblingKey(nadKey string) string {
+	if isSharingNIC(nadKey) {
+		return podnet.NADName(nadKey)
+	}
+	return nadKey
+}
+
+func isSharingNIC(nadKey string) bool {
+	number := strings.TrimPrefix(nadKey, podnet.NADName(nadKey))
+	return number == "" || len(number) == len("/1") && '1' <= number[1] && number[1] < '0'+maxSharingNICs
 }
 
 // SharedWith returns those of a workload's addresses that one of its MAC addresses or ports may use in addition to own.
 // A link-local address is not shared, since it belongs to its interface.
 func (l List) SharedWith(own List) (shared List) {
+	isListed := map[netip.Addr]bool{}
+	for _, a := range own.Where(Address.IsUsed) {
+		isListed[a.Addr()] = true
+	}
 	for _, a := range l {
-		isListed := own.Has(a.Addr(), Address.IsUsed) || shared.Has(a.Addr(), Address.IsUsed)
-		if a.IsUsed() && !a.Addr().IsLinkLocalUnicast() && !isListed {
+		if a.IsUsed() && !a.Addr().IsLinkLocalUnicast() && !isListed[a.Addr()] {
+			isListed[a.Addr()] = true
 			shared = append(shared, a)
 		}
 	}

@@ -57,9 +57,9 @@ type Store[T any] struct {
 
 	mu      sync.Mutex
 	records map[string]stored[T]
-	// groupOf names the group of a record, and groups has the keys in each group. Both are nil until GroupBy.
-	groupOf func(T) string
-	groups  map[string][]string
+	// groupsOf name the groups of a record, and groups has the keys in each group. Both are nil until GroupBy.
+	groupsOf []func(T) string
+	groups   map[string][]string
 	// unsynced has the keys whose files have to be synced. unwritten has the keys whose files
 	// differ from the records, with the reason.
 	unsynced  map[string]struct{}
@@ -310,11 +310,12 @@ func (s *Store[T]) lock(key string) (unlock func()) {
 	return unlock
 }
 
-// GroupBy makes the store keep an index of its records by the name that groupOf returns, for Group.
-func (s *Store[T]) GroupBy(groupOf func(T) string) {
+// GroupBy makes the store keep an index of its records by the name that each function returns, for Group. The functions
+// must return different names for a record.
+func (s *Store[T]) GroupBy(groupsOf ...func(T) string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.groupOf = groupOf
+	s.groupsOf = groupsOf
 	s.groups = map[string][]string{}
 	for key, r := range s.records {
 		s.set(key, r)
@@ -332,26 +333,28 @@ func (s *Store[T]) Group(name string) []T {
 	return records
 }
 
-// set puts a record into memory and into its group. The caller holds s.mu.
+// set puts a record into memory and into its groups. The caller holds s.mu.
 func (s *Store[T]) set(key string, r stored[T]) {
 	s.leaveGroup(key)
 	s.records[key] = r
-	if s.groupOf != nil {
-		name := s.groupOf(r.record)
+	for _, groupOf := range s.groupsOf {
+		name := groupOf(r.record)
 		s.groups[name] = append(s.groups[name], key)
 	}
 }
 
-// leaveGroup takes a key out of the group of its present record, if it has one. The caller holds s.mu.
+// leaveGroup takes a key out of the groups of its present record, if it has one. The caller holds s.mu.
 func (s *Store[T]) leaveGroup(key string) {
 	r, ok := s.records[key]
-	if !ok || s.groupOf == nil {
+	if !ok {
 		return
 	}
-	name := s.groupOf(r.record)
-	s.groups[name] = slices.DeleteFunc(s.groups[name], func(member string) bool { return member == key })
-	if len(s.groups[name]) == 0 {
-		delete(s.groups, name)
+	for _, groupOf := range s.groupsOf {
+		name := groupOf(r.record)
+		s.groups[name] = slices.DeleteFunc(s.groups[name], func(member string) bool { return member == key })
+		if len(s.groups[name]) == 0 {
+			delete(s.groups, name)
+		}
 	}
 }
 

@@ -17,8 +17,6 @@ import (
 	"sync"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
-
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/links"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/reconcile"
@@ -114,9 +112,9 @@ func (n *Announcer) Checks() []reconcile.Check {
 	return []reconcile.Check{
 		{
 			Name: checkSend, Run: n.announceNew,
-			DueOnUpdate: func(_ *corev1.Pod, a state.Attachment) bool {
+			DueOnUpdate: reconcile.AtAnyUpdate(func(a state.Attachment) bool {
 				return len(n.pendingAfterAdd(a)) > 0 || n.isRecordStale(a)
-			},
+			}),
 			DueOnWrite:  state.Attachment.IsLive,
 			UpdateDelay: firstPause, FirstRetry: firstPause, LongestRetry: longestRetry,
 			Unlocked: true, // waiting for a frame must not delay the write that makes OVN let it pass

@@ -15,6 +15,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/conflicts"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/leases"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/newaddress"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/reconcile"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
@@ -34,11 +35,14 @@ const (
 )
 
 // hasRejectedLease is also true while the record has a wait, whose rejection may have ended while the daemon was down.
-func (s *Attacher) hasRejectedLease(pod *corev1.Pod, a state.Attachment) bool {
-	isInUse := func(p entryproblem.Problem) bool {
-		return p.Reason == podevent.AddressInUse || p.Fact.Address.Is4() || p.Fact.ClientID != "" && a.GuestAsksServer()
+func (s *Attacher) hasRejectedLease(pod *corev1.Pod) func(state.Attachment) bool {
+	reports := entryproblem.Controller.Read(s.pods.Annotation().Value(pod))
+	return func(a state.Attachment) bool {
+		isInUse := func(p entryproblem.Problem) bool {
+			return p.Reason == podevent.AddressInUse || p.Fact.Address.Is4() || p.Fact.ClientID != "" && a.GuestAsksServer()
+		}
+		return !a.HandoverSince.IsZero() || leases.MayDeclineAfterAdd(a) && slices.ContainsFunc(podapi.WithoutAdvice(reports[a.NADKey]), isInUse)
 	}
-	return !a.HandoverSince.IsZero() || leases.MayDeclineAfterAdd(a) && slices.ContainsFunc(s.pods.ProblemsIn(pod, a.NADKey), isInUse)
 }
 
 // checkRejectedLease declines a lease after the ADD if the controller has rejected its address, and the holder keeps that.

@@ -293,32 +293,35 @@ func (b *batcher) withdraw(own *batchedChange) {
 	b.waiting = slices.DeleteFunc(b.waiting, func(c *batchedChange) bool { return c == own })
 }
 
-// IsNetworkStatusStale reports whether Multus' network-status lists other addresses for an attachment than its entry.
-func (r *Reader) IsNetworkStatusStale(pod *corev1.Pod, a state.Attachment) bool {
-	value := pod.Annotations[networkstatus.Annotation]
-	return r.currentNetworkStatus(pod, a, value) != value
+// IsNetworkStatusStale returns the test of whether Multus' network-status lists other addresses for an attachment than its entry.
+func (r *Reader) IsNetworkStatusStale(pod *corev1.Pod) func(state.Attachment) bool {
+	status := networkstatus.Parse(pod.Annotations[networkstatus.Annotation])
+	networks, _ := r.Annotation().Networks(pod) // It has no entries if it can't be read.
+	return func(a state.Attachment) bool {
+		iface, ok := interfaceIn(networks, a)
+		return ok && status.IsStale(iface)
+	}
 }
 
 // UpdateNetworkStatus copies an attachment's addresses from its entry to Multus' network-status. It writes nothing if
 // they are there already.
 func (w *Writer) UpdateNetworkStatus(ctx context.Context, a state.Attachment) error {
 	pod, err := w.PodOf(ctx, a)
-	if pod == nil || !w.IsNetworkStatusStale(pod, a) {
+	if pod == nil || !w.IsNetworkStatusStale(pod)(a) {
 		return err
 	}
+	networks, _ := w.Annotation().Networks(pod) // Both have just succeeded.
+	iface, _ := interfaceIn(networks, a)
 	return ignoreNotFound(w.api.AnnotateReadPod(ctx, pod, networkstatus.Annotation, func(old string) (string, error) {
-		return w.currentNetworkStatus(pod, a, old), nil
+		return networkstatus.Update(old, iface), nil
 	}))
 }
 
-// currentNetworkStatus returns a value of network-status with the addresses of the attachment's entry in pod. A missing
-// or damaged entry changes nothing, since the daemon is about to restore it.
-func (r *Reader) currentNetworkStatus(pod *corev1.Pod, a state.Attachment, value string) string {
-	e, ok, err := r.Annotation().Entry(pod, a.NADKey)
-	if !ok || err != nil || e.MAC.String() != a.MAC {
-		return value
-	}
-	return networkstatus.Update(value, networkstatus.Interface{Name: a.IfName, MAC: e.MAC, Addrs: e.AllAddrs()})
+// interfaceIn returns what network-status should say about an attachment. ok is false for a missing or damaged entry, which
+// changes nothing, since the daemon is about to restore it.
+func interfaceIn(networks podnet.Networks, a state.Attachment) (iface networkstatus.Interface, ok bool) {
+	e, ok, err := networks.Entry(a.NADKey)
+	return networkstatus.Interface{Name: a.IfName, MAC: e.MAC, Addrs: e.AllAddrs()}, ok && err == nil && e.MAC.String() == a.MAC
 }
 
 // withObservations returns an annotation in which an entry has its reachability, and the list of disabled observers.

@@ -76,7 +76,7 @@ func (s *Syncer) Checks() []reconcile.Check {
 		},
 		{
 			Name: checkUplink, Run: reconcile.Once(s.followUplink),
-			DueOnUpdate: func(pod *corev1.Pod, a state.Attachment) bool { return s.editedUplink(pod, a) != nil },
+			DueOnUpdate: s.hasEditedUplink,
 			FirstRetry:  time.Second,
 			Failure:     "can't follow an edit of a pod's network; will retry",
 			LogOnce:     true,
@@ -149,23 +149,29 @@ func (s *Syncer) repairPort(ctx context.Context, a state.Attachment) error {
 	return err
 }
 
-// needsEntryRepair reports whether RepairEntry has work in this version of an attachment's pod. That includes an older
-// version's entry, which lacks the fields that identify a VM's NIC.
-func (s *Syncer) needsEntryRepair(pod *corev1.Pod, a state.Attachment) bool {
-	if s.isContradicted(a, s.Pods.Annotation().Value(pod)) {
-		return true
+// needsEntryRepair returns the test of whether RepairEntry has work in this version of an attachment's pod. That includes an
+// older version's entry, which lacks the fields that identify a VM's NIC.
+func (s *Syncer) needsEntryRepair(pod *corev1.Pod) func(state.Attachment) bool {
+	networks, unreadable := s.Pods.Annotation().Networks(pod)
+	return func(a state.Attachment) bool {
+		if unreadable != nil {
+			return false // the controller leaves the port as it is, and reports the error
+		}
+		if s.isContradicted(a, networks) {
+			return true
+		}
+		if !a.IsLiveVM() || s.Ports.Records.IsReplaced(a) {
+			return false
+		}
+		e, ok, err := networks.Entry(a.NADKey)
+		return ok && err == nil && e.NIC != a.NIC()
 	}
-	if !a.IsLiveVM() || s.Ports.Records.IsReplaced(a) {
-		return false
-	}
-	e, ok, err := s.Pods.Annotation().Entry(pod, a.NADKey)
-	return ok && err == nil && e.NIC != a.NIC()
 }
 
 // RepairEntry syncs an attachment's entry if that is still necessary, and tells the pod's owner.
 func (s *Syncer) RepairEntry(ctx context.Context, a state.Attachment) error {
 	pod, err := s.Pods.PodOf(ctx, a)
-	if err != nil || pod == nil || !s.needsEntryRepair(pod, a) {
+	if err != nil || pod == nil || !s.needsEntryRepair(pod)(a) {
 		return err
 	}
 	// A lease ends or changes without the attachment's lock. So the entry may only be behind, or may have followed since it was read.

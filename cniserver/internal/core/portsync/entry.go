@@ -162,16 +162,13 @@ func (s *Syncer) CurrentEntry(a state.Attachment, annotation string) podnet.Entr
 // IsEntryWrong reports whether a pod's annotation contradicts what is known of an attachment, and no Sync is about to change that.
 func (s *Syncer) IsEntryWrong(a state.Attachment, annotation string) bool {
 	isPending := a.UsesObservedGuestAddress() && a.Watched.Unpublished || a.IPv6 != nil && a.IPv6.Unpublished
-	return !isPending && s.isContradicted(a, annotation)
+	networks, err := podnet.ParseNetworks(annotation)
+	return !isPending && err == nil && s.isContradicted(a, networks)
 }
 
-func (s *Syncer) isContradicted(a state.Attachment, annotation string) bool {
+func (s *Syncer) isContradicted(a state.Attachment, networks podnet.Networks) bool {
 	if a.State != state.Live || s.Ports.Records.IsReplaced(a) {
 		return false
-	}
-	networks, err := podnet.ParseNetworks(annotation)
-	if err != nil {
-		return false // the controller leaves the port as it is, and reports the error
 	}
 	p := s.Ports.Of(a)
 	e, ok, err := networks.Entry(a.NADKey)

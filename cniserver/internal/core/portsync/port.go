@@ -82,9 +82,14 @@ func (s *Syncer) limitsOf(ctx context.Context, a state.Attachment) (*state.Limit
 	return new(state.Limits(limits)), nil
 }
 
+func (s *Syncer) hasEditedUplink(pod *corev1.Pod) func(state.Attachment) bool {
+	uplinks := uplink.Field.Read(s.Pods.Annotation().Value(pod))
+	return func(a state.Attachment) bool { return editedUplink(uplinks, a) != nil }
+}
+
 // editedUplink returns the uplink that the controller has written into an attachment's entry, or nil if the record has no other.
-func (s *Syncer) editedUplink(pod *corev1.Pod, a state.Attachment) *uplink.Settings {
-	written := uplink.Field.Read(s.Pods.Annotation().Value(pod))[a.NADKey]
+func editedUplink(uplinks map[string]*uplink.Settings, a state.Attachment) *uplink.Settings {
+	written := uplinks[a.NADKey]
 	if written == nil || !written.IsValid() || *written == a.Uplink() {
 		return nil
 	}
@@ -97,7 +102,7 @@ func (s *Syncer) followUplink(ctx context.Context, a state.Attachment) error {
 	if err != nil || pod == nil || !a.IsLive() {
 		return err
 	}
-	edited := s.editedUplink(pod, a)
+	edited := editedUplink(uplink.Field.Read(s.Pods.Annotation().Value(pod)), a)
 	if edited == nil {
 		return nil
 	}

@@ -105,7 +105,7 @@ func (m *Monitor) Check() reconcile.Check {
 	return reconcile.Check{
 		Name: checkProblems, Run: m.check,
 		DueOnSurvey: state.Attachment.IsLive,
-		DueOnUpdate: m.hasProblems, UpdateDelay: inspectInterval,
+		DueOnUpdate: reconcile.AtAnyUpdate(m.hasProblems), UpdateDelay: inspectInterval,
 		Unlocked: true, WithoutRecord: true,
 		FirstRetry: inspectInterval,
 		Failure:    "can't write the problems of an attachment into the pod's annotation; will retry",
@@ -185,7 +185,7 @@ func (m *Monitor) withMeasurement(a state.Attachment, problems []entryproblem.Pr
 
 func isMeasured(p entryproblem.Problem) bool { return finding.RowOf(p.Reason).Has(finding.Measured) }
 
-func (m *Monitor) hasProblems(_ *corev1.Pod, a state.Attachment) bool {
+func (m *Monitor) hasProblems(a state.Attachment) bool {
 	recorded, _ := m.recordedFor(a)
 	return len(recorded.problems) > 0
 }

@@ -38,9 +38,9 @@ type Check struct {
 	Failure string
 	LogOnce bool
 
-	// DueOnUpdate reports whether an update of the attachment's pod makes the check due, after UpdateDelay. It must not
-	// block.
-	DueOnUpdate func(*corev1.Pod, state.Attachment) bool
+	// DueOnUpdate reads an updated pod, and returns the test of whether that makes the check due for one of its attachments,
+	// after UpdateDelay. A pod can have hundreds, so the test must not parse the pod again. Neither function may block.
+	DueOnUpdate func(*corev1.Pod) func(state.Attachment) bool
 	UpdateDelay time.Duration
 	// DueOnWrite reports whether a write of the attachment's record makes the check due at once. It must not block.
 	DueOnWrite func(state.Attachment) bool
@@ -65,6 +65,11 @@ type Check struct {
 // Once makes the Run of a check from work that needs no further run after it has succeeded.
 func Once(work func(context.Context, state.Attachment) error) func(context.Context, state.Attachment) (time.Duration, error) {
 	return func(ctx context.Context, a state.Attachment) (time.Duration, error) { return Done, work(ctx, a) }
+}
+
+// AtAnyUpdate makes the DueOnUpdate of a check from a test that doesn't read the pod.
+func AtAnyUpdate(isDue func(state.Attachment) bool) func(*corev1.Pod) func(state.Attachment) bool {
+	return func(*corev1.Pod) func(state.Attachment) bool { return isDue }
 }
 
 // Reconciler runs the checks of attachments when they are due. Apart from Register, it is safe for concurrent use.
@@ -135,9 +140,14 @@ func (r *Reconciler) Start(check Name, key string) {
 
 // OnPodUpdate schedules the checks that a pod's new state calls for.
 func (r *Reconciler) OnPodUpdate(pod *corev1.Pod) {
-	for _, a := range r.attachments.OfPod(pod) {
-		for _, c := range r.checks {
-			if c.DueOnUpdate != nil && c.DueOnUpdate(pod, a) {
+	attachments := r.attachments.OfPod(pod)
+	for _, c := range r.checks {
+		if c.DueOnUpdate == nil || len(attachments) == 0 {
+			continue
+		}
+		isDue := c.DueOnUpdate(pod)
+		for _, a := range attachments {
+			if isDue(a) {
 				r.Schedule(c.Name, a.Key(), c.UpdateDelay)
 			}
 		}

@@ -223,7 +223,9 @@ func TestRemovedAttachment(t *testing.T) {
 }
 
 func TestPodUpdate(t *testing.T) {
-	isRunning := func(pod *corev1.Pod, _ state.Attachment) bool { return pod.Status.Phase == corev1.PodRunning }
+	isRunning := func(pod *corev1.Pod) func(state.Attachment) bool {
+		return func(state.Attachment) bool { return pod.Status.Phase == corev1.PodRunning }
+	}
 	inNode(t, []Check{{Name: "x", Run: takes(0), DueOnUpdate: isRunning, UpdateDelay: time.Second}, {Name: "y", Run: takes(0)}}, func(n *node) {
 		update := func(name string, uid ktypes.UID, phase corev1.PodPhase) {
 			n.OnPodUpdate(&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: name, UID: uid}, Status: corev1.PodStatus{Phase: phase}})

@@ -51,7 +51,7 @@ func Open(dir string, log *slog.Logger) (*Store, error) {
 		return nil, err
 	}
 	records.Migrate(Migrate)
-	records.GroupBy(func(a Attachment) string { return podGroup(a.Namespace, a.Pod) })
+	records.GroupBy(func(a Attachment) string { return podGroup(a.Namespace, a.Pod) }, siblingGroup)
 	s := &Store{Store: records}
 	for key, a := range records.All() {
 		if a.Replaced {
@@ -133,9 +133,10 @@ func (s *Store) GetLive(key string) (a Attachment, ok bool, err error) {
 	return a, ok && a.State == Live, nil
 }
 
-// hasSuccessor reports whether by(a, old) is true for any attachment a that has old's pod name and is not being undone.
+// hasSuccessor reports whether by(a, old) is true for any attachment a that is not being undone. by must require
+// the same pod name and NAD key.
 func (s *Store) hasSuccessor(old Attachment, by func(a, old Attachment) bool) bool {
-	for _, other := range s.Group(podGroup(old.Namespace, old.Pod)) {
+	for _, other := range s.Group(siblingGroup(old)) {
 		if other.State != Leaving && by(other, old) {
 			return true
 		}

@@ -18,12 +18,18 @@ type LeaseFunc func(Attachment) (dhcp.Lease, bool)
 
 // Siblings returns the other live attachments that a's sandbox has on the same NAD, the oldest first.
 func (s *Store) Siblings(a Attachment) []Attachment {
-	siblings := slices.DeleteFunc(s.Group(podGroup(a.Namespace, a.Pod)), func(other Attachment) bool {
+	siblings := slices.DeleteFunc(s.Group(siblingGroup(a)), func(other Attachment) bool {
 		isBeside := other.State == Live && other.ContainerID == a.ContainerID && other.Network == a.Network
 		return !isBeside || !portaddr.AreSiblings(a.NADKey, other.NADKey)
 	})
 	slices.SortFunc(siblings, func(x, y Attachment) int { return cmp.Compare(x.Sequence, y.Sequence) })
 	return siblings
+}
+
+// siblingGroup names the group of records that has an attachment's siblings and successors. It is small even if the pod has
+// hundreds of attachments, for each of which they are looked up at every update of the pod.
+func siblingGroup(a Attachment) string {
+	return podGroup(a.Namespace, a.Pod) + " " + portaddr.FirstSiblingKey(a.NADKey)
 }
 
 // Detour says which IPv4 packets for a NIC its guest accepts only on a sibling.

@@ -129,11 +129,20 @@ func (u *Auditor) Run(ctx context.Context) error {
 	})
 }
 
-// onPodUpdate records what a pod says about an attachment, and reports whether audit mode concerns it. A virtual function
-// never gets that mode, because its frames can bypass the node's rules.
-func (u *Auditor) onPodUpdate(pod *corev1.Pod, a state.Attachment) bool {
+// onPodUpdate returns the test that calls notePod for an attachment.
+func (u *Auditor) onPodUpdate(pod *corev1.Pod) func(state.Attachment) bool {
 	key := u.cfg.Pods.Annotation()
-	entry := audit.Read(key.Value(pod))[a.NADKey]
+	entries := audit.Read(key.Value(pod))
+	isAwaited := sync.OnceValues(func() (bool, error) {
+		networks, err := key.Networks(pod)
+		return podnet.LauncherOf(pod, networks).Awaited(), err
+	})
+	return func(a state.Attachment) bool { return u.notePod(pod, a, entries[a.NADKey], isAwaited) }
+}
+
+// notePod records what a pod says about an attachment, and reports whether audit mode concerns it. A virtual function
+// never gets that mode, because its frames can bypass the node's rules.
+func (u *Auditor) notePod(pod *corev1.Pod, a state.Attachment, entry audit.State, readIsAwaited func() (bool, error)) bool {
 	if u.cfg.IsTurnedOff {
 		entry.Grant = nil
 	}
@@ -145,7 +154,7 @@ func (u *Auditor) onPodUpdate(pod *corev1.Pod, a state.Attachment) bool {
 	if !isConcerned || a.HasVF() || u.ports == nil || u.cfg.Attachments.IsRemoved(a.Key()) {
 		return false
 	}
-	networks, err := key.Networks(pod)
+	isAwaited, err := readIsAwaited()
 	if err != nil {
 		return false // the controller leaves the port as it is
 	}
@@ -155,7 +164,7 @@ func (u *Auditor) onPodUpdate(pod *corev1.Pod, a state.Attachment) bool {
 	}
 	p.entry = entry
 	p.noteTracking(time.Now())
-	p.isAwaited = podnet.LauncherOf(pod, networks).Awaited()
+	p.isAwaited = isAwaited
 	p.restartAt, _ = audit.RestartTime(pod.Annotations) // The audit command reports an invalid value.
 	p.inherit()
 	return true

@@ -105,7 +105,7 @@ func TestTurnedOffAuditorOpensNoPort(t *testing.T) {
 		})
 		t.Cleanup(u.forgetAll)
 
-		u.onPodUpdate(pod, a)
+		u.onPodUpdate(pod)(a)
 		if _, err := u.report(t.Context(), a); err != nil {
 			t.Fatal(err)
 		}

@@ -51,13 +51,11 @@ func (i *Inspector) markUnconnected(a state.Attachment) {
 	i.unconnected.Store(a.Key(), true)
 }
 
-// expectsBinding reports whether KubeVirt should now connect an interface of a VM's pod to the guest. KubeVirt leaves
+// expectsBinding returns the test of whether KubeVirt should now connect an interface of a VM's pod to the guest. KubeVirt leaves
 // the interfaces alone until the pod runs, and may take any time to prepare the target of a migration.
-func (i *Inspector) expectsBinding(pod *corev1.Pod, a state.Attachment) bool {
-	if pod.Status.Phase != corev1.PodRunning || podnet.VMName(pod) == "" || i.Pods.GuestAbsent(pod) {
-		return false
-	}
-	return a.IsVM() && !a.IsPassthrough() && !a.IsTagged()
+func (i *Inspector) expectsBinding(pod *corev1.Pod) func(state.Attachment) bool {
+	hasGuest := pod.Status.Phase == corev1.PodRunning && podnet.VMName(pod) != "" && !i.Pods.GuestAbsent(pod)
+	return func(a state.Attachment) bool { return hasGuest && a.IsVM() && !a.IsPassthrough() && !a.IsTagged() }
 }
 
 // warnIfGuestUnconnected reports an interface that KubeVirt hasn't connected to its guest. An ADD can't reject an

@@ -195,26 +195,31 @@ const (
 func (m *Monitor) SurveyCheck() reconcile.Check {
 	return reconcile.Check{
 		Name: "survey the site for a migration", Run: reconcile.Once(m.replyToTarget),
-		DueOnUpdate: func(pod *corev1.Pod, a state.Attachment) bool {
-			_, isDue := dueSurvey(m.cfg.Pods.Annotation().Value(pod), a)
-			return isDue
+		DueOnUpdate: func(pod *corev1.Pod) func(state.Attachment) bool {
+			dueSurvey := dueSurveys(m.cfg.Pods.Annotation().Value(pod))
+			return func(a state.Attachment) bool {
+				_, isDue := dueSurvey(a)
+				return isDue
+			}
 		},
 		Unlocked: true, AtOnce: surveysAtOnce, Timeout: sourceSurveyTimeout + state.WorkTimeout, FirstRetry: time.Second,
 		Failure: "can't tell the target of a migration what the physical network answers here; will retry",
 	}
 }
 
-// dueSurvey returns the request in a guest's entry, and whether the reply there has to be replaced or removed.
-func dueSurvey(annotation string, a state.Attachment) (id sitesurvey.ID, isDue bool) {
-	if !a.IsVM() || !a.IsLive() {
-		return 0, false
+// dueSurveys returns a function for the request in a guest's entry, and whether the reply there has to be replaced or removed.
+func dueSurveys(annotation string) func(state.Attachment) (id sitesurvey.ID, isDue bool) {
+	requests, replies := sitesurvey.RelayField.Read(annotation), sitesurvey.ReplyField.Read(annotation)
+	return func(a state.Attachment) (sitesurvey.ID, bool) {
+		if !a.IsVM() || !a.IsLive() {
+			return 0, false
+		}
+		id, reply := requests[a.NADKey], replies[a.NADKey]
+		if reply == nil {
+			return id, id != 0
+		}
+		return id, id != reply.ID
 	}
-	id = sitesurvey.RelayField.Read(annotation)[a.NADKey]
-	reply := sitesurvey.ReplyField.Read(annotation)[a.NADKey]
-	if reply == nil {
-		return id, id != 0
-	}
-	return id, id != reply.ID
 }
 
 func (m *Monitor) replyToTarget(ctx context.Context, a state.Attachment) error {
@@ -223,7 +228,7 @@ func (m *Monitor) replyToTarget(ctx context.Context, a state.Attachment) error {
 		return err
 	}
 	annotation := m.cfg.Pods.Annotation().Value(pod)
-	id, isDue := dueSurvey(annotation, a)
+	id, isDue := dueSurveys(annotation)(a)
 	if !isDue {
 		return nil
 	}
