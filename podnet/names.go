@@ -33,6 +33,20 @@ func Prefix(name string) string {
 	return separators.Replace(name) + "_"
 }
 
+// SamePrefix reports whether two names have the same Prefix, without building either.
+func SamePrefix(a, b string) bool {
+	if len(a) != len(b) {
+		return false
+	}
+	becomesDot := func(c byte) bool { return c == '-' || c == '/' || c == '.' }
+	for i := range len(a) {
+		if a[i] != b[i] && !(becomesDot(a[i]) && becomesDot(b[i])) {
+			return false
+		}
+	}
+	return true
+}
+
 // ClusterNetworkName returns the name of the network that a ClusterUserDefinedNetwork defines.
 func ClusterNetworkName(name string) string { return "cluster_udn_" + name }
 

@@ -284,6 +284,11 @@ func (k Key) PodName() string {
 // PortName returns the name of a port's Logical_Switch_Port.
 func (k Key) PortName() string { return podnet.PortName(k.parts()) }
 
+// SharesPortName reports whether another port of the same pod has the same PortName.
+func (k Key) SharesPortName(other Key) bool {
+	return k != other && podnet.SamePrefix(k.owner, other.owner)
+}
+
 // Compare orders ports by pod, then by attachment.
 func (k Key) Compare(other Key) int {
 	return cmp.Or(strings.Compare(k.PodName(), other.PodName()), strings.Compare(k.NADKey(), other.NADKey()))

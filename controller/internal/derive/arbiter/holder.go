@@ -104,7 +104,7 @@ func (arb *Arbiter) MayUseWhileOpen(k rowgroup.Key, network string, ip netip.Add
 func (arb *Arbiter) IsListedByOtherNIC(mac, network string, ip netip.Addr) bool {
 	for port := range arb.ports.ByIP.Get(ip.String()) {
 		_, e, ok := arb.objects.EntryOf(port)
-		if ok && e.MAC != mac && e.PortAddresses().Has(ip, portaddr.Address.IsOwn) && arb.networks.IsOnSegmentOf(port, network) {
+		if ok && e.MAC != mac && slices.ContainsFunc(e.PortAddressesOf(ip), portaddr.Address.IsOwn) && arb.networks.IsOnSegmentOf(port, network) {
 			return true
 		}
 	}
@@ -165,8 +165,8 @@ func (arb *Arbiter) hasOnlyAssumedLease(e input.Entry) bool {
 
 // wantedAddress returns an IP address from a port's list, if the attachment or one of its stations may ask to use it.
 func (arb *Arbiter) wantedAddress(e input.Entry, ip netip.Addr) (portaddr.Address, bool) {
-	for _, a := range e.PortAddresses() {
-		if a.Addr() != ip || !input.IsClaimed(a) || arb.isSuperseded(e, a.MAC) {
+	for _, a := range e.PortAddressesOf(ip) {
+		if !input.IsClaimed(a) || arb.isSuperseded(e, a.MAC) {
 			continue
 		}
 		network := arb.networks.NetworkOfPort(e.Key)

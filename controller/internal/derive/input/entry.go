@@ -29,6 +29,10 @@ type Entry struct {
 	IsVM bool
 	// IsUnplugged means that the node has reported that the guest no longer has this NIC.
 	IsUnplugged bool
+	// IsSiteUnreachable means that the node has reported that the attachment doesn't reach the site.
+	IsSiteUnreachable bool
+	// HasWrongVMLabels means that the entry's vmlabels.Record is not the one in Pod.VMLabels.
+	HasWrongVMLabels bool
 	// Standby and Heard are podnet.Migration.Standby and Arrived.
 	Standby, Heard bool
 	MAC            string
@@ -212,7 +216,9 @@ func (e Entry) LeaseOutlastsPod(chooses bool) bool {
 }
 
 // ClientAddresses returns the addresses of the entry's own MAC address.
-func (e Entry) ClientAddresses() portaddr.List {
+func (e Entry) ClientAddresses() portaddr.List { return e.client().List() }
+
+func (e Entry) client() portaddr.Client {
 	return portaddr.Client{
 		MAC:           e.MAC,
 		State:         e.State,
@@ -221,7 +227,7 @@ func (e Entry) ClientAddresses() portaddr.List {
 		Static:        e.Static,
 		Adoption:      e.Adoption,
 		Claims:        e.Claims(),
-	}.List()
+	}
 }
 
 // GuestSetsIPv4 applies portaddr.GuestSetsIPv4 to the entry.
@@ -253,14 +259,23 @@ func (e Entry) PortAddresses() portaddr.List {
 	return list
 }
 
+// PortAddressesOf returns what PortAddresses has for one IP address.
+func (e Entry) PortAddressesOf(a netip.Addr) portaddr.List {
+	list := e.client().ListOf(a)
+	for _, station := range e.Stations {
+		list = append(list, station.client().ListOf(a)...)
+	}
+	return list
+}
+
 // HasAddr reports whether an address is one of the attachment's own: leased, static or adopted.
 func (e Entry) HasAddr(a netip.Addr) bool {
-	return e.ClientAddresses().Has(a, portaddr.Address.IsOwn)
+	return slices.ContainsFunc(e.client().ListOf(a), portaddr.Address.IsOwn)
 }
 
 // UsesAddr reports whether an address is one of the attachment's own, or a virtual IP that the controller allows it.
 func (e Entry) UsesAddr(a netip.Addr) bool {
-	return e.ClientAddresses().Has(a, portaddr.Address.IsUsed)
+	return slices.ContainsFunc(e.client().ListOf(a), portaddr.Address.IsUsed)
 }
 
 // GrantedAddrs returns the static addresses, virtual IPs and adopted addresses that the controller has granted.
@@ -285,10 +300,8 @@ func (e Entry) SharesVirtualIP(other Entry, a netip.Addr) bool {
 // AddressesSharedWith returns the addresses that the pod lists for its other MAC addresses on an entry's NAD.
 func (p *Pod) AddressesSharedWith(e Entry) portaddr.List {
 	list := e.PortAddresses()
-	for _, other := range p.Entries {
-		if portaddr.AreSiblings(e.Key.NADKey(), other.Key.NADKey()) {
-			list = append(list, other.PortAddresses()...)
-		}
+	for _, sibling := range p.SiblingsOf(e.Key) {
+		list = append(list, sibling.PortAddresses()...)
 	}
 	return list.SharedWith(e.ClientAddresses())
 }

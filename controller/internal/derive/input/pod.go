@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sort"
 	"strings"
 	"time"
 
@@ -20,6 +21,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/audit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitesurvey"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/uplink"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/packed"
@@ -55,7 +57,7 @@ type Pod struct {
 	Active, Terminating bool
 	// Err is why the annotation, or one key in it, can't be read.
 	Err error
-	// Entries is nil when the annotation can't be read at all.
+	// Entries is sorted by NAD key. It is nil when the annotation can't be read at all.
 	Entries []Entry
 	// Packed is the form in which the pod is stored; nil if it is stored as it is. See PodStore.
 	Packed *packed.Pod
@@ -98,6 +100,9 @@ func ParsePod(p *corev1.Pod, annotation podnet.AnnotationKey) *Pod {
 	audits := audit.Read(out.Annotation)
 	surveyRequests := sitesurvey.RequestField.Read(out.Annotation)
 	surveyRelays := sitesurvey.RelayField.Read(out.Annotation)
+	unplugged := withNodeProblem(out.Annotation, podevent.NICUnplugged)
+	cutOff := withNodeProblem(out.Annotation, podevent.SiteUnreachable)
+	labels, wantedLabels := vmlabels.Field.Read(out.Annotation), vmlabels.ParseRecord(out.VMLabels)
 	for _, nadKey := range networks.Keys() {
 		switch {
 		case nadKey == "default": // the cluster's own network
@@ -106,9 +111,11 @@ func ParsePod(p *corev1.Pod, annotation podnet.AnnotationKey) *Pod {
 		default:
 			e := parseEntry(annotation, networks, nadKey)
 			e.setPort(rowgroup.Port(nadKey, p.Namespace, p.Name), out.VM != "")
-			if out.HasNodeProblem(nadKey, podevent.NICUnplugged) {
+			if unplugged[nadKey] {
 				e.markUnplugged()
 			}
+			e.IsSiteUnreachable = cutOff[nadKey]
+			e.HasWrongVMLabels = !derivation.DeepEqual(labels[nadKey], wantedLabels)
 			e.Record = records[nadKey]
 			e.Leases = leases[nadKey]
 			e.Report = reports[nadKey]
@@ -164,28 +171,50 @@ func (p *Pod) same(other *Pod) bool {
 // Entry returns what the annotation says about an attachment; ok is false if it says nothing. Even then, e says
 // whether the pod is a VM's, so that its port stays guarded.
 func (p *Pod) Entry(k rowgroup.Key) (e Entry, ok bool) {
-	for _, e := range p.Entries {
-		if e.Key == k {
-			return e, true
-		}
+	if i, found := p.find(k.NADKey()); found && p.Entries[i].Key == k {
+		return p.Entries[i], true
 	}
 	return Entry{IsVM: p.VM != ""}, false
 }
 
-// HasPortNameCollision reports whether the port of another of the pod's attachments would have the same name as k's.
-func (p *Pod) HasPortNameCollision(k rowgroup.Key) bool {
-	return slices.ContainsFunc(p.Entries, func(e Entry) bool {
-		return e.Key != k && podnet.Prefix(e.Key.NADKey()) == podnet.Prefix(k.NADKey())
-	})
+// find returns the index of a NAD key's entry.
+func (p *Pod) find(nadKey string) (i int, found bool) {
+	return sort.Find(len(p.Entries), func(i int) int { return strings.Compare(nadKey, p.Entries[i].Key.NADKey()) })
 }
 
-// HasNodeProblem reports whether the node daemon has recorded a problem with a reason for one of the pod's attachments.
-func (p *Pod) HasNodeProblem(nadKey, reason string) bool {
-	if !strings.Contains(p.Annotation, reason) {
-		return false // Most pods return here, without parsing the node's problems.
+// SiblingsOf returns the pod's entries that share their addresses with that of a port: see portaddr.SiblingKeys.
+func (p *Pod) SiblingsOf(k rowgroup.Key) (siblings []Entry) {
+	if len(p.Entries) < 2 {
+		return nil
 	}
-	hasReason := func(found entryproblem.Problem) bool { return found.Reason == reason }
-	return slices.ContainsFunc(entryproblem.Node.Read(p.Annotation)[nadKey].Problems, hasReason)
+	for _, nadKey := range portaddr.SiblingKeys(k.NADKey()) {
+		if i, found := p.find(nadKey); found {
+			siblings = append(siblings, p.Entries[i])
+		}
+	}
+	return siblings
+}
+
+// WithPortNameOf returns the pod's other attachments whose ports would have the same name as k's.
+func (p *Pod) WithPortNameOf(k rowgroup.Key) (others []Entry) {
+	for i := range p.Entries {
+		if k.SharesPortName(p.Entries[i].Key) {
+			others = append(others, p.Entries[i])
+		}
+	}
+	return others
+}
+
+// withNodeProblem returns the NAD keys of the entries in which the node daemon has recorded a problem with a reason.
+func withNodeProblem(annotation, reason string) map[string]bool {
+	if !strings.Contains(annotation, reason) {
+		return nil // Most pods return here, without parsing the node's problems.
+	}
+	keys := map[string]bool{}
+	for nadKey, report := range entryproblem.Node.Read(annotation) {
+		keys[nadKey] = slices.ContainsFunc(report.Problems, func(found entryproblem.Problem) bool { return found.Reason == reason })
+	}
+	return keys
 }
 
 // vmName returns the "namespace/name" of a pod's virtual machine; "" if there is none.

@@ -181,7 +181,16 @@ func (h Summary) AllAddrs() []string {
 }
 
 // HasAddr reports whether an address is among AllAddrs.
-func (h Summary) HasAddr(a netip.Addr) bool { return slices.Contains(h.AllAddrs(), a.String()) }
+func (h Summary) HasAddr(a netip.Addr) bool {
+	text := a.String()
+	return hasWord(h.Addrs, text) || hasWord(h.Virtual, text) || slices.Contains(h.stationAddrs(), text)
+}
+
+// hasWord reports whether a list that is separated by spaces has a word. It doesn't split the list, because it is called
+// for each of hundreds of virtual IPs.
+func hasWord(list, word string) bool {
+	return list == word || strings.HasPrefix(list, word+" ") || strings.HasSuffix(list, " "+word) || strings.Contains(list, " "+word+" ")
+}
 
 // OwnIPv4 returns a port's own IPv4 addresses.
 func (h Summary) OwnIPv4() []netip.Addr { return ParseIPv4List(h.Addrs) }

@@ -12,7 +12,7 @@
 //
 //   - The policies and QoS of a port are derived separately from its row (rowgroup.Selection), so a new label on a
 //     namespace rewrites no ports.
-//   - A changed policy affects only the ports of the pods that it selects (Policies.selectedPortsFilter).
+//   - A changed policy affects only the ports of the pods that it selects (Policies.markSelectedPortsDue).
 //   - A port checks only the policies and address sets that require no label, or one of its pod's labels
 //     (selectorCandidatesForPod).
 //   - If none of them selects a plain pod, its port isn't derived for its memberships (portrows.PolicyMatcher.isUnselected).

@@ -387,13 +387,15 @@ func (ps *Policies) replaceCompiled(o object.Ref, network string, now compiledPo
 	if p := now.policy(); p != nil {
 		collections.Put(ps.policiesByPods, selectablePods(network, p.Pods), o, now)
 	}
-	ps.indexCompiled(o, network, now, +1) // add before removing, so that the sets that both use are kept
-	ps.indexCompiled(o, network, old, -1)
+	changed := changedSelectors{}
+	ps.indexCompiled(o, network, now, +1, changed) // add before removing, so that the sets that both use are kept
+	ps.indexCompiled(o, network, old, -1, changed)
+	ps.markSelectedPortsDue(changed)
 }
 
 // indexCompiled registers a policy or QoS as a user of its default denies and address sets if n is 1, and unregisters it
 // if n is -1.
-func (ps *Policies) indexCompiled(o object.Ref, network string, c compiledPolicy, n int) {
+func (ps *Policies) indexCompiled(o object.Ref, network string, c compiledPolicy, n int, changed changedSelectors) {
 	if p := c.policy(); p != nil {
 		for _, d := range policy.Directions() {
 			deny := rowgroup.Deny(network, o.Namespace, d)
@@ -403,21 +405,42 @@ func (ps *Policies) indexCompiled(o object.Ref, network string, c compiledPolicy
 				ps.IsolatingOn.Add(network, o, n)
 			}
 		}
-		ps.selectorReaders.ChangedFor(selectablePods(network, p.Pods).NamespaceOnNetwork, ps.selectedPortsFilter(p.Pods))
+		changed.add(network, p.Pods)
 	}
 	for _, s := range c.addressSets() {
-		ps.addAddressSetUsers(network, s, c.isQoSSourceSet(s), n)
+		ps.addAddressSetUsers(network, s, c.isQoSSourceSet(s), n, changed)
 	}
 }
 
-// selectedPortsFilter returns a filter for ChangedFor that limits a change to the ports of the pods that a selector
-// matches. The filter is only an optimization: a namespace can have thousands of pods, of which a policy may select just
-// one.
-func (ps *Policies) selectedPortsFilter(s *policy.Selector) func(rowgroup.Key) bool {
-	return func(k rowgroup.Key) bool {
-		p := ps.objects.Pods.Peek(k.PodName())
-		return k.Pod() == "" || p != nil && s.Matches(p.Namespace, ps.objects.NamespaceLabels(p.Namespace), p.Labels)
+// changedSelectors holds the selectors that one policy or QoS has added or removed, by the pods that they can select.
+type changedSelectors map[input.NamespaceOnNetwork]map[policy.Label][]*policy.Selector
+
+func (c changedSelectors) add(network string, s *policy.Selector) {
+	pods := selectablePods(network, s)
+	collections.Put(c, pods.NamespaceOnNetwork, pods.label, append(c[pods.NamespaceOnNetwork][pods.label], s))
+}
+
+// markSelectedPortsDue limits a change to the ports of the pods that its selectors match. A namespace can have thousands
+// of pods, of which a policy may select just one. A policy can also have thousands of peers, so each port is visited once,
+// and only with the selectors that its labels allow.
+func (ps *Policies) markSelectedPortsDue(changed changedSelectors) {
+	for at, byLabel := range changed {
+		ps.selectorReaders.ChangedFor(at, func(k rowgroup.Key) bool {
+			p := ps.objects.Pods.Peek(k.PodName())
+			return k.Pod() == "" || p != nil && ps.anyMatches(byLabel, p)
+		})
 	}
+}
+
+func (ps *Policies) anyMatches(byLabel map[policy.Label][]*policy.Selector, p *input.Pod) bool {
+	namespaceLabels := ps.objects.NamespaceLabels(p.Namespace)
+	matches := func(s *policy.Selector) bool { return s.Matches(p.Namespace, namespaceLabels, p.Labels) }
+	for key, value := range p.Labels {
+		if slices.ContainsFunc(byLabel[policy.Label{Key: key, Value: value}], matches) {
+			return true
+		}
+	}
+	return slices.ContainsFunc(byLabel[policy.Label{}], matches)
 }
 
 // store stores a MultiNetworkPolicy or a NetworkQoS, and reports whether it has changed. nil means that it is gone.

@@ -38,34 +38,32 @@ func (s *sharedAddressSet) selects(p *input.Pod, ports *namedport.Index, namespa
 
 // addAddressSetUsers adds a user of a set if n is 1, and removes one if n is -1. The set exists while it has users.
 // The set of a QoS keeps its name when its selector changes.
-func (ps *Policies) addAddressSetUsers(network string, s policy.Set, local bool, n int) {
+func (ps *Policies) addAddressSetUsers(network string, s policy.Set, local bool, n int, changed changedSelectors) {
 	name := s.Row.Name
 	shared := ps.sets.Peek(name)
 	if n > 0 && (shared == nil || shared.Selector.Key() != s.Selector.Key()) {
 		users := 0
 		if shared != nil {
 			users = shared.users
-			ps.unindexAddressSet(network, shared)
+			ps.unindexAddressSet(network, shared, changed)
 		}
 		shared = &sharedAddressSet{s, users, local}
 		ps.sets.Set(name, shared, true)
 		ps.derivations.Begin(rowgroup.AddressSet(network, name))
-		pods := selectablePods(network, s.Selector)
-		collections.Put(ps.setsByPods, pods, name, shared)
-		ps.selectorReaders.ChangedFor(pods.NamespaceOnNetwork, ps.selectedPortsFilter(s.Selector))
+		collections.Put(ps.setsByPods, selectablePods(network, s.Selector), name, shared)
+		changed.add(network, s.Selector)
 	}
 	shared.users += n
 	if shared.users == 0 {
 		ps.sets.Set(name, nil, false)
-		ps.unindexAddressSet(network, shared)
+		ps.unindexAddressSet(network, shared, changed)
 	}
 }
 
-// unindexAddressSet removes an address set from setsByPods, and has the ports that it selected derived again.
-func (ps *Policies) unindexAddressSet(network string, shared *sharedAddressSet) {
-	pods := selectablePods(network, shared.Selector)
-	collections.Delete(ps.setsByPods, pods, shared.Row.Name)
-	ps.selectorReaders.ChangedFor(pods.NamespaceOnNetwork, ps.selectedPortsFilter(shared.Selector))
+// unindexAddressSet removes an address set from setsByPods.
+func (ps *Policies) unindexAddressSet(network string, shared *sharedAddressSet, changed changedSelectors) {
+	collections.Delete(ps.setsByPods, selectablePods(network, shared.Selector), shared.Row.Name)
+	changed.add(network, shared.Selector)
 }
 
 // DesiredAddressSet returns the row of a selector, or one for each number that a named port has.

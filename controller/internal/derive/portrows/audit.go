@@ -104,7 +104,7 @@ func (pp *Ports) auditGrantOf(port admittedPort) *audit.Grant {
 	}
 	awaitsGuest := func(other *input.Pod, _ input.Entry) bool { return other.Launcher.Awaited() }
 	grant.Departing = !isTarget && pp.networks.AnyOtherPodOfNIC(port.pod, port.entry, awaitsGuest)
-	hasSiblings := slices.ContainsFunc(port.pod.Entries, func(e input.Entry) bool { return portaddr.AreSiblings(port.key.NADKey(), e.Key.NADKey()) })
+	hasSiblings := len(port.pod.SiblingsOf(port.key)) > 0
 	grant.Untracked = hasSiblings && port.entry.Audit.IsActive() && !pp.policies.Isolates(port.network, port.pod)
 	return &grant
 }

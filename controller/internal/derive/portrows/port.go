@@ -25,7 +25,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/uplink"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // Ports derives the logical switch ports of pods.
@@ -296,15 +295,15 @@ func (pp *Ports) admitToNetwork(k rowgroup.Key, p *input.Pod, e input.Entry, sta
 // named x-n.
 func (pp *Ports) PortNameCollision(p *input.Pod, k rowgroup.Key) (rowgroup.Key, bool) {
 	for other := range pp.ports.ByPod.Get(k.PodName()) {
-		if other != k && podnet.Prefix(other.NADKey()) == podnet.Prefix(k.NADKey()) {
+		if k.SharesPortName(other) {
 			pp.rows.DependOn(other) // its row may block the name until it is gone
 		}
 	}
-	for _, e := range p.Entries {
+	for _, e := range p.WithPortNameOf(k) {
 		other := e.Key
 		n := pp.objects.NADs.Get(other.NAD())
 		ours := n != nil && n.Ours || pp.objects.OwnPortRecord(p, e) != nil
-		if other == k || !ours || podnet.Prefix(other.NADKey()) != podnet.Prefix(k.NADKey()) {
+		if !ours {
 			continue
 		}
 		if has := pp.networks.LastKnownPort(other).Present; has || !pp.networks.LastKnownPort(k).Present && other.NADKey() < k.NADKey() {

@@ -78,7 +78,7 @@ func (pr *Records) RecordEdit(k rowgroup.Key, out derived.Outcome) *nbrows.Recor
 	}
 	if pr.objects.LocationOf(p) == input.InOurZone && isOurs && e.IsVM {
 		edit.VMLabels = vmlabels.ParseRecord(p.VMLabels)
-		edit.SetsVMLabels = !derivation.DeepEqual(edit.VMLabels, vmlabels.Field.Read(p.Annotation)[k.NADKey()])
+		edit.SetsVMLabels = e.HasWrongVMLabels
 	}
 	if !edit.SetsRecord && !edit.SetsLeases && !edit.SetsVMLabels {
 		return nil
@@ -157,7 +157,7 @@ func (pr *Records) needsRecord(k rowgroup.Key, p *input.Pod, e input.Entry, row 
 		return true
 	}
 	return pr.policies.Retained.Has(input.NamespaceOnNetwork{Network: row.Network, Namespace: k.Namespace()}.String()) ||
-		p.HasPortNameCollision(k) ||
+		len(p.WithPortNameOf(k)) > 0 ||
 		slices.ContainsFunc(e.Clients(), func(c input.Entry) bool { return pr.arbiter.HasAddressConflict(k, c, row.Network) }) ||
 		!row.Disabled && pr.migrations.WaitsForSourceZone(p, e)
 }

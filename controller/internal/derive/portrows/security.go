@@ -142,10 +142,7 @@ func (pp *Ports) shareAddresses(rows *nbdb.Rows, port admittedPort) {
 
 // addressesOfSiblings returns the addresses that the pod's other ports on the same NAD may use.
 func (pp *Ports) addressesOfSiblings(port admittedPort) (list portaddr.List) {
-	for _, e := range port.pod.Entries {
-		if !portaddr.AreSiblings(port.entry.Key.NADKey(), e.Key.NADKey()) {
-			continue
-		}
+	for _, e := range port.pod.SiblingsOf(port.entry.Key) {
 		isRemote := pp.objects.LocationOf(port.pod) == input.InOtherZone // as the source of a port on standby can be
 		if sibling, _, ok := pp.admitPort(e.Key); isRemote || ok && sibling.network == port.network {
 			list = append(list, pp.arbiter.AllowedOnPort(port.pod, e, port.network)...)

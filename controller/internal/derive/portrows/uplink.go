@@ -6,7 +6,6 @@ package portrows
 import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derived"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
 // passOnEditedUplink has the network's uplink written into a port's entry, if its node may know another one.
@@ -39,7 +38,7 @@ func (pp *Ports) hasEditedUplink(port admittedPort) bool {
 
 // silentNextHop returns the next hop of a port's router if a working node says that the port doesn't reach the site.
 func (pp *Ports) silentNextHop(port admittedPort) *derived.Neighbor {
-	if !port.uplink.NextHop.IsValid() || !port.pod.HasNodeProblem(port.key.NADKey(), podevent.SiteUnreachable) || pp.objects.OnDeadNode(port.pod) {
+	if !port.uplink.NextHop.IsValid() || !port.entry.IsSiteUnreachable || pp.objects.OnDeadNode(port.pod) {
 		return nil
 	}
 	return &derived.Neighbor{Network: port.network, Topology: pp.networks.Topology(port.network).Name, Addr: port.uplink.NextHop}
