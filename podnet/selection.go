@@ -115,29 +115,32 @@ type Request struct {
 // so the pod never starts with its requests mixed up.
 func FindRequest(selections []Selection, nadName, ifname string) (Request, error) {
 	selected := false
-	var earlier []Selection
-	for i, s := range selections {
+	position := positionOf(ifname)
+	var earlier, lastEarlier int
+	for i := range selections {
+		s := &selections[i]
 		if s.Namespace+"/"+s.Name != nadName {
 			continue
 		}
-		if cmp.Or(s.Interface, interfaceAt(i+1)) == ifname {
+		if s.Interface == "" && i+1 == position || s.Interface != "" && s.Interface == ifname {
 			return s.request()
 		}
-		if s.Interface == "" && i+1 < positionOf(ifname) {
-			earlier = append(earlier, s)
+		if s.Interface == "" && i+1 < position {
+			earlier++
+			lastEarlier = i
 		}
 		selected = true
 	}
 	switch {
 	case !selected:
 		return Request{NADKey: nadName}, nil
-	case len(earlier) == 0:
+	case earlier == 0:
 		return Request{}, fmt.Errorf("annotation %s: no element attaches %s as interface %q; %s", SelectionAnnotation, nadName, ifname, defaultNetworksAdvice)
-	case len(earlier) > 1:
+	case earlier > 1:
 		return Request{}, fmt.Errorf(`annotation %s: several elements could attach %s as interface %q, because Multus has attached other networks first: set the field "interface" in each of them; %s`,
 			SelectionAnnotation, nadName, ifname, defaultNetworksAdvice)
 	}
-	return earlier[0].request()
+	return selections[lastEarlier].request()
 }
 
 // defaultNetworksAdvice is for a pod that selects a NAD which Multus attaches anyway. No element fits that attachment, and

@@ -52,16 +52,13 @@ func Of(pod *corev1.Pod, annotation podnet.AnnotationKey) Pod {
 	networks, _ := annotation.Networks(pod)
 	keys := networks.Keys()
 	slices.SortStableFunc(keys, func(a, b string) int { return cmp.Compare(len(a), len(b)) }) // ns/lan/2 before ns/lan/10
+	reported := p.reportedInterfaces()
 	for _, key := range keys {
 		e, _, _ := networks.Entry(key)
-		p.NICs = append(p.NICs, NIC{Key: key, Interface: cmp.Or(e.NIC.Interface, p.reportedInterface(e.MAC)), Entry: e})
+		p.NICs = append(p.NICs, NIC{Key: key, Interface: cmp.Or(e.NIC.Interface, reported[e.MAC.String()]), Entry: e})
 	}
 	p.attachedAs = p.findAttached()
-	for _, nic := range p.NICs {
-		if nic.Interface == "" {
-			p.nameBySelection(podnet.NADName(nic.Key))
-		}
-	}
+	p.nameBySelection()
 	return p
 }
 
@@ -79,18 +76,16 @@ func (p Pod) findAttached() map[string]string {
 	return attachedAs
 }
 
-// reportedInterface returns the only interface that Multus reports with a MAC address, or "".
-func (p Pod) reportedInterface(mac net.HardwareAddr) string {
-	var names []string
+// reportedInterfaces maps a MAC address to the only interface that Multus reports with it, or to "" if there are several.
+func (p Pod) reportedInterfaces() map[string]string {
+	byMAC := map[string]string{}
 	for _, status := range p.reported {
-		if mac != nil && status.MAC == mac.String() {
-			names = append(names, status.Interface)
+		if _, isShared := byMAC[status.MAC]; isShared || status.MAC == "" {
+			status.Interface = ""
 		}
+		byMAC[status.MAC] = status.Interface
 	}
-	if len(names) != 1 {
-		return ""
-	}
-	return names[0]
+	return byMAC
 }
 
 // ReportedMAC returns the MAC address that Multus reports for an interface of any plugin, or nil.
@@ -111,35 +106,40 @@ func (p Pod) Reports(ifname string, mac net.HardwareAddr) bool {
 	})
 }
 
-// nameBySelection names the nameless NICs on a NAD in the order of the selection, if that has as many left.
-func (p Pod) nameBySelection(nad string) {
-	var names []string
-	for i, s := range p.selections {
-		if podnet.NADName(s.NADKey) == nad && !p.has(p.interfaceAt(i)) {
-			names = append(names, p.interfaceAt(i))
-		}
-	}
-	var nameless []*NIC
+// nameBySelection names the nameless NICs on each NAD in the order of the selection, if that has as many left.
+func (p Pod) nameBySelection() {
+	var nads []string
+	nameless := map[string][]*NIC{} // by NAD
+	isTaken := map[string]bool{}    // by interface
 	for i, nic := range p.NICs {
-		if podnet.NADName(nic.Key) == nad && nic.Interface == "" {
-			nameless = append(nameless, &p.NICs[i])
+		isTaken[nic.Interface] = true
+		if nad := podnet.NADName(nic.Key); nic.Interface == "" {
+			nads = append(nads, nad)
+			nameless[nad] = append(nameless[nad], &p.NICs[i])
 		}
 	}
-	if len(names) != len(nameless) {
-		return
+	selected := map[string][]string{} // the interfaces, by NAD
+	for i, s := range p.selections {
+		if nad := podnet.NADName(s.NADKey); nameless[nad] != nil {
+			selected[nad] = append(selected[nad], p.interfaceAt(i))
+		}
 	}
-	for i, nic := range nameless {
-		nic.Interface = names[i]
+	for _, nad := range nads {
+		names := slices.DeleteFunc(selected[nad], func(name string) bool { return isTaken[name] })
+		delete(selected, nad)
+		if len(names) != len(nameless[nad]) {
+			continue
+		}
+		for i, nic := range nameless[nad] {
+			nic.Interface = names[i]
+			isTaken[nic.Interface] = true
+		}
 	}
 }
 
 // interfaceAt returns the name that Multus gives to the interface of the selection's i-th element.
 func (p Pod) interfaceAt(i int) string {
 	return cmp.Or(p.selections[i].Interface, p.attachedAs[p.selections[i].NADKey], fmt.Sprint("net", i+1))
-}
-
-func (p Pod) has(ifname string) bool {
-	return slices.ContainsFunc(p.NICs, func(nic NIC) bool { return nic.Interface == ifname })
 }
 
 // Selections returns the pod's network selection. Each element has the NAD key of its entry, or else a free one.
@@ -151,9 +151,13 @@ func (p Pod) Selections() []podnet.Selection {
 		keys[nic.Interface] = nic.Key
 	}
 	var selections []podnet.Selection
+	firstFree := map[string]int{} // by NAD; all lower numbers are taken
 	for i, s := range p.selections {
-		for n := 0; taken[s.NADKey]; n++ {
-			s.NADKey = podnet.NADKey(podnet.NADName(s.NADKey), n)
+		if nad := podnet.NADName(s.NADKey); taken[s.NADKey] {
+			for taken[podnet.NADKey(nad, firstFree[nad])] {
+				firstFree[nad]++
+			}
+			s.NADKey = podnet.NADKey(nad, firstFree[nad])
 		}
 		s.NADKey = cmp.Or(keys[p.interfaceAt(i)], s.NADKey)
 		taken[s.NADKey] = true

@@ -46,13 +46,22 @@ type Record struct {
 
 // RecordOf reads what a pod's annotation has beside an entry.
 func RecordOf(pod *corev1.Pod, nadKey string, e podnet.Entry) Record {
+	return RecordsOf(pod)(nadKey, e)
+}
+
+// RecordsOf returns a RecordOf for all entries of a pod, which has parsed the annotation only once.
+func RecordsOf(pod *corev1.Pod) func(nadKey string, e podnet.Entry) Record {
 	annotation := podnet.AnnotationKeyOf(pod).Value(pod)
-	return Record{
-		Pod: pod, NADKey: nadKey, Entry: e,
-		NodeProblems:      entryproblem.Trim(entryproblem.Node.Read(annotation)[nadKey].Problems),
-		PortProblems:      entryproblem.Trim(entryproblem.Controller.Read(annotation)[nadKey].Problems),
-		Audit:             audit.Read(annotation)[nadKey],
-		DisabledObservers: observer.DisabledIn(annotation)[nadKey],
+	ofNode, ofPort := entryproblem.Node.Read(annotation), entryproblem.Controller.Read(annotation)
+	audits, disabled := audit.Read(annotation), observer.DisabledIn(annotation)
+	return func(nadKey string, e podnet.Entry) Record {
+		return Record{
+			Pod: pod, NADKey: nadKey, Entry: e,
+			NodeProblems:      entryproblem.Trim(ofNode[nadKey].Problems),
+			PortProblems:      entryproblem.Trim(ofPort[nadKey].Problems),
+			Audit:             audits[nadKey],
+			DisabledObservers: disabled[nadKey],
+		}
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -150,22 +151,25 @@ func Of(pod *corev1.Pod, served func(nad string) bool, reported Problems) []Atta
 	if podend.Completed(pod) {
 		return nil
 	}
+	recordOf := assess.RecordsOf(pod)
 	describe := func(key string, e podnet.Entry, err error) Attachment {
-		record := assess.RecordOf(pod, key, e)
+		record := recordOf(key, e)
 		record.EntryError = err
 		record.Events = assess.EventsIn(pod.Namespace, reported.byPod[podnet.UID(pod)])
 		return newAttachment(record)
 	}
 	var out []Attachment
 	networks, unreadable := podnet.AnnotationKeyOf(pod).Networks(pod)
-	for _, key := range networks.Keys() {
+	keys := networks.Keys()
+	isAwaited := podnet.LauncherOf(pod, networks).Awaited()
+	for _, key := range keys {
 		e, _, err := networks.Entry(key)
 		switch {
 		case err != nil && served(podnet.NADName(key)):
 			out = append(out, describe(key, podnet.Entry{}, err))
 		case err == nil && e.IPAMMode == podnet.IPAMTypeDHCP:
 			a := describe(key, e, nil)
-			if a.VM != "" && podnet.LauncherOf(pod, networks).Awaited() {
+			if a.VM != "" && isAwaited {
 				a.disablePort()
 				a.Standby = e.Migration != nil && e.Migration.Standby
 			}
@@ -180,26 +184,29 @@ func Of(pod *corev1.Pod, served func(nad string) bool, reported Problems) []Atta
 			out[i].Binding = out[i].binding()
 		}
 	}
+	ofOVNKubernetes := sync.OnceValues(func() (podnet.Networks, error) { return podnet.AnnotationKey(podnet.Annotation).Networks(pod) })
 	for _, s := range podnic.Of(pod, podnet.AnnotationKeyOf(pod)).Selections() {
-		if slices.Contains(networks.Keys(), s.NADKey) {
+		if slices.Contains(keys, s.NADKey) {
 			continue
 		}
-		e := entryOfOVNKubernetes(pod, s.NADKey)
+		theirs, _ := ofOVNKubernetes() // It has no entries if it can't be read.
+		e := entryOfOVNKubernetes(theirs, s.NADKey)
 		isOver := e.MAC == nil && podend.Begun(pod)
 		if !isOver && served(s.Namespace+"/"+s.Name) {
 			out = append(out, describe(s.NADKey, e, unreadable))
 		}
 	}
+	reports := sitereport.ReportsIn(podnet.AnnotationKeyOf(pod).Value(pod))
 	for i, a := range out {
-		out[i].Reachability = a.reachability(sitereport.ReportIn(podnet.AnnotationKeyOf(pod).Value(pod), a.Network))
+		out[i].Reachability = a.reachability(reports.Of(a.Network))
 	}
 	return out
 }
 
 // entryOfOVNKubernetes returns the entry of an attachment to one of OVN-Kubernetes' own DHCP networks, or else the zero
 // value. A pod that is also on a network of ours has its entries in two annotations.
-func entryOfOVNKubernetes(pod *corev1.Pod, key string) podnet.Entry {
-	e, _, err := podnet.AnnotationKey(podnet.Annotation).Entry(pod, key)
+func entryOfOVNKubernetes(theirs podnet.Networks, key string) podnet.Entry {
+	e, _, err := theirs.Entry(key)
 	if err != nil || e.IPAMMode != podnet.IPAMTypeDHCP {
 		return podnet.Entry{}
 	}

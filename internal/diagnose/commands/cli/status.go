@@ -282,6 +282,10 @@ func (l *lister) attachments(pod *corev1.Pod, wanted func(status.Attachment) boo
 		l.miss("the networks of pod %s/%s: %v", pod.Namespace, pod.Name, err)
 	}
 	found := l.attachmentsOf(pod, l.problems)
+	if len(found) == 0 {
+		return nil
+	}
+	networks, _ := podnet.AnnotationKeyOf(pod).Networks(pod) // status.Of reports an unreadable annotation.
 	for i, a := range found {
 		config := l.nads[podnet.NADName(a.Network)]
 		if !l.isOurs(pod, a) {
@@ -299,12 +303,12 @@ func (l *lister) attachments(pod *corev1.Pod, wanted func(status.Attachment) boo
 		related.Placement = l.placementOf(pod)
 		l.addPolicies(&related, pod, a)
 		found[i].AddFindings(assess.OfRelatedObjects(pod, a.Network, related, a.Findings))
-		l.checkLeaseEnd(pod, &found[i])
+		l.checkLeaseEnd(networks, &found[i])
 		if isInDoubt {
 			doubtDrops(&found[i])
 		}
 	}
-	return slices.DeleteFunc(found, func(a status.Attachment) bool { return !l.hasAddress(pod, a) || !wanted(a) })
+	return slices.DeleteFunc(l.withAddress(pod, found), func(a status.Attachment) bool { return !wanted(a) })
 }
 
 // isOurs reports whether our daemons make an attachment, and not OVN-Kubernetes.
@@ -313,8 +317,15 @@ func (l *lister) isOurs(pod *corev1.Pod, a status.Attachment) bool {
 	return a.Lease != status.LeaseExternal && !(isRead && config.AttachedByOVNKubernetes(pod, a.Network))
 }
 
-func (l *lister) hasAddress(pod *corev1.Pod, a status.Attachment) bool {
-	return l.address == nil || slices.ContainsFunc(lookup.Holdings(pod, *l.address), func(h lookup.Holding) bool { return h.NADKey == a.Network })
+// withAddress removes the attachments that a search for an address doesn't find.
+func (l *lister) withAddress(pod *corev1.Pod, all []status.Attachment) []status.Attachment {
+	if l.address == nil {
+		return all
+	}
+	holdings := lookup.Holdings(pod, *l.address)
+	return slices.DeleteFunc(all, func(a status.Attachment) bool {
+		return !slices.ContainsFunc(holdings, func(h lookup.Holding) bool { return h.NADKey == a.Network })
+	})
 }
 
 // watchPause is the time between the end of a watch and the next one.

@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
-
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/leaseend"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/status"
@@ -21,8 +19,8 @@ import (
 // once the recorded end has passed, only a working daemon vouches for the lease.
 
 // checkLeaseEnd withdraws the claim that a lease is bound if it may have ended without a report.
-func (l *lister) checkLeaseEnd(pod *corev1.Pod, a *status.Attachment) {
-	e, _, err := podnet.AnnotationKeyOf(pod).Entry(pod, a.Network)
+func (l *lister) checkLeaseEnd(networks podnet.Networks, a *status.Attachment) {
+	e, _, err := networks.Entry(a.Network)
 	if err != nil || !leaseend.HasPassed(time.Now(), e.DHCP) {
 		return
 	}

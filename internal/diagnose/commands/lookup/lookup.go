@@ -36,12 +36,13 @@ func Holdings(pod *corev1.Pod, address Address) (holdings []Holding) {
 		return nil
 	}
 	networks, _ := podnet.AnnotationKeyOf(pod).Networks(pod) // It has no keys if it can't be read.
+	recordOf := assess.RecordsOf(pod)
 	for _, key := range networks.Keys() {
 		e, _, err := networks.Entry(key)
 		if err != nil || e.IPAMMode != podnet.IPAMTypeDHCP {
 			continue
 		}
-		if how, isHeld := relationTo(assess.RecordOf(pod, key, e), address); how != "" {
+		if how, isHeld := relationTo(recordOf(key, e), address); how != "" {
 			holdings = append(holdings, Holding{NADKey: key, How: how, IsHeld: isHeld})
 		}
 	}
