@@ -9,14 +9,12 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"os"
 	"time"
 
 	"github.com/containernetworking/plugins/pkg/ns"
 	"golang.org/x/net/icmp"
 	"golang.org/x/net/ipv4"
 	"golang.org/x/sync/errgroup"
-	"golang.org/x/sys/unix"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/bench/times"
@@ -89,13 +87,7 @@ func (n *importingNode) costOf(step func() error) (cost nodeCost, err error) {
 }
 
 // daemonCPU returns the processor time that the node daemon has used so far.
-func (n *importingNode) daemonCPU() (time.Duration, error) {
-	const schedulerClock = 2
-	var used unix.Timespec
-	clock := ^int32(n.NodePID(n.node))<<3 | schedulerClock // as clock_getcpuclockid(3) computes it
-	err := unix.ClockGettime(clock, &used)
-	return time.Duration(used.Nano()), os.NewSyscallError("clock_gettime", err)
-}
+func (n *importingNode) daemonCPU() (time.Duration, error) { return exactCPU(n.NodePID(n.node)) }
 
 // pingDuring pings the guests in turn from the physical network while a step runs, each about once a second.
 func (n *importingNode) pingDuring(ctx context.Context, step func() error) (result lab.PingResult, err error) {

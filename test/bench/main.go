@@ -79,6 +79,7 @@ func (b *bench) parts() []session.Part {
 		{Name: "foreign", Measure: b.foreign},
 		{Name: "conditions", Measure: b.conditions},
 		{Name: "commands", Measure: b.commands},
+		{Name: "inputs", Measure: b.inputs},
 		{Name: "scale", Measure: b.scale, OnlyNamed: true},
 		{Name: "pod", Measure: b.onePod},
 		{Name: "idle", Measure: b.idleNode},

@@ -13,6 +13,8 @@ import (
 	"syscall"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 )
 
@@ -63,6 +65,15 @@ func (p *process) cpu() (time.Duration, error) {
 		ticks += n
 	}
 	return time.Duration(ticks) * 10 * time.Millisecond, nil
+}
+
+// exactCPU returns the processor time that a process has used so far, in the scheduler's nanoseconds.
+func exactCPU(pid int) (time.Duration, error) {
+	const schedulerClock = 2
+	var used unix.Timespec
+	clock := ^int32(pid)<<3 | schedulerClock // as clock_getcpuclockid(3) computes it
+	err := unix.ClockGettime(clock, &used)
+	return time.Duration(used.Nano()), os.NewSyscallError("clock_gettime", err)
 }
 
 // idleTime is how long a process has to take next to no processor time to count as idle.
