@@ -168,7 +168,7 @@ func (l List) Propose(network, namespace string, request *podnet.Static) (p gran
 	}
 	ranges := l.Ranges.ForRequest(namespace, request)
 	for _, a := range request.All() {
-		if _, err := ranges.find(namespace, a); err == nil {
+		if _, ok := ranges.find(namespace, a); ok {
 			continue
 		}
 		if request.RequestsRole(podnet.RoleGateway) && l.Ranges.isGateway(a) && !l.Ranges.isGrantedGateway(a) {

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/limit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/grants/granttext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/addrspan"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -110,9 +111,9 @@ func (all Ranges) Grant(namespace string, request *podnet.Static) (*podnet.Grant
 	all = all.ForRequest(namespace, request)
 	grant := &podnet.Grant{}
 	for _, a := range request.All() {
-		r, err := all.find(namespace, a)
-		if err != nil {
-			return nil, err
+		r, ok := all.find(namespace, a)
+		if !ok {
+			return nil, all.whyNotFound(namespace, a)
 		}
 		if a == request.IPv4() {
 			grant = &r.Grant
@@ -125,32 +126,40 @@ func (all Ranges) Grant(namespace string, request *podnet.Static) (*podnet.Grant
 }
 
 // find returns the first range from which a namespace may take an address.
-func (all Ranges) find(namespace string, a netip.Addr) (Range, error) {
+func (all Ranges) find(namespace string, a netip.Addr) (r Range, ok bool) {
+	if r, ok := all.firstWithRole(a); ok {
+		return r, r.givesGateway(a)
+	}
 	for _, r := range all {
-		if r.givesGateway(a) {
-			return r, nil
-		}
-		if a == r.Gateway {
-			return Range{}, fmt.Errorf("%s is %s: %s", a, r.role(a), granttext.GatewayNeeds)
-		}
-		if role := r.role(a); role != "" {
-			return Range{}, fmt.Errorf("%s is %s", a, role)
+		if r.Contains(a) && slices.Contains(r.Namespaces, namespace) {
+			return r, true
 		}
 	}
-	var usable []string
+	return Range{}, false
+}
+
+// firstWithRole returns the first range for which an address is not an ordinary one.
+func (all Ranges) firstWithRole(a netip.Addr) (r Range, ok bool) {
 	for _, r := range all {
-		if !slices.Contains(r.Namespaces, namespace) {
-			continue
+		if r.givesGateway(a) || r.role(a) != "" {
+			return r, true
 		}
-		if r.Contains(a) {
-			return r, nil
-		}
-		usable = append(usable, r.String())
 	}
+	return Range{}, false
+}
+
+// whyNotFound returns the error for an address for which find has no range.
+func (all Ranges) whyNotFound(namespace string, a netip.Addr) error {
+	if r, ok := all.firstWithRole(a); ok && a == r.Gateway {
+		return fmt.Errorf("%s is %s: %s", a, r.role(a), granttext.GatewayNeeds)
+	} else if ok {
+		return fmt.Errorf("%s is %s", a, r.role(a))
+	}
+	usable := slices.DeleteFunc(slices.Clone(all), func(r Range) bool { return !slices.Contains(r.Namespaces, namespace) })
 	if len(usable) == 0 {
-		return Range{}, fmt.Errorf("namespace %s may not use %s: no static range names the namespace; a cluster administrator can grant one (docs/guides/static-addresses.md)", namespace, a)
+		return fmt.Errorf("namespace %s may not use %s: no static range names the namespace; a cluster administrator can grant one (docs/guides/static-addresses.md)", namespace, a)
 	}
-	return Range{}, fmt.Errorf("%s is outside the static ranges of namespace %s: %s", a, namespace, strings.Join(usable, ", "))
+	return fmt.Errorf("%s is outside the static ranges of namespace %s: %s", a, namespace, strings.Join(limit.FewOf(usable, Range.String), ", "))
 }
 
 // hasRole reports whether any of the ranges says that no pod can have an address.
