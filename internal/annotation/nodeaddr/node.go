@@ -56,14 +56,17 @@ func EvidenceIn(n *corev1.Node) Evidence {
 		bridgeEgress: n.Annotations[bridgeEgressAnnotation],
 		nicEgress:    n.Annotations[nicEgressAnnotation],
 	}
+	var internal, external strings.Builder
 	for _, a := range n.Status.Addresses {
 		switch a.Type {
 		case corev1.NodeInternalIP:
-			e.internal += a.Address + " "
+			internal.WriteString(a.Address + " ")
 		case corev1.NodeExternalIP:
-			e.external += a.Address + " "
+			external.WriteString(a.Address + " ")
 		}
 	}
+	e.internal = internal.String()
+	e.external = external.String()
 	return e
 }
 
@@ -82,15 +85,17 @@ func Of(e Evidence) ([]Interface, error) {
 		return nil, nil
 	}
 	interfaces, publishedErr := parse(e.Published)
+	places := newPlaces(interfaces)
 	bridges, gatewayErr := gatewayBridges(e.gateway)
 	for _, bridge := range bridges {
-		bridge.IPs = slices.DeleteFunc(bridge.IPs, func(p netip.Prefix) bool { return anyHas(interfaces, p.Addr()) })
-		interfaces = append(interfaces, bridge)
+		bridge.IPs = slices.DeleteFunc(bridge.IPs, func(p netip.Prefix) bool { return places.known.Has(p.Addr()) })
+		places.addInterface(bridge)
 	}
 	others, othersErr := e.unplacedAddresses()
 	for _, p := range others {
-		interfaces = withAddress(interfaces, p)
+		places.addAddress(p)
 	}
+	interfaces = places.interfaces
 	// OVN-Kubernetes gives its bridge an address that never leaves the node.
 	var masquerade dualStack
 	masqueradeErr := decode(masqueradeAnnotation, e.masquerade, &masquerade)
@@ -162,24 +167,6 @@ func (e Evidence) statusAddresses() (all []netip.Addr, err error) {
 		all = append(all, a)
 	}
 	return all, mistakes.Err()
-}
-
-// withAddress adds an address to the interface that has its subnet, or else as an untagged interface of its own.
-func withAddress(interfaces []Interface, p netip.Prefix) []Interface {
-	if !p.Addr().IsGlobalUnicast() || anyHas(interfaces, p.Addr()) {
-		return interfaces
-	}
-	for n, i := range interfaces {
-		if slices.ContainsFunc(i.IPs, func(subnet netip.Prefix) bool { return subnet.Contains(p.Addr()) }) {
-			interfaces[n].IPs = append(i.IPs, p)
-			return interfaces
-		}
-	}
-	return append(interfaces, Interface{IPs: []netip.Prefix{p}})
-}
-
-func anyHas(interfaces []Interface, a netip.Addr) bool {
-	return slices.ContainsFunc(interfaces, func(i Interface) bool { return i.Has(a) })
 }
 
 // gatewayConfig holds the addresses in OVN-Kubernetes' l3GatewayConfigJSON.

@@ -88,7 +88,7 @@ func TestAddressesBesideTheInterfaces(t *testing.T) {
 				node.Status.Addresses = []corev1.NodeAddress{{Type: corev1.NodeExternalIP, Address: addr}}
 			}
 			interfaces, err := Of(EvidenceIn(node))
-			if err != nil || anyHas(interfaces, netip.MustParseAddr(addr)) != c.want {
+			if err != nil || newPlaces(interfaces).known.Has(netip.MustParseAddr(addr)) != c.want {
 				t.Errorf("interfaces = %s, error = %v; want %s among them: %v", Format(interfaces), err, addr, c.want)
 			}
 			if !IsEvidence(c.annotation) {
