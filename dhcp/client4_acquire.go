@@ -282,6 +282,7 @@ func (x *exchange) sendAndAwait(ctx context.Context, q query4, frame []byte, wai
 	if err != nil {
 		return Lease{}, err
 	}
+	x.stats.Answers++
 	x.keeper.metrics.countRejection(answer)
 	return lease, answer
 }
@@ -359,6 +360,7 @@ func (x *exchange) discoverWithFallback(ctx context.Context) (Lease, error) {
 	defer func() {
 		x.stats.Discovers += fallback.stats.Discovers
 		x.stats.Requests += fallback.stats.Requests
+		x.stats.Answers += fallback.stats.Answers
 	}()
 	offered, offer, err := x.solicitWithFallback(ctx, fallback)
 	if err != nil {

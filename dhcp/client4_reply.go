@@ -106,13 +106,13 @@ func (q query4) parseReply(frame []byte) (Lease, error) {
 	m, err := Decode(payload)
 	switch {
 	case err != nil:
-		return Lease{}, discardReason("malformed")
+		return Lease{}, discardReason(dhcpreply.Malformed)
 	case m.OpCode != dhcpv4.OpcodeBootReply:
-		return Lease{}, discardReason("not from a server")
+		return Lease{}, discardReason(dhcpreply.NotFromServer)
 	case !bytes.Equal(m.ClientHWAddr, q.client.HardwareAddr):
 		return Lease{}, discardReason(dhcpreply.ForAnotherClient)
 	case m.TransactionID != q.xid:
-		return Lease{}, discardReason("for another transaction")
+		return Lease{}, discardReason(dhcpreply.ForAnotherTransaction)
 	}
 	server, ok := ServerID(m)
 	if !ok { // RFC 2131, table 3 requires the option, but dhclient accepts replies without it

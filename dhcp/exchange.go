@@ -241,6 +241,8 @@ type SilenceError struct {
 	Elapsed time.Duration
 	// Discovers and Requests count the messages sent.
 	Discovers, Requests int
+	// Answers counts the OFFERs, ACKs and NAKs that the client has accepted as an answer.
+	Answers int
 	// Received is how many frames of any kind the interface has received since
 	// the first wait for an answer timed out.
 	Received uint64

@@ -10,8 +10,18 @@ import (
 	"net/netip"
 )
 
-// ForAnotherClient is the key under which dhcp.SilenceError counts the replies to other clients.
-const ForAnotherClient = "for another client"
+// These are the keys under which dhcp.SilenceError counts the messages that are not known to be replies to the client's request.
+const (
+	Malformed             = "malformed"
+	NotFromServer         = "not from a server"
+	ForAnotherClient      = "for another client"
+	ForAnotherTransaction = "for another transaction"
+)
+
+// IsDefect reports whether a key of dhcp.SilenceError.Discarded says what was wrong with a reply to the client's own request.
+func IsDefect(key string) bool {
+	return key != Malformed && key != NotFromServer && key != ForAnotherClient && key != ForAnotherTransaction
+}
 
 // Reply is a server's OFFER, ACK or NAK.
 type Reply struct {
