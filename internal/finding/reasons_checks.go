@@ -174,9 +174,9 @@ var checkFindings = []Row{{
 	Meaning: "A Service's [node port](limits.md#node-ports) intercepts packets that are meant for the pod or VM.",
 	Remedy:  "Use another TCP or UDP port in the workload, change the Service's `nodePort`, or map the network to another Open vSwitch bridge.",
 }, {
-	Reason: podevent.DHCPScopeMismatch, Subject: Network, Impact: AtRisk, breaks: theServer,
+	Reason: podevent.DHCPScopeMismatch, Subject: Network, Impact: AtRisk, Event: "Warning", On: "Pod", breaks: theServer,
 	Meaning: "The DHCP server offers a subnet or gateway that differs from that of the layer2 network, or of the node on a layer3 network.",
-	Remedy:  "Make the DHCP server's scope and reservations agree with the NAD's `subnets` and gateway.",
+	Remedy:  "Make the DHCP server's scope and reservations agree with the NAD's `subnets` and gateway. dnsmasq needs the netmask in `dhcp-range`.",
 }, {
 	Reason: podevent.NextHopSilent, Subject: Network, Impact: AtRisk, breaks: theWay, followsFrom: onTheNode,
 	Meaning: "A gateway, or the `nextHop` or DHCP server of a layer2 or layer3 network, doesn't answer ARP.",

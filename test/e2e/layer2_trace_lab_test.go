@@ -163,11 +163,11 @@ func (w *world) testWithoutRoute() {
 
 func (w *world) testOtherServerID() {
 	w.startPageServer(lab.ServerKea, `{"name": "routers"`, `{"name": "dhcp-server-identifier", "data": "10.2.0.3"}, {"name": "routers"`)
-	w.waitForFinding("web", traceRow(assess.Warning, "DHCP server", "no offer arrives")) // Kea's NAK is of no scope, and has the right one
+	w.waitForFinding("web", traceRow(assess.Warning, "DHCP server", "receives a reply with the server identifier 10.2.0.3"), w.nodeSockets(noGateway))
 	log, err := os.ReadFile(filepath.Join(w.Lab.Nodes[0].Dir, "ovn-controller.log"))
 	w.must(err)
 	if !strings.Contains(string(log), "DHCP_RELAY_RESP: server identifier mismatch") {
-		w.t.Errorf("ovn-controller doesn't log what docs/guides/layer2.md says:\n%s", log)
+		w.t.Errorf("ovn-controller doesn't drop the reply for the reason that trace names:\n%s", log)
 	}
 }
 

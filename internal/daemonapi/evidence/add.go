@@ -66,6 +66,10 @@ func (a *Add) sanitize() {
 	e.Refusal = addText(e.Refusal)
 	e.Conflict = addText(e.Conflict)
 	e.Mismatch = addText(e.Mismatch)
+	e.Defects = addText(e.Defects)
+	if o := e.Rejected; o != nil && !(o.Address.Addr().Is4() && o.Router.Addr().Is4()) {
+		e.Rejected = nil
+	}
 	e.Former = e.Former.WithZone("") // The zone of an IPv6 address can be any text.
 	if e.Unanswered != nil {
 		e.Unanswered.sanitize()

@@ -44,6 +44,8 @@ type Evidence struct {
 	// Compared has the answers of a few nodes to a question about the whole network. They are asked only if the attachment has
 	// no address, and no DHCP server answers its node. That node may be among them.
 	Compared []*Node
+	// Relayed has, by gateway node, the messages that were seen on the uplink of a layer2 or layer3 network while clients got no offer.
+	Relayed map[string][]RelayedMessage
 	// WorkingNode is another node on which the peer of Node.Reachability has just answered what it doesn't answer here: any
 	// request, or a larger packet. It is "" if none is known.
 	WorkingNode string

@@ -112,6 +112,8 @@ type Node struct {
 	// Elsewhere are the servers on other VLANs of the physical network, by VLAN, 0 for
 	// untagged frames. The daemon looks there only if nobody answers on the network itself.
 	Elsewhere map[int]Servers `json:"elsewhere,omitempty"`
+	// Relayed answers a RelayQuestion.
+	Relayed []RelayedMessage `json:"relayed,omitempty"`
 	// Network is nil unless the question has one, and Open vSwitch answers.
 	Network *NodeNetwork `json:"network,omitempty"`
 }
@@ -183,12 +185,23 @@ type Exchange struct {
 	Conflict string `json:"conflict,omitempty"`
 	// Mismatch says what a server has offered in place of the address that the pod requests.
 	Mismatch string `json:"mismatch,omitempty"`
+	// Rejected is nil unless the node has rejected an offer that doesn't fit the network's subnet.
+	Rejected *RejectedOffer `json:"rejected,omitempty"`
+	// Defects says why replies to the client's requests were discarded, such as "3 without lease time".
+	Defects string `json:"defects,omitempty"`
 	// Received counts the frames of any kind that came in meanwhile.
 	Received uint64 `json:"received"`
 	// Former is the address that the client has had on the network before, if any.
 	Former netip.Addr `json:"former,omitzero"`
 	// Unanswered is nil if a server has replied.
 	Unanswered *Unanswered `json:"unanswered,omitempty"`
+}
+
+// RejectedOffer is an address that doesn't fit a layer2 or layer3 network.
+type RejectedOffer struct {
+	Address netip.Prefix `json:"address"`
+	// Router is the pods' gateway, with the prefix length of their subnet.
+	Router netip.Prefix `json:"router"`
 }
 
 // Steps of an ADD that a diagnosis depends on.

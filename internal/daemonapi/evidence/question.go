@@ -68,6 +68,8 @@ type Question struct {
 	Network *NetworkQuestion `json:"network,omitempty"`
 	// Audit is set if the question is that of the audit command. The answer then has only its field Audit.
 	Audit *AuditQuestion `json:"audit,omitempty"`
+	// Relay is set if the question is for a gateway node's uplink. The answer then has only its field Relayed.
+	Relay *RelayQuestion `json:"relay,omitempty"`
 	// OnlyDependencies asks only for what the daemon answers from memory: Dependencies, Unchecked, and a controller's role and lag.
 	OnlyDependencies bool `json:"onlyDependencies,omitempty"`
 }

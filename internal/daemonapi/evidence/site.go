@@ -63,7 +63,7 @@ type NodeNetwork struct {
 	// the routers and a DHCPv6 server. NeighborError says why none could be asked.
 	Neighbors     []netip.Addr `json:"neighbors,omitempty"`
 	NeighborError string       `json:"neighborError,omitempty"`
-	// HasLeases says that a pod or VM on the node has a lease on the network.
+	// HasLeases says that a pod or VM on the node has a lease on the network, or that the node has yet to release one.
 	HasLeases bool `json:"hasLeases,omitempty"`
 	// Unleased counts the workloads on the node and segment that need a lease, and get none.
 	Unleased int `json:"unleased,omitempty"`

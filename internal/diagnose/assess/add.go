@@ -47,6 +47,8 @@ func (a *attachment) addFailure() Result {
 	reason := podevent.NotAttached
 	var remedy string
 	switch {
+	case a.rejectedOffer() != nil && (add.Error != "" || add.Step == evidence.StepAcquireLease):
+		return explainRejection(a.rejectedOffer())
 	case add.Reason != "":
 		reason = add.Reason
 		remedy = a.usualRemedy(reason)
@@ -129,11 +131,14 @@ func (a *attachment) leaseOfAdd() Result {
 	case exchange.Conflict != "":
 		return failed(podevent.NotAttached, "the pod has declined the address from the DHCP server: %s", exchange.Conflict).
 			advise("find out which host uses the address without a lease")
+	case exchange.Defects != "":
+		return failed(podevent.NotAttached, "the node can't use the DHCP server's replies, and has discarded %s", exchange.Defects).
+			advise("correct that in the server's scope, or in the reservation for " + a.macText())
 	case exchange.Unanswered != nil && !a.surveyKnowsBetter(exchange.Unanswered):
 		return a.unansweredAdd(exchange)
 	case a.add.Error == "":
 		return failed(podevent.NotAttached, "the pod has been asking for an address for %v", a.now.Sub(a.add.Began).Round(time.Second)).advise(searchLog)
-	case a.siteAnswers(), a.Node != nil && a.Node.HasSurveyed() && len(offersOf(a.Node.Servers.Servers)) == 0: // A port that was slow to forward explains neither.
+	case a.Node == nil, a.siteAnswers(), a.Node.HasSurveyed() && len(offersOf(a.Node.Servers.Servers)) == 0: // Nothing points to a port that was slow to forward.
 		return failed(podevent.NotAttached, "%s", a.add.Error).advise(searchLog)
 	}
 	return failed(podevent.NotAttached, "%s", a.add.Error).advise(a.explainSlowLease())
@@ -146,9 +151,9 @@ func (a *attachment) explainSlowLease() string {
 }
 
 // surveyKnowsBetter reports whether a trace has newer facts about the server than the ADD. An offer to the node doesn't show
-// that the pod gets one, if the server has answered the node during the ADD too.
+// that the pod gets one, if the server has answered the node during the ADD too, or if OVN's relay may drop the pod's.
 func (a *attachment) surveyKnowsBetter(u *evidence.Unanswered) bool {
-	return a.Node != nil && !(u.AnsweringServer.IsValid() && len(offersOf(a.Node.Servers.Servers)) > 0)
+	return a.Node != nil && !((u.AnsweringServer.IsValid() || a.isRelayed()) && len(offersOf(a.Node.Servers.Servers)) > 0)
 }
 
 // unansweredAdd applies the rule about DHCP servers to what the node has known during an ADD.
@@ -156,6 +161,12 @@ func (a *attachment) unansweredAdd(exchange *evidence.Exchange) Result {
 	u := exchange.Unanswered
 	f := serverFacts{conf: u.Wiring, siteAnswers: u.SiteAnswers, holdersServer: u.AnsweringServer, hasLeases: u.HasLeases, ignoresHolder: u.HasServerStopped}
 	f.client = dhcpClient{need: needsLease, macText: a.macText(), isVM: a.hasGuest(), isStarting: true, isAskedFor: true, wasServed: exchange.Former.IsValid()}
+	f.client.lacksOffer = true
+	f.leaseNode = a.leaseNode
+	if a.Node != nil && a.isRelayed() {
+		f.answers, f.atGateway = a.Node.Servers.Servers, a.viewAtGateway()
+		f.mayHaveReturned = !u.AnsweringServer.IsValid()
+	}
 	if u.CutOff.Reason == podevent.SiteUnreachable && !u.SiteAnswers {
 		f.cutOff = new(resultOf(a.problemFinding(u.CutOff)))
 	}
@@ -165,20 +176,32 @@ func (a *attachment) unansweredAdd(exchange *evidence.Exchange) Result {
 	return f.judge().alsoSeen("%s", a.add.Error)
 }
 
-// GivenOtherNodes corrects a waiting workload's findings by the entries of other pods, which its node can't see. A lease there
-// rules a wrong vlanID out. It calls read only if that can matter.
-func GivenOtherNodes(nadKey string, findings []finding.Finding, read func() siterules.Views) []finding.Finding {
+// GivenOtherNodes judges a waiting workload's ADD again with the entries of other pods, which its node can't see. A lease there
+// shows that the network's settings have worked. It calls read only if that can matter.
+func GivenOtherNodes(pod *corev1.Pod, nadKey string, events []Event, findings []finding.Finding, read func() siterules.Views) []finding.Finding {
 	i := slices.IndexFunc(findings, func(f finding.Finding) bool {
-		return slices.Contains(f.Causes, finding.Cause{Name: noVLAN.Name, Text: noVLAN.Text})
+		return f.Reason == podevent.DHCPServerSilent || f.Reason == podevent.NoDHCPOffer
 	})
-	if i < 0 || read().LeaseNode(nadKey) == "" {
+	if i < 0 {
 		return findings
 	}
-	r := Result{Finding: findings[i]}
-	r.Causes = slices.DeleteFunc(slices.Clone(r.Causes), func(c finding.Cause) bool { return c.Name == noVLAN.Name })
-	r.Remedies = slices.DeleteFunc(slices.Clone(r.Remedies), func(remedy finding.Remedy) bool { return remedy.Cause == noVLAN.Name })
-	r = r.causedBy(finding.SwitchPort).alsoSeen("a workload on node %s has got a lease there", read().LeaseNode(nadKey))
-	return slices.Replace(slices.Clone(findings), i, i+1, r.Finding)
+	entry, _, _ := podnet.AnnotationKeyOf(pod).Entry(pod, nadKey) // Recorded reports an unreadable one.
+	record := RecordOf(pod, nadKey, entry)
+	record.Events = events
+	a := record.attachment()
+	event, hasFailed := a.addEvent()
+	if !hasFailed {
+		return findings
+	}
+	if u := cmp.Or(event.failure.Add.DHCP, &evidence.Exchange{}).Unanswered; u == nil || u.HasLeases {
+		return findings
+	}
+	a.leaseNode = read().LeaseNode(nadKey)
+	again := a.addFindings(event)
+	if len(again) == 0 || again[0].Reason != findings[i].Reason {
+		return findings
+	}
+	return slices.Replace(slices.Clone(findings), i, i+1, again...)
 }
 
 // neverAttached returns the result for a pod whose container runtime will make no ADD for the attachment.

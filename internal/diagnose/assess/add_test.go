@@ -101,17 +101,28 @@ func TestWhenTheEventOfAnAddApplies(t *testing.T) {
 	}
 }
 
-func TestLeaseElsewhereRulesOutTheVLAN(t *testing.T) {
-	e := healthy()
-	views := siterules.NewViews(now, func(string) *podnet.NetConf { return nil })
-	read := func() siterules.Views { return views }
-	findings := []finding.Finding{OfAdd("", unansweredOn(100, evidence.Unanswered{}))}
-	if got := causeNamesOf(GivenOtherNodes(e.NADKey, findings, read)[0]); got != "wrong-vlan server-down no-address" {
-		t.Errorf("without any lease: got %q", got)
-	}
-	views.Add(e.Subject)
-	if got := GivenOtherNodes(e.NADKey, findings, read)[0]; causeNamesOf(got) != "server-down no-address switch-port" || len(got.Remedies) != 3 {
-		t.Errorf("with a lease on another node: got %+v", got)
+func TestLeaseElsewhereNarrowsTheCauses(t *testing.T) {
+	relayed := unansweredOn(0, evidence.Unanswered{})
+	relayed.DHCP.Unanswered.Router = layer3Router
+	for _, test := range []struct {
+		add           evidence.Add
+		before, after string
+	}{
+		{unansweredOn(100, evidence.Unanswered{}), "wrong-vlan server-down no-address", "server-down no-address switch-port"},
+		{relayed, "server-down wrong-scope return-route tunnel dropped-reply", "server-down wrong-scope tunnel dropped-reply"},
+	} {
+		views := siterules.NewViews(now, func(string) *podnet.NetConf { return nil })
+		record := Record{Pod: waitingPod(), NADKey: "default/lan", Events: []Event{eventAbout(t, "default/lan", test.add)}}
+		causes := func() string {
+			return causeNamesOf(GivenOtherNodes(record.Pod, record.NADKey, record.Events, Recorded(record), func() siterules.Views { return views })[0])
+		}
+		if got := causes(); got != test.before {
+			t.Errorf("without any lease: got %q, want %q", got, test.before)
+		}
+		views.Add(healthy().Subject)
+		if got := causes(); got != test.after {
+			t.Errorf("with a lease on another node: got %q, want %q", got, test.after)
+		}
 	}
 }
 
@@ -195,6 +206,7 @@ func TestForgedEventOfAnAdd(t *testing.T) {
 		"refusal":         func(a *evidence.Add, _ *evidence.Unanswered) { a.DHCP.Refusals, a.DHCP.Refusal = 1, text },
 		"conflict":        func(a *evidence.Add, _ *evidence.Unanswered) { a.DHCP.Conflict = text },
 		"mismatch":        func(a *evidence.Add, _ *evidence.Unanswered) { a.DHCP.Mismatch = text },
+		"defects":         func(a *evidence.Add, _ *evidence.Unanswered) { a.DHCP.Defects = text },
 		"physicalNetwork": func(_ *evidence.Add, u *evidence.Unanswered) { u.PhysicalNetworkName = text },
 		"answeringServer": func(_ *evidence.Add, u *evidence.Unanswered) { u.AnsweringServer = addr },
 		"router":          func(_ *evidence.Add, u *evidence.Unanswered) { u.Router.Server = addr },

@@ -116,7 +116,7 @@ func (a *attachment) dhcpClientFinding(p entryproblem.Problem) finding.Finding {
 	case p.Advisory && p.Reason != podevent.PortSecurityDropped:
 		f.Remedies = []finding.Remedy{{Text: "nothing, unless the workload needs this lease: then " + a.checkServerLog(p)}}
 		if p.Reason == podevent.DHCPRenewalUnanswered {
-			f.Remedies[0].Text = a.checkServerLog(p) + ", and check that firewalls pass unicast to its UDP port 67"
+			f.Remedies[0].Text = a.checkServerLog(p) + ", and check that firewalls pass unicast to its UDP port 67, and that its server identifier is an address at which clients reach it"
 		}
 		return f
 	case p.Reason == podevent.PortSecurityDropped:

@@ -347,7 +347,11 @@ func (n networkNode) checkOffers() Result {
 		return n.network.weigh(r)
 	}
 	if l, isOverlay := n.pod.layout.(overlay); isOverlay && l.checkScope(n.pod).hasFailed() {
-		return l.checkScope(n.pod)
+		r = l.checkScope(n.pod)
+		if offer, _ := l.answer(n.pod); n.found().Unleased > 0 && scopeMisfit(l.router.Gateway, offer.Offer).text != "" { // The node rejects such offers.
+			return n.network.weigh(r).withImpact(finding.Outage)
+		}
+		return r
 	}
 	if offers := offersOf(n.servers()); !sharesServerOrSubnet(offers, n.network.usual) {
 		const remedy = "unless each rack has its own routed subnet, check that the node's switch port is on the same VLAN as those of the other nodes"

@@ -146,6 +146,16 @@ func (n CheckedNode) site() evidence.Reachability {
 	return *n.Answer.Reachability
 }
 
+// Surveys returns the answers of the nodes that were asked to look for the DHCP server.
+func (n *NetworkFacts) Surveys(nodes []CheckedNode) (answers []*evidence.Node) {
+	for _, node := range nodes {
+		if node.Answer != nil && !n.lacksNodePort(node.Name) {
+			answers = append(answers, node.Answer)
+		}
+	}
+	return answers
+}
+
 // LeftOut returns the nodes that have asked in vain for a reply that another node has got.
 func (n *NetworkFacts) LeftOut(nodes []CheckedNode) (out []*CheckedNode) {
 	serverReplies := slices.ContainsFunc(nodes, func(node CheckedNode) bool { return len(node.servers()) > 0 })

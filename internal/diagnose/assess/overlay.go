@@ -211,8 +211,10 @@ func (l overlay) checkScope(a *attachment) Result {
 	if !l.router.Gateway.IsValid() {
 		return skipped("the node has no subnet in ipam.relay.nodeSubnets")
 	}
+	if rejected := a.rejectedOffer(); rejected != nil {
+		return explainRejection(rejected)
+	}
 	subnet, router := l.router.Subnet(), l.router.Gateway.Addr()
-	remedy := l.scopeRemedy()
 	s, _ := l.answer(a)
 	offer := l.mismatch(s.Offer, s.Gateway)
 	var leased netip.Prefix
@@ -221,15 +223,15 @@ func (l overlay) checkScope(a *attachment) Result {
 	}
 	lease := l.mismatch(leased, a.leasedGateway())
 	switch {
-	case lease != "" && s.Offer.IsValid() && offer == "":
-		return failed(podevent.DHCPScopeMismatch, "the pod's lease %s", lease).
+	case lease.text != "" && s.Offer.IsValid() && offer.text == "":
+		return failed(podevent.DHCPScopeMismatch, "the pod's lease %s", lease.text).
 			advise("the server's offers to new clients are right: check for a reservation with options of its own; then wait for the renewal, or " + a.recreate())
-	case lease != "":
-		return failed(podevent.DHCPScopeMismatch, "the pod's lease %s", lease).advise(remedy)
-	case offer != "" && a.hasAddress():
-		return warning(podevent.DHCPScopeMismatch, "the pod has an address, but the server's offer to a new client %s", offer).advise(remedy)
-	case offer != "":
-		return failed(podevent.DHCPScopeMismatch, "the server's offer %s", offer).advise(remedy)
+	case lease.text != "":
+		return failed(podevent.DHCPScopeMismatch, "the pod's lease %s", lease.text).causedBy(lease.cause)
+	case offer.text != "" && a.hasAddress():
+		return warning(podevent.DHCPScopeMismatch, "the pod has an address, but the server's offer to a new client %s", offer.text).causedBy(offer.cause)
+	case offer.text != "":
+		return failed(podevent.DHCPScopeMismatch, "the server's offer %s", offer.text).causedBy(offer.cause)
 	case !s.Offer.IsValid() && !leased.IsValid() && a.hasAddress():
 		return skipped("the address has come without a lease, and there is no offer to check")
 	case !s.Offer.IsValid() && !leased.IsValid():
@@ -257,24 +259,19 @@ func (l overlay) isLeasedElsewhere(a *attachment) bool {
 	return a.entry.DHCP.Server.IsValid() && subnet.IsValid() && leased.IsValid() && !subnet.Contains(leased)
 }
 
-// mismatch says what is wrong with an address and its gateway; "" for nothing, or if there is no address.
-func (l overlay) mismatch(address netip.Prefix, gateway netip.Addr) string {
-	subnet, router := l.router.Subnet(), l.router.Gateway.Addr()
-	switch {
-	case !address.IsValid(), !subnet.IsValid():
-		return ""
-	case !subnet.Contains(address.Addr()):
-		return fmt.Sprintf("has %s, which is outside %s", address, subnet)
-	case address.Bits() != subnet.Bits():
-		return fmt.Sprintf("has the wrong subnet mask: %s, but the subnet is %s", address, subnet)
-	case address.Addr() == router:
-		return fmt.Sprintf("has the router's own address, %s", router)
+// mismatch says what is wrong with an address and its gateway.
+func (l overlay) mismatch(address netip.Prefix, gateway netip.Addr) misfit {
+	router := l.router.Gateway.Addr()
+	wrongOption := finding.Candidate{Name: finding.WrongRouter.Name, Text: "the DHCP server's router option is wrong", Remedy: l.scopeRemedy()}
+	switch m := scopeMisfit(l.router.Gateway, address); {
+	case m.text != "", !address.IsValid():
+		return m
 	case !gateway.IsValid():
-		return fmt.Sprintf("names no usable router; it must be %s", router)
+		return misfit{fmt.Sprintf("names no usable router; it must be %s", router), wrongOption}
 	case gateway != router:
-		return fmt.Sprintf("has the wrong router option: %s instead of %s", gateway, router)
+		return misfit{fmt.Sprintf("has the wrong router option: %s instead of %s", gateway, router), wrongOption}
 	}
-	return ""
+	return misfit{}
 }
 
 // withZoneFaults adds the faults of the tunnels between zones to the finding about the gateway node.

@@ -99,6 +99,9 @@ func (a *attachment) servers() Result {
 func (a *attachment) judgeServersFor(client dhcpClient) Result {
 	f := a.serverFacts()
 	f.client = client
+	if u := a.unanswered(); u != nil && a.isRelayed() { // The controller's sample of workloads may lack this node.
+		f.hasLeases = f.hasLeases || u.HasLeases
+	}
 	other := a.WorkloadWithNeighbor()
 	f.neighbor = other.Neighbor
 	f.neighborIsBorrowed = true
@@ -122,7 +125,7 @@ func (a *attachment) serverFacts() serverFacts {
 	n := a.Node
 	f := serverFacts{
 		conf: evidence.WiringOf(a.conf, a.node), network: a.Evidence, hasSurveyed: true, answers: n.Servers.Servers, elsewhere: n.Elsewhere,
-		holdersServer: n.HoldersServer(), siteAnswers: a.siteAnswers(), cutOff: a.cutOff(), movedFrom: n.MovedFrom,
+		holdersServer: n.HoldersServer(), siteAnswers: a.siteAnswers(), cutOff: a.cutOff(), movedFrom: n.MovedFrom, atGateway: a.viewAtGateway(),
 	}
 	if n.LeaseHolder != nil {
 		f.leaseNode = n.Name
@@ -132,6 +135,7 @@ func (a *attachment) serverFacts() serverFacts {
 	for _, other := range a.OtherWorkloads() {
 		if other.HasGotLease {
 			f.leaseNode = cmp.Or(f.leaseNode, other.Node)
+			f.hasLeases = f.hasLeases || other.Node == n.Name
 		}
 		if other.ReachesSite {
 			f.workingNode = cmp.Or(f.workingNode, other.Node)
@@ -172,7 +176,7 @@ func (a *attachment) dhcpClient() dhcpClient {
 		isVM:            podnet.VMName(a.Subject) != "",
 		isStarting:      a.add != nil,
 		isOnTrunk:       trunk.IsVLAN(a.Interface),
-		isAnswered:      exchange.Refusals > 0 || exchange.Conflict != "" || exchange.Mismatch != "",
+		isAnswered:      exchange.Refusals > 0 || exchange.Conflict != "" || exchange.Mismatch != "" || exchange.Rejected != nil || exchange.Defects != "",
 		former:          cmp.Or(a.entry.Leased().Addr(), d.Renewal.Lapsed, d.Former, exchange.Former),
 		outcomeOfExpiry: a.outcomeOfExpiry(),
 	}
@@ -182,6 +186,7 @@ func (a *attachment) dhcpClient() dhcpClient {
 		}
 	}
 	c.wasServed = c.former.IsValid() || d.State == podnet.StateLost && !a.awaitsFirstLease()
+	c.lacksOffer = a.isRelayed() && a.unanswered() != nil && a.viewAtGateway().dropped != ""
 	c.isAskedFor = c.isStarting || !c.isVM || d.Answer != nil
 	isRetrying := a.add != nil && a.add.DHCP != nil && a.add.Ended.IsZero()
 	switch lease := checkLease(a); {
@@ -192,6 +197,16 @@ func (a *attachment) dhcpClient() dhcpClient {
 		c.need = needsLease
 	}
 	return c
+}
+
+func (a *attachment) isRelayed() bool { return a.conf != nil && a.conf.DHCP.Relay != nil }
+
+// unanswered returns what the node has known during the attachment's last ADD to which no server has replied, or nil.
+func (a *attachment) unanswered() *evidence.Unanswered {
+	if a.add == nil || a.add.DHCP == nil {
+		return nil
+	}
+	return a.add.DHCP.Unanswered
 }
 
 // smallestMTU is the size of packets that every IPv4 host takes (RFC 791).

@@ -57,6 +57,10 @@ type serverFacts struct {
 	// neighborIsBorrowed says that it is the gateway of another node's workload, and so may be in another rack's subnet.
 	neighborIsBorrowed bool
 	others             nodesSummary
+	// mayHaveReturned says that answers are newer than the client's requests, during which no server was known to answer.
+	mayHaveReturned bool
+	// atGateway is the zero value unless a trace has had the gateway node of a layer2 or layer3 network listen.
+	atGateway gatewayView
 }
 
 // dhcpClient is the workload for whose sake the servers are looked at.
@@ -73,6 +77,8 @@ type dhcpClient struct {
 	isAskedFor bool
 	// isAnswered says that a server has replied to these requests, although with no usable lease.
 	isAnswered bool
+	// lacksOffer says that its ADD has got no offer, whatever the node gets.
+	lacksOffer bool
 	// lacksRenewals says that its requests to renew its lease go unanswered.
 	lacksRenewals   bool
 	outcomeOfExpiry string
@@ -90,8 +96,18 @@ const (
 
 // judge is the only rule about a segment's DHCP servers.
 func (f serverFacts) judge() Result {
+	r := f.judgeAnswers()
+	if f.atGateway.dropped == "" || r.Reason != podevent.DHCPServerSilent && r.Reason != podevent.NoDHCPOffer {
+		return r
+	}
+	r.Causes, r.Remedies = nil, nil // The reply itself leaves no doubt.
+	return r.alsoSeen("%s", f.atGateway.dropped).causedBy(f.atGateway.cause)
+}
+
+// judgeAnswers goes by the replies that reach the nodes.
+func (f serverFacts) judgeAnswers() Result {
 	switch offers := offersOf(f.answers); {
-	case len(offers) > 0:
+	case len(offers) > 0 && !f.client.lacksOffer:
 		return f.judgeOffers(offers)
 	case f.client.isAnswered:
 		return ok("one answers the pod's own requests")
@@ -135,15 +151,17 @@ func (f serverFacts) judgeOffers(offers []evidence.Server) Result {
 // judgeMissingOffer handles a server that runs, but makes no offer to a new client.
 func (f serverFacts) judgeMissingOffer() Result {
 	seen, causes := f.explainMissingOffer()
-	_, isRelayed := f.relay()
+	router, isRelayed := f.relay()
 	const harmless = "nothing if it serves only known clients; otherwise "
 	switch c := f.client; {
-	case f.mayLackScope() && f.others.offered.IsValid() && (c.need == needsLease || c.need == willNeedLease):
+	case f.atGateway.dropped != "" && c.need == willNeedLease:
+		return failed(podevent.NoDHCPOffer, "%s", seen)
+	case isRelayed && !f.relayFacts().subnetHadLeases && f.others.offered.IsValid() && (c.need == needsLease || c.need == willNeedLease):
 		return failed(podevent.NoDHCPOffer, "%s, although other nodes get offers", seen).causedBy(causes...)
 	case c.need == needsLease && (c.isAskedFor || !c.wasServed):
 		return failed(podevent.NoDHCPOffer, "%s", seen).causedBy(causes...)
 	case isRelayed:
-		return warning(podevent.NoDHCPOffer, "%s", seen).advise(harmless + f.checkScope())
+		return warning(podevent.NoDHCPOffer, "%s", seen).advise(harmless + checkRelayedScope(router))
 	case c.need == willNeedLease:
 		const remedy = harmless + "check that its scope has free addresses, of which this check may hold as many as --parallel"
 		return warning(podevent.NoDHCPOffer, "%s", seen).advise(remedy)
@@ -159,7 +177,7 @@ func (f serverFacts) judgeHarmlessSilence() Result {
 	}
 	check := "check that the DHCP server is running"
 	if router, isRelayed := f.relay(); isRelayed {
-		check = checkRelayedServer(router)
+		check = checkRelayedServer(router) + "; if there are some, " + checkRelayedScope(router)
 	}
 	if f.ignoresHolder && f.client.need == needsRenewals {
 		r := f.explainSilence().alsoSeen("%s", f.client.outcomeOfExpiry).withImpact(finding.AtRisk)
@@ -197,13 +215,10 @@ func describeHosts(all []netip.Addr) string {
 // explainMissingOffer says how the node knows that a server runs, and why that server may make no offer.
 func (f serverFacts) explainMissingOffer() (seen string, causes []finding.Candidate) {
 	if router, isRelayed := f.relay(); isRelayed {
-		// OVN drops an offer with another server identifier, which looks the same as none.
-		scope := finding.Candidate{Name: "wrong-scope", Text: "the DHCP server has no fitting scope for the network", Remedy: f.checkScope()}
-		causes = []finding.Candidate{f.noAddress(), scope}
-		if f.mayLackScope() {
-			causes = []finding.Candidate{f.missingScope(), f.noAddress()}
+		if len(offersOf(f.answers)) > 0 {
+			return fmt.Sprintf("DHCP server %s answers through the relay with an offer to the node, but no offer has arrived for %s", router.Server, f.client.macText), f.relayFacts().causes()
 		}
-		return fmt.Sprintf("DHCP server %s answers through the relay, but no offer arrives", router.Server), causes
+		return fmt.Sprintf("DHCP server %s answers through the relay, but no offer arrives", router.Server), f.relayFacts().causes()
 	}
 	if len(f.answers) > 0 {
 		servers := describeHosts(serverAddresses(f.answers))
@@ -256,45 +271,17 @@ func (f serverFacts) explainSilence() Result {
 	return f.withHistory(f.silent(f.causesWithoutHistory()...))
 }
 
-// mayLackScope reports whether the node has a subnet of its own, in which no lease is known. A server that works for the other
-// nodes of a layer3 network may have no scope for this one.
-func (f serverFacts) mayLackScope() bool {
-	hasLeaseHere := f.hasLeases || f.holdersServer.IsValid() || f.client.wasServed && !f.client.isStarting
-	return f.conf.Router.Layer3.IsValid() && !hasLeaseHere
-}
-
-func (f serverFacts) missingScope() finding.Candidate {
-	text := fmt.Sprintf("the DHCP server has no scope for the node's subnet, %s", f.conf.Router.Subnet())
-	return finding.Candidate{Name: "wrong-scope", Text: text, Remedy: f.checkScope()}
-}
-
-// missingRoute is the cause of a layer3 network whose requests reach the server, but whose replies get lost in the site.
-func missingRoute(r topology.Router) finding.Candidate {
-	return finding.Candidate{
-		Name:   finding.ReturnRoute.Name,
-		Text:   fmt.Sprintf("the physical network has no route back to %s", r.Subnet()),
-		Remedy: fmt.Sprintf("check that your gateway routes all of %s to %s", r.Routed(), r.Uplink.Addr()),
-	}
-}
-
 func (f serverFacts) explainSilentRelay() Result {
-	router, _ := f.relay()
-	server := finding.Candidate{Name: finding.ServerDown.Name, Text: "the DHCP server is down, or its replies don't reach the relay", Remedy: checkRelayedServer(router)}
+	causes := f.relayFacts().causes()
 	switch {
-	case f.mayLackScope() && f.others.served > 0:
-		return f.silentAlthough(f.servedElsewhere(), f.missingScope(), missingRoute(router), finding.Tunnel)
-	case f.mayLackScope() && f.others.unserved > 0: // A fault that all nodes share is likelier than one in each scope.
-		return f.withHistory(f.silent(missingRoute(router), server, f.missingScope(), wayToRelayedServer))
-	case f.mayLackScope():
-		return f.withHistory(f.silent(f.missingScope(), missingRoute(router), server, wayToRelayedServer))
 	case f.others.served > 0:
-		return f.silentAlthough(f.servedElsewhere(), finding.Tunnel)
-	case f.siteAnswers && (f.client.wasServed || f.leaseNode != ""):
-		return f.withHistory(f.silentAlthough("the router's next hop answers", server))
+		return f.silentAlthough(f.servedElsewhere(), causes...)
 	case f.siteAnswers:
-		return f.silent(server, f.noAddress())
+		return f.withHistory(f.silentAlthough("the router's next hop answers", causes...))
+	case f.atGateway.hasRequest:
+		return f.withHistory(f.silentAlthough("the requests leave the gateway node", causes...))
 	}
-	return f.withHistory(f.silent(server, f.noAddress(), wayToRelayedServer))
+	return f.withHistory(f.silent(causes...))
 }
 
 func (f serverFacts) silent(causes ...finding.Candidate) Result {
@@ -483,20 +470,5 @@ func (f serverFacts) causesWithoutHistory() []finding.Candidate {
 	return []finding.Candidate{noVLAN, f.serverDown(), f.noAddress()}
 }
 
-var (
-	noVLAN = finding.Candidate{Name: "wrong-vlan", Text: "vlanID is wrong, or the node's switch port lacks that VLAN or filters MAC addresses",
-		Remedy: "check vlanID, that the node's switch port has the VLAN, and that there is no " + finding.MACFilter.Text}
-	wayToRelayedServer = finding.Candidate{Name: finding.Tunnel.Name, Text: "the tunnel to the active gateway node is broken, or that node doesn't reach the physical network",
-		Remedy: finding.Tunnel.Remedy + "; then " + finding.GatewayUplink.Remedy}
-)
-
-func (f serverFacts) checkScope() string {
-	router, _ := f.relay()
-	return fmt.Sprintf("check that it has a scope for %s with free addresses, and with %s as server identifier", router.Subnet(), router.Server)
-}
-
-func checkRelayedServer(r topology.Router) string {
-	return fmt.Sprintf("look for requests from relay %s in the server's log. If there are none, check that it is running, its address (ipam.relay.server), and the way to UDP port 67. "+
-		"If there are, check its scope for %s, its route there through %s, and that it replies from %s, with that server identifier",
-		r.Gateway.Addr(), r.Subnet(), r.Uplink.Addr(), r.Server)
-}
+var noVLAN = finding.Candidate{Name: "wrong-vlan", Text: "vlanID is wrong, or the node's switch port lacks that VLAN or filters MAC addresses",
+	Remedy: "check vlanID, that the node's switch port has the VLAN, and that there is no " + finding.MACFilter.Text}

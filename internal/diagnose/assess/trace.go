@@ -233,6 +233,8 @@ type attachment struct {
 	record   Record
 	// silentNodes counts the other nodes that the same peer doesn't answer.
 	silentNodes int
+	// leaseNode is a node on which another pod's entry shows a lease on the segment. Only status sets it.
+	leaseNode string
 	// add is the last ADD of this pod, unless the pod is attached.
 	add *evidence.Add
 }

@@ -155,7 +155,7 @@ func Of(pod *corev1.Pod, served func(nad string) bool, reported Problems) []Atta
 	describe := func(key string, e podnet.Entry, err error) Attachment {
 		record := recordOf(key, e)
 		record.EntryError = err
-		record.Events = assess.EventsIn(pod.Namespace, reported.byPod[podnet.UID(pod)])
+		record.Events = reported.EventsOf(pod)
 		return newAttachment(record)
 	}
 	var out []Attachment

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // Problem is something that was reported on a pod, or that follows from its annotation.
@@ -66,6 +67,11 @@ type Problems struct {
 
 	byPod map[types.UID][]assess.Event
 	kept  int
+}
+
+// EventsOf returns the Events that count for a pod.
+func (all *Problems) EventsOf(pod *corev1.Pod) []assess.Event {
+	return assess.EventsIn(pod.Namespace, all.byPod[podnet.UID(pod)])
 }
 
 // Add adds what an Event of type Warning says about a pod. It drops what would exceed MaxProblems.

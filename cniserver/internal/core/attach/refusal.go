@@ -14,8 +14,10 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/cnierr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/conflicts"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/leases"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/newaddress"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/podapi"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
@@ -29,7 +31,8 @@ func (q *inquiry) refusal(ctx context.Context, d newaddress.Decision) error {
 		}
 		return notAllowedError(f, ctx.Err())
 	case newaddress.OutsideSubnet, newaddress.AddressOfRouter, newaddress.WrongMask:
-		return scopeError(f, d.Reason, q.add.Node, q.a.Segment().IsLayer3)
+		offer := evidence.RejectedOffer{Address: f.Addr, Router: f.Router}
+		return leases.WithRejectedOffer(offer, scopeError(f, d.Reason, q.add.Node, q.a.Segment().IsLayer3))
 	case newaddress.HostHasMAC:
 		// Remedy: Give the pod or VM another MAC address. If the other host is the original of a copied VM, stop that.
 		err := cnierr.WithCode(types.ErrTryAgainLater, fmt.Errorf("MAC address %s is in use by a running host with the address %s on %s", f.MAC, f.Addr.Addr(), q.a.Segment()))
@@ -73,10 +76,10 @@ func scopeError(f newaddress.Facts, why newaddress.Reason, node string, isLayer3
 		// Remedy: Give the DHCP server's scope the netmask of the network's subnet. dnsmasq needs it in `dhcp-range`.
 		return fmt.Errorf("DHCP server %s offers the netmask %s (%s), but subnet %s has %s: correct the netmask of the server's scope", f.Server, netmask(f.Addr), f.Addr, subnet, netmask(subnet))
 	case isLayer3:
-		// Remedy: Give the DHCP server [a scope for each node's subnet](../guides/layer3.md#create-the-scopes).
-		return fmt.Errorf("DHCP server %s offers %s, which is outside the subnet of node %s, %s: give the server a separate scope for that subnet", f.Server, f.Addr.Addr(), node, subnet)
+		// Remedy: Give the DHCP server [a scope for each node's subnet](../guides/layer3.md#create-the-scopes), with that subnet's netmask. dnsmasq needs it in `dhcp-range`.
+		return fmt.Errorf("DHCP server %s offers %s, which is outside the subnet of node %s, %s: give the server a separate scope for that subnet, with the netmask %s", f.Server, f.Addr.Addr(), node, subnet, netmask(subnet))
 	}
-	return fmt.Errorf("DHCP server %s offers %s, which is outside the network's subnet %s: give the server a separate scope for that subnet", f.Server, f.Addr.Addr(), subnet)
+	return fmt.Errorf("DHCP server %s offers %s, which is outside the network's subnet %s: give the server a separate scope for that subnet, with the netmask %s", f.Server, f.Addr.Addr(), subnet, netmask(subnet))
 }
 
 func netmask(p netip.Prefix) net.IP { return net.IP(net.CIDRMask(p.Bits(), 32)) }

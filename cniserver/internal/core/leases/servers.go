@@ -6,6 +6,8 @@ package leases
 import (
 	"context"
 	"net/netip"
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/dhcpservers"
@@ -87,6 +89,18 @@ func (m *Manager) latestServerOn(on state.Segment) (s dhcpservers.Server, hasLea
 		return dhcpservers.AnyOn(on), false
 	}
 	return dhcpservers.Server{Segment: on, Addr: newest.Server}, true
+}
+
+// HasLeftoverLease reports whether the node keeps a lease on a segment that no running workload has: one that it has not been able
+// to release, or that an ADD has taken over. After a power cut, only these show that the segment's server has served the node.
+func (m *Manager) HasLeftoverLease(on state.Segment) bool {
+	keys := sync.OnceValue(func() []string { return slices.Concat(m.keeper.Keys()) })
+	for key, a := range m.attachments.All() {
+		if !a.IsLive() && a.Segment() == on && !a.HasFollowedEdit() && slices.Contains(keys(), key) {
+			return true
+		}
+	}
+	return false
 }
 
 // testServerIfSlow tests the segment's server while an ADD waits for its lease, until stop is called. Afterwards the ADD has no time for that.

@@ -8,8 +8,11 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
+	"strings"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/cnierr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
@@ -36,7 +39,7 @@ func (e *unansweredError) Error() string {
 	// Error: no DHCP server answers on …
 	// Error: no offer comes from … through the relay
 	// Remedy: If the network has never worked, check its `vlanID` and the node's switch port. If the network used to work, check the DHCP
-	// server and its relay.
+	// server and its relay. On a layer2 or layer3 network, `trace` [narrows the causes down](diagnostics.md#behind-ovns-relay).
 	return fmt.Sprintf("%s (%v)", e.conclusion, e.exchange)
 }
 
@@ -48,23 +51,52 @@ func WithoutConclusion(err error) error {
 	return err
 }
 
+// rejectedOfferError is the error of an ADD whose offer doesn't fit the subnet of a layer2 or layer3 network.
+type rejectedOfferError struct {
+	error
+	offer evidence.RejectedOffer
+}
+
+func (e *rejectedOfferError) Unwrap() error { return e.error }
+
+// WithRejectedOffer marks an error as the rejection of an offer, so that ExchangeOf finds the offer.
+func WithRejectedOffer(offer evidence.RejectedOffer, err error) error {
+	return cnierr.WithReason(podevent.DHCPScopeMismatch, &rejectedOfferError{err, offer})
+}
+
 // ExchangeOf returns what an ADD's error shows about a DHCP exchange that has led to no lease, or nil if it has another cause.
 func ExchangeOf(a *state.Add, err error) *evidence.Exchange {
 	if IsAddressMismatch(err) {
 		return &evidence.Exchange{Mismatch: err.Error()}
+	}
+	if rejection, ok := errors.AsType[*rejectedOfferError](err); ok {
+		return &evidence.Exchange{Rejected: &rejection.offer, Former: a.Preferred}
 	}
 	silence, ok := errors.AsType[*dhcp.SilenceError](err)
 	if !ok {
 		return nil
 	}
 	exchange := &evidence.Exchange{Refusals: silence.NAKs, Refusal: silence.NAK, Conflict: silence.Conflict, Received: silence.Received, Former: a.Preferred}
+	exchange.Defects = describeDefects(silence)
 	if unanswered, ok := errors.AsType[*unansweredError](err); ok {
 		exchange.Unanswered = unanswered.facts
 	}
 	return exchange
 }
 
+// describeDefects says why the client has discarded replies to its own requests, or returns "" if it has not.
+func describeDefects(s *dhcp.SilenceError) string {
+	var parts []string
+	for _, reason := range slices.Sorted(maps.Keys(s.Discarded)) {
+		if dhcpreply.IsDefect(reason) {
+			parts = append(parts, fmt.Sprint(s.Discarded[reason], " ", reason))
+		}
+	}
+	return strings.Join(parts, ", ")
+}
+
 // isUnanswered reports whether an exchange has sent requests, and got no DHCP message back. Other errors name their own cause.
+// A REQUEST shows no answer, because a client that still has a lease on disk begins with one.
 func isUnanswered(err error) bool {
 	s, ok := errors.AsType[*dhcp.SilenceError](err)
 	if !ok {
@@ -72,7 +104,7 @@ func isUnanswered(err error) bool {
 	}
 	unusable := maps.Clone(s.Discarded)
 	delete(unusable, dhcpreply.ForAnotherClient)
-	return s.Discovers > 0 && s.Requests == 0 && s.NAKs == 0 && len(unusable) == 0 && s.SendErr == nil
+	return s.Discovers > 0 && s.Answers == 0 && s.NAKs == 0 && len(unusable) == 0 && s.SendErr == nil
 }
 
 // explainSilence adds the node's conclusion to the error of an ADD if no server has replied, and otherwise names the segment.
@@ -95,6 +127,7 @@ func (m *Manager) explainSilence(a *state.Add, err error) error {
 func (m *Manager) describeUnanswered(a *state.Add) evidence.Add {
 	facts := &evidence.Unanswered{Wiring: evidence.WiringOf(a.Conf, a.Node)}
 	m.addServerFacts(facts, a)
+	facts.HasLeases = facts.HasLeases || m.HasLeftoverLease(a.Segment())
 	for _, other := range m.attachments.All() {
 		if !other.IsLive() || other.Segment() != a.Segment() {
 			continue

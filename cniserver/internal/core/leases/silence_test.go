@@ -50,7 +50,7 @@ func TestExplainSilence(t *testing.T) {
 		m.hooks.SiteOf = func(state.Attachment) (sitereport.Verdict, entryproblem.Problem) {
 			return test.verdict, entryproblem.Problem{Reason: test.reason, Message: "any wording"}
 		}
-		var silence error = &dhcp.SilenceError{Discovers: 9, Discarded: map[string]int{dhcpreply.ForAnotherClient: 16}}
+		var silence error = &dhcp.SilenceError{Discovers: 9, Requests: 5, Discarded: map[string]int{dhcpreply.ForAnotherClient: 16}}
 		err := m.explainSilence(test.add, silence)
 		f := assess.OfAdd(test.add.VM, evidence.Add{Step: evidence.StepAcquireLease, DHCP: ExchangeOf(test.add, err)})
 		if !strings.Contains(f.Message(), want) {
@@ -62,6 +62,14 @@ func TestExplainSilence(t *testing.T) {
 		var refusal error = &dhcp.SilenceError{Discovers: 1, Requests: 1, NAKs: 1}
 		if err := m.explainSilence(test.add, refusal); ExchangeOf(test.add, err).Unanswered != nil {
 			t.Errorf("a server that refuses is called silent: %v", err)
+		}
+		var onlyOffers error = &dhcp.SilenceError{Discovers: 1, Requests: 7, Answers: 1}
+		if err := m.explainSilence(test.add, onlyOffers); ExchangeOf(test.add, err).Unanswered != nil {
+			t.Errorf("a server that makes offers is called silent: %v", err)
+		}
+		var defective error = &dhcp.SilenceError{Discovers: 3, Discarded: map[string]int{"without lease time": 3, dhcpreply.Malformed: 1}}
+		if got := ExchangeOf(test.add, m.explainSilence(test.add, defective)); got.Unanswered != nil || got.Defects != "3 without lease time" {
+			t.Errorf("offers without a lease time give %+v", got)
 		}
 	}
 }

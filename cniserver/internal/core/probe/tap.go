@@ -138,7 +138,7 @@ type Transaction struct {
 // ListenToServers calls see with each DHCP reply that arrives on an uplink, until ctx ends or the uplink goes down. These are
 // the replies to the node's own clients, and the broadcasts for all others.
 func (p *Prober) ListenToServers(ctx context.Context, uplink vswitch.UplinkInterface, see func(ServerReply)) error {
-	socket, err := p.links.TapUplink(uplink.Name, serverReplyFilter(), false)
+	socket, err := p.links.TapUplink(uplink.Name, udpFilter(dhcpv4.ClientPort, dhcpv4.ClientPort), false)
 	if err != nil {
 		return fmt.Errorf("listen on uplink %s: %w", uplink.Name, err)
 	}
@@ -150,19 +150,20 @@ func (p *Prober) ListenToServers(ctx context.Context, uplink vswitch.UplinkInter
 	return nil
 }
 
-// serverReplyFilter passes UDP to port 68, unless the packet has IP options. The register X holds the length of the VLAN tag.
-func serverReplyFilter() []bpf.Instruction {
+// udpFilter passes UDP to a range of ports, unless the packet has IP options. The register X holds the length of the VLAN tag.
+func udpFilter(firstPort, lastPort uint32) []bpf.Instruction {
 	return []bpf.Instruction{
 		bpf.LoadConstant{Dst: bpf.RegX},
 		bpf.LoadAbsolute{Off: 12, Size: 2},
 		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: unix.ETH_P_8021Q, SkipTrue: 1},
 		bpf.LoadConstant{Dst: bpf.RegX, Val: ether.VLANTagLen},
 		bpf.LoadIndirect{Off: 12, Size: 2},
-		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: ether.TypeIPv4, SkipTrue: 5},
+		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: ether.TypeIPv4, SkipTrue: 6},
 		bpf.LoadIndirect{Off: ether.HeaderLen + 9, Size: 1},
-		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: ether.ProtocolUDP, SkipTrue: 3},
+		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: ether.ProtocolUDP, SkipTrue: 4},
 		bpf.LoadIndirect{Off: ether.HeaderLen + ipv4HeaderLen + 2, Size: 2},
-		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: dhcpv4.ClientPort, SkipTrue: 1},
+		bpf.JumpIf{Cond: bpf.JumpLessThan, Val: firstPort, SkipTrue: 2},
+		bpf.JumpIf{Cond: bpf.JumpGreaterThan, Val: lastPort, SkipTrue: 1},
 		bpf.RetConstant{Val: dhcpSnapLen},
 		bpf.RetConstant{},
 	}

@@ -36,6 +36,8 @@ const (
 	// dhcp.Reach finds out whether the next hop answers other addresses. If the node's frame rate is capped, the
 	// request may first have to wait for its turn.
 	gatewayTimeout = 4 * time.Second
+	// relayListenTime is how long a gateway node listens to OVN's relay. A waiting ADD repeats its request within that time.
+	relayListenTime = 5 * time.Second
 )
 
 // Collector gathers the information that the trace command requests from a node.
@@ -119,6 +121,12 @@ func NewCollector(cfg Config) *Collector {
 func (c *Collector) Answer(ctx context.Context, q evidence.Question) (n evidence.Node) {
 	if q.Audit != nil {
 		return evidence.Node{Name: c.node, Audit: c.describeAudited(ctx, *q.Audit)}
+	}
+	if q.Relay != nil {
+		ctx, cancel := context.WithTimeout(ctx, relayListenTime)
+		defer cancel()
+		uplink := state.Segment{PhysicalNetwork: q.PhysicalNetwork, VLAN: q.VLAN}
+		return evidence.Node{Name: c.node, Relayed: c.prober.OverhearRelay(ctx, uplink, q.Relay.Clients)}
 	}
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()

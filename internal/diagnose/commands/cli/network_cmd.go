@@ -215,6 +215,7 @@ func (c *traceCommand) checkNetwork(ctx context.Context, network *netcheck.Netwo
 	if err := context.Cause(asking); err != nil {
 		return netcheck.Report{}, err
 	}
+	network.Relayed = overhearRelay(ctx, d, network.Evidence, network.Conf, network.Surveys(nodes))
 	return netcheck.Diagnose(network, nodes), nil
 }
 

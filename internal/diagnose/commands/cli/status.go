@@ -406,7 +406,7 @@ func (l *lister) reconsider(pod *corev1.Pod, a *status.Attachment) {
 	}
 	if !l.watching {
 		findings = siterules.Narrowed(pod, a.Network, findings, l.siteViews)
-		findings = assess.GivenOtherNodes(a.Network, findings, l.siteViews)
+		findings = assess.GivenOtherNodes(pod, a.Network, l.problems.EventsOf(pod), findings, l.siteViews)
 	}
 	a.Findings = nil
 	a.Problems = nil

@@ -88,6 +88,7 @@ func checkAttachments(ctx context.Context, from cluster, d daemons, o traceOptio
 		e.WorkingNode = findWorkingNode(ctx, d, e)
 		collectForRemedies(ctx, from, d, &e)
 		e.Compared = compareServers(ctx, d, e)
+		e.Relayed = overhearRelay(ctx, d, e, nadconfig.Read(podnet.NADName(key), e.NADConfig, e.PluginType).Conf, []*evidence.Node{e.Node})
 		now := time.Now()
 		checks := assess.Trace(now, e, d.podsIfNeeded(e, readPods))
 		var packets assess.Results

@@ -291,6 +291,31 @@ func compareServers(ctx context.Context, d daemons, e evidence.Evidence) []*evid
 	return slices.DeleteFunc(answers, func(n *evidence.Node) bool { return n == nil })
 }
 
+// overhearRelay returns the value of Evidence.Relayed. A node that doesn't answer only leaves more causes.
+func overhearRelay(ctx context.Context, d daemons, e evidence.Evidence, conf *podnet.NetConf, surveys []*evidence.Node) map[string][]evidence.RelayedMessage {
+	listen, repeat := assess.RelayQuestions(e, conf, surveys)
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	d.pluginType = e.PluginType
+	relayed := map[string][]evidence.RelayedMessage{}
+	var mu sync.Mutex
+	var all sync.WaitGroup
+	for name, q := range listen {
+		all.Go(func() {
+			if answer := d.askNamedNode(ctx, name, e, q); answer != nil {
+				mu.Lock()
+				defer mu.Unlock()
+				relayed[name] = answer.Relayed
+			}
+		})
+	}
+	for name, q := range repeat {
+		all.Go(func() { d.askNamedNode(ctx, name, e, q) })
+	}
+	all.Wait()
+	return relayed
+}
+
 // askNamedNode returns the answer of one node's daemon, or nil. It doesn't list the cluster's nodes.
 func (d daemons) askNamedNode(ctx context.Context, name string, e evidence.Evidence, q evidence.Question) *evidence.Node {
 	if !d.usesSockets() {
