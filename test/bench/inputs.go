@@ -24,16 +24,12 @@ func (b *bench) inputs(ctx context.Context) error {
 		Form: "interconnect", Overlays: "deploy/overlays",
 		Lab: lab.Options{Nodes: 1, OverlayGateways: 1, Layer3: true, ZonePerNode: true},
 	}
-	if err := b.measureInputs(ctx, site.Options{}, localnetInputs, tables); err != nil {
-		return err
-	}
-	if err := b.measureInputs(ctx, zone, layer3Inputs, tables); err != nil {
-		return err
-	}
+	// A list that fails ends its site, but the figures of the earlier ones are still printed.
+	err := errors.Join(b.measureInputs(ctx, site.Options{}, localnetInputs, tables), b.measureInputs(ctx, zone, layer3Inputs, tables))
 	if b.tiny {
-		return tables.tenfold.print()
+		return errors.Join(err, tables.tenfold.print())
 	}
-	return errors.Join(tables.tenfold.print(), tables.longest.print())
+	return errors.Join(err, tables.tenfold.print(), tables.longest.print())
 }
 
 type inputTables struct{ tenfold, longest table }
