@@ -21,6 +21,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entry"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitesurvey"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/uplink"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nodesubnet"
 )
 
 // This file is the controller's only writer of pods' annotations. The loop says which edit of each kind a port needs
@@ -48,6 +49,7 @@ const (
 	learnedAddressEdit
 	recordEdit
 	uplinkEdit
+	subnetEdit
 	reportEdit
 	editKinds
 )
@@ -62,6 +64,7 @@ var editNames = [editKinds]string{
 	learnedAddressEdit:  "learned address",
 	recordEdit:          "port record",
 	uplinkEdit:          "edited uplink",
+	subnetEdit:          "node's subnet",
 	reportEdit:          "problems",
 }
 
@@ -123,6 +126,18 @@ func portUplinkEdit(k rowgroup.Key, settings *uplink.Settings) *edit {
 	}
 	apply := func(old string) (string, error) { return uplink.Field.Write(old, k.NADKey(), settings) }
 	return &edit{priority: background, apply: apply, value: settings}
+}
+
+// nodeSubnetEdit returns the edit that tells a port's node its subnet, or nil if change is nil.
+func nodeSubnetEdit(k rowgroup.Key, change *derived.NodeSubnetEdit) *edit {
+	if change == nil {
+		return nil
+	}
+	apply := func(old string) (string, error) { return nodesubnet.Field.Write(old, k.NADKey(), &change.Subnet) }
+	if change.IsAwaited {
+		return &edit{priority: immediate, apply: apply, value: change}
+	}
+	return &edit{priority: background, apply: apply, value: change}
 }
 
 // setEdit says which edit of a kind a port needs now; nil for none. It replaces the one that is still waiting.

@@ -150,7 +150,7 @@ func (l *loop) answer(db Database, q evidence.Question) evidence.Controller {
 		out.Proposal = l.state.ProposeGrant(k, q.Request)
 	}
 	if q.Network != nil {
-		out.Network = l.state.DescribeNetwork(q.Network.Name)
+		out.Network = l.state.DescribeNetwork(q.Network.Name, k.NAD())
 	}
 	if err := l.zone.err(); err != nil {
 		out.ZoneError = err.Error()

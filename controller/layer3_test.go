@@ -5,13 +5,19 @@ package controller
 
 import (
 	"encoding/json"
+	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nodesubnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // layer3NAD returns overlayNAD with topology layer3. Its first gateway node is n2.
@@ -69,9 +75,9 @@ func TestLayer3RoutesFollowNodes(t *testing.T) {
 func TestLayer3EditKeepsSubnetOfPods(t *testing.T) {
 	for _, zone := range []string{"n1", "n2"} {
 		for nad, want := range map[string]string{
-			layer3NAD(`"n3":"192.0.2.64/27"`):                                         "to leave out node n1 (192.0.2.0/27) until no pod is left on that node",
-			layer3NAD(`"n1":"192.0.2.32/27"`):                                         "nodeSubnets[n1] from 192.0.2.0/27 to 192.0.2.32/27",
-			layer3NAD(`"n1":"192.0.2.0/28"`):                                          "nodeSubnets[n1] from 192.0.2.0/27 to 192.0.2.0/28",
+			layer3NAD(`"n3":"192.0.2.64/27"`):                                         "",
+			layer3NAD(`"n1":"192.0.2.32/27"`):                                         "nodeSubnets[n1] can't be 192.0.2.32/27, because pods on that node have leases in 192.0.2.0/27",
+			layer3NAD(`"n1":"192.0.2.0/28"`):                                          "nodeSubnets[n1] can't be 192.0.2.0/28",
 			layer3NAD(`"n1":"192.0.2.0/25"`):                                          "",
 			strings.Replace(layer3NAD(twoSubnets), "192.0.2.0/24", "192.0.2.0/23", 1): "subnets from 192.0.2.0/24 to 192.0.2.0/23",
 		} {
@@ -80,6 +86,9 @@ func TestLayer3EditKeepsSubnetOfPods(t *testing.T) {
 				b.change(nad)
 				b.wantProblem("in zone "+zone, want)
 				b.wantRouters("after the edit", 1)
+				if subnet := maps.Collect(settingsIn(b, "net").SubnetsByNode())["n1"]; subnet.Addr().String() != "192.0.2.0" || subnet.Bits() > 27 {
+					t.Errorf("in zone %s, the pod's node has the subnet %s", zone, subnet)
+				}
 				b.change("- Pod ns/p1")
 				b.wantProblem("without the pod", "")
 			}, layer3NAD(twoSubnets), threeNodes, podOfN1)
@@ -87,17 +96,42 @@ func TestLayer3EditKeepsSubnetOfPods(t *testing.T) {
 	}
 }
 
+// TestLayer3AddressMustFitNode gives the only pod of n1 an address from the scope of n3, which has no pods.
 func TestLayer3AddressMustFitNode(t *testing.T) {
-	startBenchInZone(t, "n1", func(b *bench) {
-		b.wantProblem("with an address of n3", "it is outside the subnet of node n1, 192.0.2.0/27")
-	}, layer3NAD(twoSubnets), threeNodes, fixture.Pod("p1", "0a:00:00:00:00:01", "192.0.2.70/27"))
+	withZonedCluster(t, func(c *zonedCluster) {
+		c.api.set(c.t, fixture.Pod("p1", "0a:00:00:00:00:01", "192.0.2.70/27"))
+		c.settle()
+		c.zones["n1"].wantProblem("with an address of n3", "it is outside the subnet of node n1, 192.0.2.0/27")
+		c.zones["n2"].wantRoutes("with an address of n3", "0.0.0.0/0 10.1.0.1", "192.0.2.0/24 discard", "192.0.2.0/27 169.254.0.1", "192.0.2.64/27 169.254.0.3")
+	}, layer3NAD(twoSubnets))
+}
+
+// TestLayer3NodeOfAnotherNAD wants the node, and the Services, to learn of a subnet that the pod's own NAD lacks.
+func TestLayer3NodeOfAnotherNAD(t *testing.T) {
+	(&bench{zone: "n1", configure: withAnnotations}).run(t, func(b *bench) {
+		b.wantProblem("without a subnet", "NoNodeSubnet")
+		b.change(renamedNAD(layer3NAD(twoSubnets), "second"))
+		b.wantProblem("with the other NAD", "")
+		if got := nodesubnet.In(b.m.Pod("ns", "p1").Annotations[podnet.Annotation], "ns/net"); got.String() != "192.0.2.0/27" {
+			t.Errorf("the entry has the subnet %s", got)
+		}
+		b.change(podOfN1)
+		o := derive.NewObserver(derive.Options{PluginType: DefaultPluginType})
+		o.SetNAD("ns/net", b.m.Object("NetworkAttachmentDefinition", "ns", "net"))
+		o.SetPod("ns/p1", b.m.Pod("ns", "p1"))
+		o.Update(time.Now())
+		if got := fmt.Sprint(o.Attachments("ns/p1")); !strings.Contains(got, "192.0.2.7") {
+			t.Errorf("an Observer has the attachments %s", got)
+		}
+	}, layer3NAD(`"n3":"192.0.2.64/27"`), threeNodes, fixture.Pod("p1", "0a:00:00:00:00:01", ""))
 }
 
 // TestLayer3OutlastsLossOfRows erases a zone's database while only the pod's record says what the network is like.
 func TestLayer3OutlastsLossOfRows(t *testing.T) {
 	for name, change := range map[string]string{
 		"deleted":  "- NetworkAttachmentDefinition ns/net",
-		"invalid":  layer3NAD(`"n1":"none"`),
+		"invalid":  edited(layer3NAD(twoSubnets), `"vlanID":7`, `"vlanID":-1`),
+		"mistyped": layer3NAD(`"n1":"none"`),
 		"rejected": layer3NAD(`"n1":"192.0.2.32/27"`),
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -153,7 +187,7 @@ func TestLayer3SecondNADOutlastsLossOfRows(t *testing.T) {
 func TestLayer3NodeWithoutSubnet(t *testing.T) {
 	startBenchInZone(t, "n1", func(b *bench) {
 		b.wantProblem("with a pod", "node n1 has no subnet")
-	}, layer3NAD(`"n3":"192.0.2.64/27"`), threeNodes, podOfN1)
+	}, layer3NAD(`"n3":"192.0.2.64/27"`), threeNodes, fixture.Pod("p1", "0a:00:00:00:00:01", ""))
 }
 
 func TestLayer3AnswerNamesUnknownNodes(t *testing.T) {

@@ -69,7 +69,7 @@ func TestRouterStaysForPodsOfOtherZones(t *testing.T) {
 
 func TestTunnelKeyIsExclusive(t *testing.T) {
 	withKey := func(key int) string {
-		return strings.NewReplacer(`name: net`, `name: copy`, `"net"`, `"copy"`, `ns/net`, `ns/copy`, `"nodes"`, fmt.Sprintf(`"tunnelKey":%d,"nodes"`, key)).Replace(overlayNAD)
+		return created(2020, edited(overlayNAD, `name: net`, `name: copy`, `"net"`, `"copy"`, `ns/net`, `ns/copy`, `"nodes"`, fmt.Sprintf(`"tunnelKey":%d,"nodes"`, key)))
 	}
 	const derived = 16044993 // all zones and releases must agree on it
 	startBenchInZone(t, "n2", func(b *bench) {

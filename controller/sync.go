@@ -212,6 +212,7 @@ func (l *loop) editAfterRows(s step) {
 	l.setEdit(s.key, auditEdit, auditGrantEdit(s.key, s.outcome.Audit))
 	l.setEdit(s.key, surveyEdit, surveyRelayEdit(s.key, s.outcome.SurveyRelay))
 	l.setEdit(s.key, uplinkEdit, portUplinkEdit(s.key, s.outcome.Uplink))
+	l.setEdit(s.key, subnetEdit, nodeSubnetEdit(s.key, s.outcome.NodeSubnet))
 	l.setEdit(s.key, recordEdit, portRecordEdit(s.outcome.Record))
 }
 

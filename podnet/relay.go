@@ -119,7 +119,7 @@ func (c *NetConf) validateOverlay() (errs field.ErrorList) {
 	if c.DHCP.Relay == nil {
 		return errs
 	}
-	errs = append(errs, validateNodeSubnets(ipam.Child("relay", "nodeSubnets"), c.Topology, c.DHCP.Relay.NodeSubnets, subnet)...)
+	errs = append(errs, validateNodeSubnets(ipam.Child("relay", "nodeSubnets"), c.Topology, c.DHCP.Relay.NodeSubnets)...)
 	return append(errs, c.DHCP.Relay.validate(ipam.Child("relay"), subnet)...)
 }
 

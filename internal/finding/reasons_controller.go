@@ -16,6 +16,11 @@ var portEvents = []Row{{
 	Meaning: "The object refers to a NAD that is missing or invalid. Running pods keep their interfaces.",
 	Remedy:  "Check the spelling of the NAD's name in the object that has the Event. If the NAD is invalid, `kubectl ovn-dhcp health` says why.",
 }, {
+	Reason: podevent.NoNodeSubnet, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
+	Place: PlacePort, Rechecked: ByController, breaks: thePort | theRow,
+	Meaning: "The pod can't start, because its node has no subnet on a layer3 network, or because the pod's NAD names one that the node can't have.",
+	Remedy:  "[Add or correct the node's subnet](../guides/layer3.md#add-or-remove-a-node) in `ipam.relay.nodeSubnets`, or run the pod on another node.",
+}, {
 	Reason: podevent.NameCollision, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod, NetworkAttachmentDefinition",
 	Place: PlacePort, Rechecked: ByController, breaks: thePort | theRow,
 	Meaning: "Two networks or two pod interfaces would get the same name in OVN, for example because one is called `a-b` and the other `a.b`.",

@@ -13,7 +13,7 @@ import (
 // Fact says in machine-readable form which attachment and address one problem of a pod is about. The controller reports
 // all problems of a pod that have the same reason in one Event, so an Event can have several facts. The pod's
 // annotation has the same facts, so they are stored data: new fields must be optional. AddressInUse, MACAddressInUse,
-// DHCPClientIDInUse and PortNotBound have them. An Event of the node daemon has one, with the attachment and, if it is
+// DHCPClientIDInUse, NoNodeSubnet and PortNotBound have them. An Event of the node daemon has one, with the attachment and, if it is
 // about a station, that station's MAC address.
 type Fact struct {
 	// Attachment is the NAD key of the pod's attachment.
@@ -22,17 +22,22 @@ type Fact struct {
 	Address  netip.Addr `json:"address,omitzero"`
 	MAC      string     `json:"mac,omitempty"`
 	ClientID string     `json:"client_id,omitempty"`
-	// Holder is the attachment that has it. It is the zero value if that is no pod's, but for example a node's.
+	// Node is the pod's node, if the attachment can have no port there.
+	Node string `json:"node,omitempty"`
+	// Holder is the attachment that has what the pod may not use. It is the zero value if that is no pod's, but for example a node's.
 	Holder Holder `json:"holder,omitzero"`
 }
 
 // IsRejection reports whether the fact names something that the attachment may not use. An ADD may be waiting for it.
-func (f Fact) IsRejection() bool { return f.Address.IsValid() || f.MAC != "" || f.ClientID != "" }
+func (f Fact) IsRejection() bool {
+	return f.Address.IsValid() || f.MAC != "" || f.ClientID != "" || f.Node != ""
+}
 
-// Rejects reports whether the fact is about the address, the MAC address or the client identifier in wanted.
+// Rejects reports whether the fact is about the address, the MAC address, the client identifier or the node in wanted.
 func (f Fact) Rejects(wanted Fact) bool {
 	return f.Address.IsValid() && f.Address == wanted.Address ||
 		f.MAC != "" && f.MAC == wanted.MAC ||
+		f.Node != "" && f.Node == wanted.Node ||
 		f.ClientID != "" && strings.EqualFold(f.ClientID, wanted.ClientID)
 }
 

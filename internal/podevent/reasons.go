@@ -74,6 +74,7 @@ const (
 // Events of the controller about pods.
 const (
 	InvalidAnnotation      = "InvalidAnnotation"
+	NoNodeSubnet           = "NoNodeSubnet"
 	NetworkUnusable        = "NetworkUnusable"
 	NameCollision          = "NameCollision"
 	MACAddressInUse        = "MACAddressInUse"

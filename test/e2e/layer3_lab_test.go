@@ -314,7 +314,7 @@ func (w layer3World) testNodeSubnetEdits(pods []overlayPod) {
 	w.waitForReport(0, w.traceNetworkArgs("lan"), "on node node1", "has no scope for the node's subnet, 10.50.1.0/24")
 
 	w.setNodeSubnets(map[string]string{"node2": "10.50.2.0/24", "node3": "10.50.4.0/24"})
-	w.waitForProblem("networkattachmentdefinition.default.lan", "ConflictingNetworkConfig", "nodeSubnets[node3] from 10.50.3.0/24 to 10.50.4.0/24")
+	w.waitForProblem("networkattachmentdefinition.default.lan", "ConflictingNetworkConfig", "nodeSubnets[node3] can't be 10.50.4.0/24")
 	for _, p := range pods {
 		w.waitForReachable(p.addr.String())
 		w.waitForRenewal(p)

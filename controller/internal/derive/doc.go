@@ -50,7 +50,8 @@
 // These decisions survive the loss of the database. An entry with an address proves that its NAD was served. Where that is
 // not enough, the entry gets a port record, which replaces the row as evidence (nbrows/record.go). A rule that asks which
 // port or NAD came first must therefore read LastKnownPort or LastKnownSettings, and needsRecord in portrows must return true
-// whenever the rule applies.
+// whenever the rule applies. Zones must also agree whatever each has seen, so a zone without pods on a network goes by the other
+// zones' pods and records, and not by its own rows (netdef/settings.go).
 //
 // # Panics
 //

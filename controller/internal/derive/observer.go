@@ -20,6 +20,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/nodeaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // Observer works out which addresses pods have from the Kubernetes objects alone. It applies the same rules as the
@@ -140,7 +141,7 @@ func (o *Observer) WhyNADUnusable(nad string) string {
 // attachmentOf returns the addresses that a port has, as far as that is certain without the database rows.
 func (o *Observer) attachmentOf(k rowgroup.Key) Attachment {
 	p, e, ok := o.st.in.Objects.EntryOf(k)
-	if !ok || o.st.arbiter.LeaseExpiredOnDeadNode(p, e) || o.isMACRejected(e) {
+	if !ok || o.st.arbiter.LeaseExpiredOnDeadNode(p, e) || o.isRejected(e) {
 		return Attachment{}
 	}
 	out := Attachment{NAD: k.NAD(), Migrated: p.Launcher.Target}
@@ -165,11 +166,13 @@ func (o *Observer) attachmentOf(k rowgroup.Key) Attachment {
 	return out
 }
 
-// isMACRejected reports whether a controller says that it gives an attachment no port because of its MAC address. That
-// is how an Observer learns of the MAC address of a router: only the rows say which layer2 networks have one.
-func (o *Observer) isMACRejected(e input.Entry) bool {
+// isRejected reports whether a controller says that it rejects an attachment's MAC address, or its address on a layer3 network. That is
+// how an Observer learns of the MAC address of a router, and of a node's subnet: only the controllers know which NADs are served.
+func (o *Observer) isRejected(e input.Entry) bool {
+	conf := o.st.networks.NADs.Get(e.Key.NAD()).Conf
+	isLayer3 := conf != nil && conf.Topology == podnet.TopologyLayer3
 	return e.Report.Plugin == o.st.in.Objects.Plugin && slices.ContainsFunc(e.Report.Problems, func(p entryproblem.Problem) bool {
-		return p.Reason == podevent.MACAddressInUse
+		return p.Reason == podevent.MACAddressInUse || isLayer3 && p.Reason == podevent.AddressRefused
 	})
 }
 

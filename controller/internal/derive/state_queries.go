@@ -89,9 +89,10 @@ func (st *State) AffectedObjects(k rowgroup.Key) []object.Ref {
 	return objects
 }
 
-// HasPorts reports whether the database has ports of pods or nodes on a network.
+// HasPorts reports whether the database has ports of pods or nodes on a network, or the pods of other zones need its rows. They don't
+// need those of a previous topology.
 func (st *State) HasPorts(network string) bool {
-	return st.in.Rows.HasPorts(network) || st.networks.Transits.IsInUse(network)
+	return st.in.Rows.HasPorts(network) || len(st.networks.Served.Get(network)) == 0 && st.networks.Transits.IsInUse(network)
 }
 
 // TakeNADProblems returns the problems of all NADs if their status was derived again since the last call.
@@ -137,16 +138,18 @@ func (st *State) AwaitsRelease(k rowgroup.Key, existing nbdb.Rows) bool {
 }
 
 // DescribeNetwork returns what "trace network" needs to know before it asks the nodes.
-func (st *State) DescribeNetwork(network string) *evidence.ControllerNetwork {
+func (st *State) DescribeNetwork(network, nad string) *evidence.ControllerNetwork {
 	out := &evidence.ControllerNetwork{NodePorts: slices.Sorted(st.in.Rows.NodePortsByNetwork.Get(network))}
 	if conf := st.networks.Transits.ConfOf(network); conf != nil {
 		out.NodePorts = st.networks.Transits.UsedBy(network)
-		for _, node := range slices.Sorted(maps.Keys(conf.DHCP.Relay.NodeSubnets)) {
+		out.NodeSubnets = st.networks.NodeSubnets.Get(network).Subnets
+		for _, node := range slices.Sorted(maps.Keys(out.NodeSubnets)) {
 			if st.in.Objects.IsNodeMissing(node) {
 				out.UnknownNodes = append(out.UnknownNodes, node)
 			}
 		}
 	}
+	out.SubnetProblems = st.networks.NodeSubnets.Get(network).Problems()[nad]
 	out.WorkloadNodes = st.workloadNodes(network)
 	for _, r := range st.ranges.ForNetwork(network) {
 		out.Static = true

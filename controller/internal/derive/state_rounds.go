@@ -25,7 +25,7 @@ func (st *State) BeginRound(now time.Time) {
 // was derived from it becomes due to run again. The results are inputs of other derivations, so more derivations can
 // become due. DeriveDue returns when none is left.
 //
-// It derives in this order: which NADs are served, which policies apply to each network, and to which port groups and
+// It derives in this order: which NADs are served, which subnets the nodes have, which policies apply to each network, and to which port groups and
 // address sets each port belongs. Rows come last: DeriveDue only adds their groups to keys, and the controller's loop
 // compares them with the database.
 func (st *State) DeriveDue(keys map[rowgroup.Key]bool) {
@@ -43,6 +43,9 @@ func (st *State) DeriveDue(keys map[rowgroup.Key]bool) {
 		for k := range due { // policies come first, so that no port is derived with only some of them
 			if k.IsCompile() {
 				_ = st.run(derivation.WorkDerive, k, func() { st.policies.Compile(k.PolicyObject()) })
+			}
+			if k.Kind == rowgroup.KindNodeSubnets {
+				_ = st.run(derivation.WorkDerive, k, func() { st.networks.UpdateNodeSubnets(k) })
 			}
 		}
 		for _, k := range rowgroup.Sorted(due) {

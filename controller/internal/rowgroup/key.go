@@ -58,6 +58,9 @@ const (
 
 	// KindNodeAddresses has no rows. It is the list of the nodes' addresses that a network's guests can't choose.
 	KindNodeAddresses
+
+	// KindNodeSubnets has no rows. It is the decision which subnet each node of a layer3 network has.
+	KindNodeSubnets
 )
 
 // kindNames has the text with which the keys of each kind begin.
@@ -79,6 +82,7 @@ var kindNames = [...]string{
 	KindRemotePorts:   "remote-ports",
 	KindAdoption:      "adoption",
 	KindNodeAddresses: "node-addresses",
+	KindNodeSubnets:   "node-subnets",
 }
 
 // String returns the text with which the keys of this kind begin.
@@ -100,7 +104,7 @@ func newKey(kind Kind, parts ...string) Key {
 func (k Key) parts() (first, namespace, name string) {
 	_, first, _ = strings.Cut(k.owner, "/")
 	switch k.Kind {
-	case KindNetwork, KindTransit, KindNodeAddresses:
+	case KindNetwork, KindTransit, KindNodeAddresses, KindNodeSubnets:
 		return first, "", ""
 	case KindSet, KindOptions, KindNodePort, KindAdoption:
 		first, name = cutLast(first)
@@ -191,6 +195,9 @@ func (k Key) RemoteNAD() string {
 // NodeAddresses returns the key of the list of the nodes' addresses on a network.
 func NodeAddresses(network string) Key { return newKey(KindNodeAddresses, network) }
 
+// NodeSubnets returns the key of the decision about the subnets of a layer3 network's nodes.
+func NodeSubnets(network string) Key { return newKey(KindNodeSubnets, network) }
+
 // NodePort returns the key of a node's port on a network.
 func NodePort(network, node string) Key { return newKey(KindNodePort, network, node) }
 
@@ -257,7 +264,8 @@ func Compile(o object.Ref) Key {
 
 // HasRows reports whether groups of this kind have rows in the database.
 func (k Key) HasRows() bool {
-	return k.Kind != kindNADs && !k.IsCompile() && k.Kind != KindSelection && k.Kind != KindRemotePorts && k.Kind != KindAdoption && k.Kind != KindNodeAddresses
+	return k.Kind != kindNADs && !k.IsCompile() && k.Kind != KindSelection && k.Kind != KindRemotePorts && k.Kind != KindAdoption && k.Kind != KindNodeAddresses &&
+		k.Kind != KindNodeSubnets
 }
 
 // IsCompile reports whether Compile has made the key.

@@ -38,6 +38,7 @@ const (
 	PortLeases    = "port_leases"
 	PortProblems  = "port_problems"
 	PortUplink    = "port_uplink"
+	NodeSubnet    = "node_subnet"
 	VMLabels      = "vm_labels"
 	NodeProblems  = "node_problems"
 	AuditGrant    = "audit_grant"

@@ -54,7 +54,7 @@ func TestFieldsAreComplete(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, name := range []Extra[bool]{PortRecord, PortLeases, PortProblems, PortUplink, VMLabels, NodeProblems, AuditGrant, AuditReport, SurveyRequest, SurveyRelay, SurveyReply, Reachability, DisabledObservers} {
+	for _, name := range []Extra[bool]{PortRecord, PortLeases, PortProblems, PortUplink, NodeSubnet, VMLabels, NodeProblems, AuditGrant, AuditReport, SurveyRequest, SurveyRelay, SurveyReply, Reachability, DisabledObservers} {
 		if annotation, err = name.Write(annotation, "ns/net", new(true)); err != nil {
 			t.Fatal(err)
 		}

@@ -81,6 +81,7 @@ var Fields = []Field{
 	{PortRecord, Controller, nil},
 	{PortLeases, Controller, nil},
 	{PortUplink, Controller, nil},
+	{NodeSubnet, Controller, nil},
 	{VMLabels, Controller, nil},
 	{AuditGrant, Controller, nil},
 	{AuditReport, Node, nil},

@@ -4,7 +4,6 @@
 package netsettings
 
 import (
-	"fmt"
 	"iter"
 	"maps"
 	"net/netip"
@@ -12,14 +11,23 @@ import (
 	"strings"
 )
 
-// Settings are compared with ==, so they hold the subnets of a layer3 network's nodes as one text.
+// The NADs of a layer3 network need not agree on the subnets of its nodes, so Of leaves those out. Stored settings have the ones that
+// were in force. Settings are compared with ==, so they hold them as one text.
 
-func joinNodeSubnets(byNode map[string]string) string {
+// WithNodeSubnets returns the settings to store for a network whose nodes have these subnets.
+func (s Settings) WithNodeSubnets(byNode map[string]netip.Prefix) Settings {
 	var items []string
 	for _, node := range slices.Sorted(maps.Keys(byNode)) {
-		items = append(items, node+"="+strings.TrimSpace(byNode[node]))
+		items = append(items, node+"="+byNode[node].String())
 	}
-	return strings.Join(items, ",")
+	s.NodeSubnets = strings.Join(items, ",")
+	return s
+}
+
+// Shared returns the part of stored settings that can be compared with those of a NAD.
+func (s Settings) Shared() Settings {
+	s.NodeSubnets = ""
+	return s
 }
 
 func splitNodeSubnets(text string) map[string]string {
@@ -56,28 +64,4 @@ func (s Settings) OnlyFor(node string) Settings {
 		}
 	}
 	return s
-}
-
-// Merge reverses OnlyFor. It returns the first of the settings, with the subnets of the nodes that any of them has.
-func Merge(all []Settings) Settings {
-	if len(all) == 0 {
-		return Settings{}
-	}
-	merged := all[0]
-	byNode := map[string]string{}
-	for _, s := range slices.Backward(all) {
-		maps.Copy(byNode, splitNodeSubnets(s.NodeSubnets))
-	}
-	merged.NodeSubnets = joinNodeSubnets(byNode)
-	return merged
-}
-
-func firstNodeSubnetDifference(here, there Settings) string {
-	ours, theirs := splitNodeSubnets(here.NodeSubnets), splitNodeSubnets(there.NodeSubnets)
-	for _, node := range slices.Concat(slices.Sorted(maps.Keys(ours)), slices.Sorted(maps.Keys(theirs))) {
-		if ours[node] != theirs[node] {
-			return fmt.Sprintf("ipam.relay.nodeSubnets[%s] is %q here and %q there", node, ours[node], theirs[node])
-		}
-	}
-	return ""
 }

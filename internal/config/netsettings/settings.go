@@ -47,6 +47,7 @@ type relaySettings struct {
 	Nodes     string `json:"relayNodes,omitempty"` // separated by commas
 	TunnelKey int    `json:"tunnelKey,omitempty"`
 	// NodeSubnets has an item NODE=SUBNET for each node of a layer3 network. They are sorted by node, and separated by commas.
+	// Only stored settings have it.
 	NodeSubnets string `json:"nodeSubnets,omitempty"`
 }
 
@@ -75,7 +76,7 @@ func Of(c *podnet.NetConf) Settings {
 	}
 	if r := c.DHCP.Relay; r != nil {
 		s.Topology = c.Topology
-		s.relaySettings = relaySettings{strings.TrimSpace(c.Subnets), string(r.Server), r.Address, r.NextHop, strings.Join(r.Nodes, ","), r.TunnelKey, joinNodeSubnets(r.NodeSubnets)}
+		s.relaySettings = relaySettings{strings.TrimSpace(c.Subnets), string(r.Server), r.Address, r.NextHop, strings.Join(r.Nodes, ","), r.TunnelKey, ""}
 	}
 	return s
 }
@@ -118,7 +119,7 @@ func FirstDifference(here, there Settings) string {
 			return fmt.Sprintf("%s is %#v here and %#v there", s.name, s.here, s.there)
 		}
 	}
-	return firstNodeSubnetDifference(here, there)
+	return ""
 }
 
 // ApplyTo returns a configuration with these settings. The zero settings change nothing.
@@ -147,7 +148,7 @@ func (s Settings) NetConf(network, nad string) *podnet.NetConf {
 	conf.Name = network
 	text, _ := json.Marshal(*s.ApplyTo(conf)) // strings, numbers and booleans can't fail to marshal
 	valid, err := podnet.ParseNetConf(text)
-	if err != nil || Of(valid) != s {
+	if err != nil || Of(valid) != s.Shared() {
 		return nil
 	}
 	return valid

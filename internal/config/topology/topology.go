@@ -136,9 +136,21 @@ func TransitAddress(nodeID int) netip.Prefix {
 // NodeSubnet returns the subnet of a node's pods on an overlay with a valid configuration, or the zero Prefix if it has none.
 func NodeSubnet(conf *podnet.NetConf, node string) netip.Prefix {
 	if conf.Topology == podnet.TopologyLayer3 {
-		return parsePrefix(conf.DHCP.Relay.NodeSubnets[node])
+		subnet, _ := conf.NodeSubnet(node)
+		return subnet
 	}
 	return parsePrefix(conf.Subnets)
+}
+
+// WithNodeSubnets returns a copy of a layer3 network's configuration in which only these nodes have subnets.
+func WithNodeSubnets(conf *podnet.NetConf, byNode map[string]netip.Prefix) *podnet.NetConf {
+	changed, relay := *conf, *conf.DHCP.Relay
+	changed.DHCP.Relay = &relay
+	relay.NodeSubnets = map[string]string{}
+	for node, subnet := range byNode {
+		relay.NodeSubnets[node] = subnet.String()
+	}
+	return &changed
 }
 
 func parsePrefix(text string) netip.Prefix {
@@ -167,9 +179,7 @@ func RouterOf(conf *podnet.NetConf, node string) (r Router, ok bool) {
 	if relay == nil {
 		return Router{}, false
 	}
-	if subnet := NodeSubnet(conf, node); subnet.IsValid() {
-		r.Gateway = netip.PrefixFrom(subnet.Addr().Next(), subnet.Bits())
-	}
+	r.Gateway = GatewayIn(NodeSubnet(conf, node))
 	if conf.Topology == podnet.TopologyLayer3 {
 		r.Layer3 = parsePrefix(conf.Subnets)
 	}
@@ -177,6 +187,14 @@ func RouterOf(conf *podnet.NetConf, node string) (r Router, ok bool) {
 	r.NextHop, _ = netip.ParseAddr(relay.NextHop)
 	r.Server, _ = netip.ParseAddr(string(relay.Server))
 	return r, true
+}
+
+// GatewayIn returns the address of the router in a subnet of pods, or the zero Prefix for the zero Prefix.
+func GatewayIn(subnet netip.Prefix) netip.Prefix {
+	if !subnet.IsValid() {
+		return netip.Prefix{}
+	}
+	return netip.PrefixFrom(subnet.Addr().Next(), subnet.Bits())
 }
 
 // Subnet returns the subnet of the pods.

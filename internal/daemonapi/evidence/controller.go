@@ -170,6 +170,10 @@ type ControllerNetwork struct {
 	NodePorts []string `json:"nodePorts,omitempty"`
 	// WorkloadNodes are the nodes on which a pod or VM is attached to the network.
 	WorkloadNodes []string `json:"workloadNodes,omitempty"`
+	// NodeSubnets are those that the nodes of a layer3 network have, by all of its NADs and leases.
+	NodeSubnets map[string]netip.Prefix `json:"nodeSubnets,omitempty"`
+	// SubnetProblems say which items in ipam.relay.nodeSubnets of the question's NAD don't apply: messages by reason.
+	SubnetProblems map[string]string `json:"subnetProblems,omitempty"`
 	// UnknownNodes are the names in ipam.relay.nodeSubnets that no Node has.
 	UnknownNodes []string `json:"unknownNodes,omitempty"`
 	// Static says that the network has ranges for static addresses. Gateway is the IPv4 gateway of one of them.

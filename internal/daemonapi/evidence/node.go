@@ -212,6 +212,7 @@ const (
 	StepAwaitGrant   = "await grant"
 	StepClaimStatic  = "claim static addresses"
 	StepAwaitOVN     = "await OVN"
+	StepAwaitSubnet  = "await subnet"
 	StepAcquireLease = "acquire lease"
 	StepCheckMAC     = "check MAC"
 	StepProbeAddress = "probe address"

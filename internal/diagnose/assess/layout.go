@@ -5,10 +5,12 @@ package assess
 
 import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nodesubnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+	"net/netip"
 )
 
 // layout is the part of a diagnosis that depends on the network's topology.
@@ -38,7 +40,11 @@ func layoutOf(e *evidence.Evidence) layout {
 	if e.Subject == nil {
 		return layoutOn(conf, "")
 	}
-	return layoutOn(conf, e.Subject.Spec.NodeName)
+	node := e.Subject.Spec.NodeName
+	if subnet := nodesubnet.In(podnet.AnnotationKeyOf(e.Subject).Value(e.Subject), e.NADKey); subnet.IsValid() && conf.Topology == podnet.TopologyLayer3 {
+		conf = topology.WithNodeSubnets(conf, map[string]netip.Prefix{node: subnet})
+	}
+	return layoutOn(conf, node)
 }
 
 // layoutOn returns the layout of a network for the pods of a node, which is "" for the network as a whole.

@@ -37,7 +37,7 @@ func (c *comparedNetwork) on(node CheckedNode) networkNode {
 	pod.Evidence = &e
 	pod.setAsideEmptyAnswer()
 	pod.node = node.Name
-	pod.layout = layoutOn(c.Conf, node.Name)
+	pod.layout = layoutOn(c.confOn(node.Name), node.Name)
 	pod.silentNodes = c.silent[node.site().Peer] - 1
 	return networkNode{node, c, &pod}
 }

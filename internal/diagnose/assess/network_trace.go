@@ -12,6 +12,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/observer"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/uplink"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plaintext"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
@@ -85,10 +86,19 @@ func (n *NetworkFacts) hasWorkloadsOn(node string) bool {
 	return n.fromController() != nil && slices.Contains(n.fromController().WorkloadNodes, node)
 }
 
+// confOn returns the configuration with the subnet that the controller gives a node of a layer3 network, by all NADs and leases.
+func (n *NetworkFacts) confOn(node string) *podnet.NetConf {
+	network := n.fromController()
+	if n.Conf.Topology != podnet.TopologyLayer3 || network == nil || network.NodeSubnets == nil {
+		return n.Conf
+	}
+	return topology.WithNodeSubnets(n.Conf, map[string]netip.Prefix{node: network.NodeSubnets[node]})
+}
+
 // lacksNodePort reports whether a node is known to have no port of its own on an overlay.
 func (n *NetworkFacts) lacksNodePort(node string) bool {
 	if n.Conf.Topology == podnet.TopologyLayer3 {
-		return n.Conf.DHCP.Relay.NodeSubnets[node] == ""
+		return !topology.NodeSubnet(n.confOn(node), node).IsValid()
 	}
 	return n.isOverlay() && n.fromController() != nil && !slices.Contains(n.fromController().NodePorts, node)
 }
@@ -334,7 +344,7 @@ func compareNodes(now time.Time, network *NetworkFacts, nodes []CheckedNode) *co
 
 func (c *comparedNetwork) checkWhole(nodes []CheckedNode) []NetworkCheck {
 	a := c.whole
-	checks := []NetworkCheck{a.placed(finding.PlaceNetwork, c.withUnknownNodes(checkNetwork(a)).showing("")), a.placed(finding.PlaceController, c.checkController().showing(""))}
+	checks := []NetworkCheck{a.placed(finding.PlaceNetwork, c.withNodeSubnets(checkNetwork(a)).showing("")), a.placed(finding.PlaceController, c.checkController().showing(""))}
 	if r, isUnchecked := a.uncheckedSouthbound(); isUnchecked {
 		checks = append(checks, a.placed(finding.PlaceSouthbound, r.showing("")))
 	}
@@ -353,10 +363,17 @@ func (c *comparedNetwork) checkWhole(nodes []CheckedNode) []NetworkCheck {
 	return checks
 }
 
-// withUnknownNodes adds the names in ipam.relay.nodeSubnets that no Node has to the result of checkNetwork, unless that has a fault.
-func (c *comparedNetwork) withUnknownNodes(r Result) Result {
+// withNodeSubnets adds the mistakes in ipam.relay.nodeSubnets to the result of checkNetwork, unless that has a fault.
+func (c *comparedNetwork) withNodeSubnets(r Result) Result {
 	network := c.fromController()
-	if r.Verdict != OK || network == nil || len(network.UnknownNodes) == 0 {
+	if r.Verdict != OK || network == nil {
+		return r
+	}
+	if len(network.SubnetProblems) > 0 {
+		return failed(c.whole.worstReason(network.SubnetProblems), "NetworkAttachmentDefinition %s: %s", podnet.NADName(c.NADKey), list(network.SubnetProblems)).
+			advise(c.whole.changeNetwork("ipam.relay.nodeSubnets"))
+	}
+	if len(network.UnknownNodes) == 0 {
 		return r
 	}
 	return warning(podevent.CheckWarned, "ipam.relay.nodeSubnets names %s, but the cluster has no such node", plaintext.FirstFew(network.UnknownNodes, 10)).

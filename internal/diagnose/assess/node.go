@@ -13,7 +13,6 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/observer"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/podend"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/podnic"
@@ -75,11 +74,6 @@ func checkNetwork(a *attachment) Result {
 	if c := a.Controller; c != nil && len(c.NADProblems) > 0 {
 		return failed(podevent.InvalidNetworkConfig, "NetworkAttachmentDefinition %s is rejected: %s", nad, list(c.NADProblems)).
 			advise(finding.RowOf(a.worstReason(c.NADProblems)).Step())
-	}
-	if l, isOverlay := a.layout.(overlay); isOverlay && a.node != "" && !l.router.Gateway.IsValid() {
-		return failed(podevent.InvalidNetworkConfig, "node %s has no subnet on this layer3 network", a.node).
-			advise("run the pod on another node, or " + a.changeNetwork("ipam.relay.nodeSubnets")).
-			advise("to find a misspelled node name there: kubectl ovn-dhcp trace network " + plaintext.Argument(nad, "NAME"))
 	}
 	if a.Node != nil && !a.siteAnswers() { // the site may have moved together with the network
 		moved := a.layout.moved(conf, a.Node)

@@ -209,7 +209,7 @@ func (l overlay) checkScope(a *attachment) Result {
 		return ok("none is needed")
 	}
 	if !l.router.Gateway.IsValid() {
-		return skipped("the node has no subnet in ipam.relay.nodeSubnets")
+		return skipped("the NetworkAttachmentDefinition has no subnet for the node in ipam.relay.nodeSubnets")
 	}
 	if rejected := a.rejectedOffer(); rejected != nil {
 		return explainRejection(rejected)

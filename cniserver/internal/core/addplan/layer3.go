@@ -4,13 +4,14 @@
 package addplan
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 
-	"github.com/containernetworking/cni/pkg/types"
+	corev1 "k8s.io/api/core/v1"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/cnierr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nodesubnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -26,20 +27,35 @@ func checkLayer3(a *state.Add, in Input) error {
 		// Remedy: Use a [layer2 network](../guides/layer2.md) or a localnet network, on which an address can move between nodes.
 		return invalidRequest(in.Pod, fmt.Errorf("network %s has topology layer3, which doesn't support %s, because an address works on only one node: use a layer2 or localnet network", a.Network, what))
 	}
-	subnet := topology.NodeSubnet(a.Conf, in.node.name)
+	a.RequestedGateways = in.Request.element.DefaultRoute
+	subnet := cmp.Or(in.nodeSubnet, topology.NodeSubnet(a.Conf, in.node.name))
 	if !subnet.IsValid() {
-		// Remedy: [Give the node a subnet](../guides/layer3.md#add-or-remove-a-node), or keep the pod off that node.
-		return cnierr.WithCode(types.ErrInvalidNetworkConfig, fmt.Errorf("node %s has no subnet on the layer3 network %s: add the node to ipam.relay.nodeSubnets, or run the pod on another node", in.node.name, a.Network))
+		return nil // Another NAD of the network may name the node, which only the controller knows.
 	}
+	return SetNodeSubnet(a, in.Pod, subnet)
+}
+
+// NodeSubnetIn returns the subnet that the controller has named in a pod's entry, or the zero Prefix. pod may be nil.
+func NodeSubnetIn(pod *corev1.Pod, key podnet.AnnotationKey, nadKey string) netip.Prefix {
+	if pod == nil {
+		return netip.Prefix{}
+	}
+	return nodesubnet.In(key.Value(pod), nadKey)
+}
+
+// SetNodeSubnet completes an ADD on a layer3 network with the subnet of its node, unless the pod has asked for something outside of that.
+func SetNodeSubnet(a *state.Add, pod *corev1.Pod, subnet netip.Prefix) error {
+	a.Conf = topology.WithNodeSubnets(a.Conf, map[string]netip.Prefix{a.Node: subnet})
+	a.Layer3.Router = topology.GatewayIn(subnet).Addr()
 	if a.RequiredAddr.IsValid() && !subnet.Contains(a.RequiredAddr) {
 		// Remedy: Remove `ips` from the pod's network selection, or run the pod on the node whose subnet has the address.
-		return invalidRequest(in.Pod, selection.Blame(fmt.Errorf("ips in the network selection asks for %s, but node %s has the subnet %s", a.RequiredAddr, in.node.name, subnet)))
+		return invalidRequest(pod, selection.Blame(fmt.Errorf("ips in the network selection asks for %s, but node %s has the subnet %s", a.RequiredAddr, a.Node, subnet)))
 	}
-	if gateway := gatewayOutside(subnet, in.Request.element.DefaultRoute); gateway.IsValid() {
+	if gateway := gatewayOutside(subnet, a.RequestedGateways); gateway.IsValid() {
 		// Error: default-route in the network selection names …, but on this layer3 network each node has its own router
 		// Remedy: Remove `default-route`, and [give the pod its routes in another way](../guides/layer3.md#routes).
-		return invalidRequest(in.Pod, selection.Blame(fmt.Errorf("default-route in the network selection names %s, but on this layer3 network each node has its own router, and that of node %s is %s: "+
-			"remove default-route, and have the DHCP server send routes in option 121, or make this the pod's default network", gateway, in.node.name, a.Layer3.Router)))
+		return invalidRequest(pod, selection.Blame(fmt.Errorf("default-route in the network selection names %s, but on this layer3 network each node has its own router, and that of node %s is %s: "+
+			"remove default-route, and have the DHCP server send routes in option 121, or make this the pod's default network", gateway, a.Node, a.Layer3.Router)))
 	}
 	return nil
 }

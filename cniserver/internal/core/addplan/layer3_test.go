@@ -34,13 +34,30 @@ func TestPlanOnLayer3(t *testing.T) {
 	}
 }
 
+func TestPlanOnLayer3FollowsController(t *testing.T) {
+	named := netip.MustParsePrefix("10.50.2.0/24")
+	for _, test := range []struct {
+		node   string
+		named  netip.Prefix
+		router netip.Addr
+	}{
+		{"n1", named, named.Addr().Next()},
+		{"n2", named, named.Addr().Next()},
+		{"n2", netip.Prefix{}, netip.Addr{}}, // The ADD then waits for the controller.
+	} {
+		in := layer3Input("", "")
+		in.node.name, in.nodeSubnet = test.node, test.named
+		if a, _, err := Plan(in); err != nil || a.Layer3.Router != test.router {
+			t.Errorf("%+v: got %+v and the error %v", test, a, err)
+		}
+	}
+}
+
 func TestPlanOnLayer3Rejects(t *testing.T) {
-	vm, elsewhere := layer3Input("", ""), layer3Input("", "")
+	vm := layer3Input("", "")
 	vm.Guest.VM = "vm1"
-	elsewhere.node.name = "n2"
 	for want, in := range map[string]Input{
 		"doesn't support virtual machines": vm,
-		"node n2 has no subnet":            elsewhere,
 		"doesn't support static addresses": layer3Input(selection.StaticAnnotation, `{"lan": ["10.50.1.7"]}`),
 		"doesn't support virtual IPs":      layer3Input(selection.VirtualAnnotation, `{"lan": ["10.50.1.7"]}`),
 		"doesn't support routed prefixes":  layer3Input(selection.ApplianceAnnotation, `{"lan": {"routedPrefixes": ["10.9.0.0/24"]}}`),

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -43,8 +44,10 @@ type Input struct {
 	// vf is nil for a veth pair. ownerUnchecked is set if kubelet couldn't confirm that vf is allocated to the pod.
 	vf             *vfio.Device
 	ownerUnchecked error
-	node           nodeFacts
-	Now            time.Time
+	// nodeSubnet is the result of NodeSubnetIn.
+	nodeSubnet netip.Prefix
+	node       nodeFacts
+	Now        time.Time
 }
 
 // nodeFacts is what the plan of an ADD needs to know about the node and its daemon.

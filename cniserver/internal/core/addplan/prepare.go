@@ -185,6 +185,7 @@ func (p *Preparer) readInput(ctx context.Context, c cnicall.Call, config nadconf
 	in.Conf.Learn = cmp.Or(in.Conf.Learn, p.Learn)
 	in.MAC = p.Pods.MACFor(in.Pod, in.Request.Request, in.Guest)
 	in.node.hasIPv6 = in.Conf.DHCP.HasIPv6() && podif.KernelHasIPv6()
+	in.nodeSubnet = NodeSubnetIn(in.Pod, p.Pods.Annotation(), in.Request.NADKey)
 	in.Now = time.Now()
 	return in, nil
 }

@@ -44,12 +44,12 @@ func (s *Attacher) inquiryOfAdd(stage newaddress.Stage, a *state.Add, lease dhcp
 }
 
 // unlessPortRejected wraps a step that waits for the controller, so that it fails as soon as the controller rejects the
-// MAC address or the DHCP client identifier, without which there is no port.
+// MAC address, the DHCP client identifier or the node, without which there is no port.
 func (s *Attacher) unlessPortRejected(step func(context.Context, *state.Add) error) func(context.Context, *state.Add) error {
 	return func(ctx context.Context, a *state.Add) error {
 		q := s.inquiryOfAdd(newaddress.AwaitingPort, a, dhcp.Lease{})
 		q.facts.MayDecline = false
-		q.wanted = podevent.Fact{MAC: a.HardwareAddr().String()}
+		q.wanted = podevent.Fact{MAC: a.HardwareAddr().String(), Node: a.Node}
 		if !a.IsVM() { // A guest gets its port in any case, and can then try another identifier.
 			q.wanted.ClientID = clientIDOf(a.ClientID, a.HardwareAddr())
 		}

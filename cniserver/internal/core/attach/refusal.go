@@ -98,8 +98,13 @@ func notAllowedError(f newaddress.Facts, ended error) error {
 	return cnierr.WithReason(podevent.PortOutOfDate, fmt.Errorf("OVN does not let the pod use address %s yet: %w", f.Addr.Addr(), ended))
 }
 
-// portRejectionError is the error of an ADD whose MAC address or DHCP client identifier the controller rejects.
+// portRejectionError is the error of an ADD whose MAC address, DHCP client identifier or node the controller rejects.
 func portRejectionError(rejection *podapi.Rejection) error {
+	if rejection.Node != "" {
+		// Remedy: [Add or correct the node's subnet](../guides/layer3.md#add-or-remove-a-node), or keep the pod off that node.
+		err := cnierr.WithCode(types.ErrInvalidNetworkConfig, fmt.Errorf("the pod needs a subnet on its node; %w: %q", ErrReportedOnPod, rejection.Text))
+		return cnierr.WithReason(podevent.NoNodeSubnet, err)
+	}
 	code := uint(types.ErrTryAgainLater) // The other pod may end.
 	if rejection.Holder == (podevent.Holder{}) {
 		code = types.ErrInvalidNetworkConfig

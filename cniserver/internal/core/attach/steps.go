@@ -45,6 +45,7 @@ func (s *Attacher) steps(netns *podif.Netns) []addStep {
 		{"join trunk", func(_ context.Context, a *state.Add) error { return podif.JoinTrunk(a.Attachment) }, nil},
 		{"join OVS", s.vswitch.AddPort, s.vswitch.RemovePort},
 		{evidence.StepAwaitOVN, s.unlessPortRejected(s.ovn.awaitPort), nil},
+		{evidence.StepAwaitSubnet, s.awaitNodeSubnet, nil},
 		{evidence.StepCheckSite, s.hooks.CheckMigration, nil},
 		{evidence.StepClaimStatic, s.static.Claim, nil},
 		{evidence.StepAcquireLease, s.acquireLease, s.leases.Release},

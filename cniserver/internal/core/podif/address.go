@@ -117,14 +117,18 @@ func attachmentRoutes(a state.Attachment, lease dhcp.Lease, kept map[netip.Prefi
 }
 
 // withRouteToOtherNodes adds the route to the other nodes' subnets of a layer3 network, so that no scope needs option 121 for it.
-// It adds none that the pod has already, and none through a router that the leased address doesn't reach.
+// It adds none that the pod has already. A lease without the router of the ADD is from a subnet that the node has got since.
 func withRouteToOtherNodes(routes []dhcp.Route, network state.Layer3, leased netip.Prefix, kept map[netip.Prefix]bool) []dhcp.Route {
 	isSame := func(r dhcp.Route) bool { return r.Dst == network.Subnets }
 	isRouted := kept[network.Subnets] || leased.Bits() <= network.Subnets.Bits() || slices.ContainsFunc(routes, isSame)
-	if isRouted || !leased.Contains(network.Router) {
+	router := network.Router
+	if !leased.Contains(router) {
+		router = leased.Masked().Addr().Next()
+	}
+	if isRouted || !leased.Contains(router) || !network.Subnets.Contains(router) {
 		return routes
 	}
-	return append(routes, dhcp.Route{Dst: network.Subnets, Gateway: network.Router})
+	return append(routes, dhcp.Route{Dst: network.Subnets, Gateway: router})
 }
 
 // RoutesInPod is like RoutesFor, but opens the pod's network namespace itself. It returns no routes for a guest.

@@ -111,7 +111,9 @@ func TestRouteToOtherNodes(t *testing.T) {
 		"the server sends it":      {network: layer3, leased: "10.50.1.7/24", routes: []dhcp.Route{servers}, want: []dhcp.Route{servers}},
 		"another interface has it": {network: layer3, leased: "10.50.1.7/24", kept: map[netip.Prefix]bool{layer3.Subnets: true}},
 		"the mask covers it":       {network: layer3, leased: "10.50.1.7/16"},
-		"another node's scope":     {network: layer3, leased: "10.50.2.7/24"},
+		"the node's next subnet":   {network: layer3, leased: "10.50.2.7/24", want: []dhcp.Route{{Dst: layer3.Subnets, Gateway: addr("10.50.2.1")}}},
+		"another network's scope":  {network: layer3, leased: "10.60.2.7/24"},
+		"no mask":                  {network: layer3, leased: "10.50.1.7/32"},
 		"another topology":         {leased: "10.50.1.7/24", routes: []dhcp.Route{site}, want: []dhcp.Route{site}},
 	} {
 		if got := withRouteToOtherNodes(test.routes, test.network, prefix(test.leased), test.kept); !slices.Equal(got, test.want) {

@@ -35,10 +35,12 @@ type Add struct {
 	CNIArgs   string
 	// Args is CNIArgs, parsed.
 	Args map[string]string
-	// Conf is CNIConfig, parsed.
+	// Conf is CNIConfig, parsed. On a layer3 network, it has the subnet that the node is known to have.
 	Conf *podnet.NetConf
 	// Node is the name of this node, which chooses the subnet on a layer3 network.
 	Node string
+	// RequestedGateways is the field default-route of the pod's network selection. It is set only on a layer3 network.
+	RequestedGateways []string
 	// HWAddr is Attachment.MAC, parsed.
 	HWAddr net.HardwareAddr
 	// HostName is the host name that is sent to the DHCP server.

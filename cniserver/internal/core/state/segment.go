@@ -28,7 +28,7 @@ func SegmentOf(link podnet.NIC) Segment {
 // Segment returns the segment that the attachment is on.
 func (a Attachment) Segment() Segment { return SegmentOf(a.Link()) }
 
-// Layer3 says how a pod on a layer3 network reaches the pods of other nodes. Neither field can change while the pod runs.
+// Layer3 says how a pod on a layer3 network reaches the pods of other nodes. Router can change only while the pod has no lease.
 type Layer3 struct {
 	// Subnets covers the subnets of all nodes, and Router is the router of the pod's node.
 	Subnets netip.Prefix `json:"subnets"`

@@ -17,6 +17,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/noderesource"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/panics"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/segment"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -40,7 +41,7 @@ func requestOf(nad *unstructured.Unstructured, pluginType, node string) (request
 	}
 	config, _, _ := unstructured.NestedString(nad.Object, "spec", "config")
 	conf := nadconfig.Read(nad.GetNamespace()+"/"+nad.GetName(), config, pluginType).Conf
-	if conf == nil || conf.Topology == podnet.TopologyLayer3 && conf.DHCP.Relay.NodeSubnets[node] == "" {
+	if conf == nil || conf.Topology == podnet.TopologyLayer3 && !topology.NodeSubnet(conf, node).IsValid() {
 		return request{}, false
 	}
 	on := segment.Of(conf.Topology, conf.Name, conf.PhysicalNetworkName, conf.VLANID)

@@ -40,6 +40,8 @@ type Outcome struct {
 	SurveyRelay *sitesurvey.ID
 	// Uplink is to be written into the entry once the port's row is written; nil if there is nothing to write.
 	Uplink *uplink.Settings
+	// NodeSubnet is to be made once the port's row is written; nil for none.
+	NodeSubnet *NodeSubnetEdit
 	// Record updates the backup copy of the port's row in the pod's annotation. Unlike Edit, it is also applied if the
 	// port has no row or its row is kept unchanged.
 	Record *nbrows.RecordEdit
@@ -74,6 +76,12 @@ func (first EntryEdit) Then(second EntryEdit) EntryEdit {
 
 // AuditEdit sets the field of a port's entry that grants audit mode. A nil Grant removes it.
 type AuditEdit struct{ Grant *audit.Grant }
+
+// NodeSubnetEdit sets nodesubnet.Field in a port's entry. IsAwaited means that an ADD may be waiting for it.
+type NodeSubnetEdit struct {
+	Subnet    netip.Prefix
+	IsAwaited bool
+}
 
 // RouterLocation says behind which port of a transit switch the network's router is. Both are named by their tunnel keys.
 type RouterLocation struct {

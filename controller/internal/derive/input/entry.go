@@ -19,6 +19,8 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitesurvey"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/standing"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/uplink"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nodesubnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -60,6 +62,8 @@ type Entry struct {
 	Leases *nbrows.PortLeases
 	// Uplink is nil unless the network's uplink has been edited while the port existed.
 	Uplink *uplink.Settings
+	// NodeSubnet is nil unless the entry has nodesubnet.Field.
+	NodeSubnet *netip.Prefix
 	// Report holds the problems that any controller has written into the pod's annotation for this attachment.
 	Report entryproblem.Report
 	// Audit is the zero value unless the port is in audit mode, or is entering or leaving it.
@@ -149,6 +153,19 @@ func (e Entry) IPv4Prefix() netip.Prefix {
 		return e.Addrs[i]
 	}
 	return netip.Prefix{}
+}
+
+// leaseOn returns what the entry of a pod on a node says about the subnet there. A rejected address says nothing.
+func (e Entry) leaseOn(node string) nodesubnet.Lease {
+	isRejected := func(p entryproblem.Problem) bool { return p.Reason == podevent.AddressRefused }
+	if !e.IPv4Prefix().IsValid() || slices.ContainsFunc(e.Report.Problems, isRejected) {
+		return nodesubnet.Lease{Node: node}
+	}
+	var gateway netip.Addr
+	if i := slices.IndexFunc(e.Gateways, netip.Addr.Is4); i >= 0 {
+		gateway = e.Gateways[i]
+	}
+	return nodesubnet.LeaseOf(node, e.IPv4Prefix(), gateway)
 }
 
 // AdoptedGrants returns the addresses that the entry's guest has adopted.

@@ -48,13 +48,16 @@ func New(d *derivation.Graph, o Options) Facts {
 
 // IndexEntry adds a valid entry of an active pod to the indexes if n is 1, and removes it if n is -1.
 func (in Facts) IndexEntry(p *Pod, e Entry, n int) {
-	if r := in.Objects.OwnPortRecord(p, e); r != nil {
-		in.Rows.IndexRecord(e.Key, r, n)
-	} else if p.WasAttached(e) {
+	switch own := in.Objects.OwnPortRecord(p, e); {
+	case own != nil:
+		in.Rows.IndexRecord(e.Key, own, n)
+	case in.Objects.HasZones() && in.Objects.RecordedRow(p, e).Present:
+		in.Rows.IndexRecordedNetwork(e.Key.NAD(), e.Record, n)
+	case p.WasAttached(e):
 		in.Ports.AttachedNADs.Add(e.Key.NAD(), "", n)
 	}
-	if r := e.Record; in.Objects.RecordedRow(p, e).Present && in.Objects.HasZones() && r.Settings.Segment(r.Network).IsRouted() {
-		in.Rows.IndexRecordedNetwork(e.Key.NAD(), r, n) // any zone may have to build the router, even one that has lost its rows
+	if p.WasAttached(e) {
+		in.Ports.LeasesByNAD.Add(e.Key.NAD(), e.leaseOn(p.Node), n)
 	}
 	if row := in.Objects.RecordedRow(p, e); row.Present && e.HasGrants() {
 		in.Ports.GrantingNetworks.Add(e.Key.NAD(), row.Network, n)
@@ -78,9 +81,9 @@ func (in Facts) IndexRows(k rowgroup.Key, h nbrows.Summary, n int) {
 
 // SetNAD stores a NetworkAttachmentDefinition, or its stand-in after a panic. nil means that it is gone.
 func (in Facts) SetNAD(o object.Ref, from *unstructured.Unstructured) (info NADInfo) {
-	in.Failures.ReadWithStatus(o, func() { info = in.Objects.setNAD(o, from) }, func(bug error) {
+	in.Failures.ReadWithStatus(o, func() { info = in.Objects.setNAD(o, from, in.Derivations.Now()) }, func(bug error) {
 		if from == nil {
-			info = in.Objects.setNAD(o, nil)
+			info = in.Objects.setNAD(o, nil, in.Derivations.Now())
 			return
 		}
 		info = in.Objects.storeNAD(o, StandInNAD(from, in.Objects.NADs.Peek(o.NamespacedName()), bug))

@@ -11,6 +11,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/facts"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nodesubnet"
 )
 
 // PortIndexes finds ports by their properties. It covers both the ports that pods want and those that exist in the
@@ -32,6 +33,8 @@ type PortIndexes struct {
 	AttachedNADs derivation.Index[string]
 	// NodesByNAD holds the nodes whose pods have an entry for a NAD. It is empty without zones.
 	NodesByNAD derivation.Index[string]
+	// LeasesByNAD holds the subnets that the attached pods of a NAD use on each node, in any zone.
+	LeasesByNAD derivation.Index[nodesubnet.Lease]
 	// GrantingNetworks holds, by NAD, the networks on which a port record of any zone has a port with grants.
 	GrantingNetworks derivation.Index[string]
 	// NADsByGateway and NADsByServer map the address of a gateway or DHCP server to the NADs whose entries name it.
@@ -56,6 +59,7 @@ func newPortIndexes(d *derivation.Graph, zone string) *PortIndexes {
 		ByPod:            facts.NewIndex[rowgroup.Key](d),
 		GrantingNetworks: facts.NewIndex[string](d),
 		NodesByNAD:       facts.NewIndex[string](d),
+		LeasesByNAD:      facts.NewIndex[nodesubnet.Lease](d),
 		AttachedNADs:     facts.NewIndex[string](d),
 		NADsByServer:     facts.NewIndex[string](d),
 		NADsByGateway:    facts.NewIndex[string](d),

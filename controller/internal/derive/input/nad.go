@@ -22,6 +22,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/cudn"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/netsettings"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nodesubnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -35,6 +36,8 @@ type NAD struct {
 	Name    string // namespace/name
 	created time.Time
 	config  string
+	// FirstRead is when this controller has first read this version.
+	FirstRead time.Time
 	// Declared is the network that the configuration names, even if it is invalid or another program serves it.
 	Declared Declaration
 	// Ours is false for the NADs that other programs serve.
@@ -45,6 +48,8 @@ type NAD struct {
 	// list's first plugin as the network's name, as in the first release.
 	// Either may be nil: see Meant and Legacy in nadconfig.Config.
 	Intended, Legacy *podnet.NetConf
+	// NodeSubnets is empty unless Conf is that of a layer3 network.
+	NodeSubnets nodesubnet.List
 	// warning names the keys that have no effect.
 	warning string
 	// misplaced names the annotations that have no effect.
@@ -67,6 +72,9 @@ func parseNAD(u *unstructured.Unstructured, pluginType string, leftToOtherPlugin
 	}
 	n.Ours = read.Ours
 	n.Conf = read.Conf
+	if n.Conf != nil {
+		n.NodeSubnets = nodesubnet.ListOf(n.Name, n.Conf)
+	}
 	n.Intended = read.Meant
 	n.Legacy = read.Legacy
 	n.Err = read.Refusal()

@@ -135,6 +135,8 @@ func (s *Objects) indexNode(name string, n *Node, count int) {
 	s.allNodes.Add("", name, count)
 	if n.InZone(s.Zone) {
 		s.zoneNodes.Add("", name, count)
+	} else {
+		s.otherNodes.Add("", name, count)
 	}
 	if !n.Dead {
 		s.liveNodes.Add("", name, count)
@@ -143,6 +145,9 @@ func (s *Objects) indexNode(name string, n *Node, count int) {
 
 // HasZones reports whether the controller serves one of several northbound databases.
 func (s *Objects) HasZones() bool { return s.Zone != "" && s.Zone != NoZone }
+
+// HasOtherZones reports whether some nodes are in another zone, whose controller has to reach the same decisions.
+func (s *Objects) HasOtherZones() bool { return s.HasZones() && s.otherNodes.Has("") }
 
 // OwnNode returns the node of our zone, or "" unless the zone has exactly one.
 func (s *Objects) OwnNode() (name string) {

@@ -37,9 +37,9 @@ type Objects struct {
 	// publishingZones has the zones that publish the stored leases of their VMs.
 	publishingZones *derivation.Map[string, bool]
 
-	podsByVM                       derivation.Index[string]
-	podsByNode                     derivation.Index[string] // without the packed pods
-	allNodes, liveNodes, zoneNodes derivation.Index[string] // node names, all under the key ""
+	podsByVM                                   derivation.Index[string]
+	podsByNode                                 derivation.Index[string] // without the packed pods
+	allNodes, liveNodes, zoneNodes, otherNodes derivation.Index[string] // node names, all under the key ""
 }
 
 func newObjects(d *derivation.Graph, o Options) *Objects {
@@ -56,6 +56,7 @@ func newObjects(d *derivation.Graph, o Options) *Objects {
 		podsByNode:        facts.NewIndex[string](d),
 		allNodes:          facts.NewIndex[string](d),
 		zoneNodes:         facts.NewIndex[string](d),
+		otherNodes:        facts.NewIndex[string](d),
 		liveNodes:         facts.NewIndex[string](d),
 
 		publishingZones: facts.NewMap[string, bool](d, derivation.Equal),
@@ -63,12 +64,14 @@ func newObjects(d *derivation.Graph, o Options) *Objects {
 }
 
 // setNAD stores a NetworkAttachmentDefinition. nil means that it is gone; the result is the zero value then.
-func (s *Objects) setNAD(o object.Ref, from *unstructured.Unstructured) NADInfo {
+func (s *Objects) setNAD(o object.Ref, from *unstructured.Unstructured, now time.Time) NADInfo {
 	if from == nil {
 		s.NADs.Set(o.NamespacedName(), nil, false)
 		return NADInfo{}
 	}
-	return s.storeNAD(o, parseNAD(from, s.Plugin, s.LeftToOtherPlugin))
+	n := parseNAD(from, s.Plugin, s.LeftToOtherPlugin)
+	n.FirstRead = now
+	return s.storeNAD(o, n)
 }
 
 func (s *Objects) storeNAD(o object.Ref, n *NAD) NADInfo {

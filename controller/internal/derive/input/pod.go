@@ -25,6 +25,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitesurvey"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/uplink"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/packed"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nodesubnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/podnic"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/vmlabels"
@@ -97,6 +98,7 @@ func ParsePod(p *corev1.Pod, annotation podnet.AnnotationKey) *Pod {
 	leases := nbrows.LeasesField.Read(out.Annotation)
 	reports := entryproblem.Controller.Read(out.Annotation)
 	uplinks := uplink.Field.Read(out.Annotation)
+	nodeSubnets := nodesubnet.Field.Read(out.Annotation)
 	audits := audit.Read(out.Annotation)
 	surveyRequests := sitesurvey.RequestField.Read(out.Annotation)
 	surveyRelays := sitesurvey.RelayField.Read(out.Annotation)
@@ -120,6 +122,7 @@ func ParsePod(p *corev1.Pod, annotation podnet.AnnotationKey) *Pod {
 			e.Leases = leases[nadKey]
 			e.Report = reports[nadKey]
 			e.Uplink = uplinks[nadKey]
+			e.NodeSubnet = nodeSubnets[nadKey]
 			e.Audit = audits[nadKey]
 			e.SurveyRequest = surveyRequests[nadKey]
 			e.SurveyRelay = surveyRelays[nadKey]

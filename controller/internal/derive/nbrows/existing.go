@@ -4,6 +4,7 @@
 package nbrows
 
 import (
+	"iter"
 	"slices"
 	"strings"
 
@@ -34,7 +35,8 @@ type Existing struct {
 	// These indexes are built from the backup copies of ports' rows in the pods' annotations. These copies are also
 	// counted in ByNetwork, NetworksByNAD, NADsByNetwork, NADsByPrefix and NetworksByPolicy.
 	RecordedNetworks derivation.Index[string]               // all under the key ""
-	recordedSettings derivation.Index[netsettings.Settings] // by network
+	recordedSettings derivation.Index[netsettings.Settings] // by network, of any zone
+	ownSettings      derivation.Index[netsettings.Settings] // by network, of this zone
 
 	Topologies *derivation.Map[string, string] // by network, if it has a switch
 
@@ -58,6 +60,7 @@ func NewExisting(d *derivation.Graph) *Existing {
 		NodePortsByMAC:     facts.NewIndex[string](d),
 		RecordedNetworks:   facts.NewIndex[string](d),
 		recordedSettings:   facts.NewIndex[netsettings.Settings](d),
+		ownSettings:        facts.NewIndex[netsettings.Settings](d),
 		Topologies:         facts.NewMap[string, string](d, func(a, b string) bool { return a == b }),
 		PortGauge:          newPortGauge(),
 	}
@@ -136,12 +139,13 @@ func (rows *Existing) indexNodePort(k rowgroup.Key, n int) {
 func (rows *Existing) IndexRecord(k rowgroup.Key, r *PortRecord, n int) {
 	rows.indexPortOnNetwork(k, r.Network, n)
 	rows.IndexRecordedNetwork(k.NAD(), r, n)
+	rows.ownSettings.Add(r.Network, r.Settings, n)
 	for name := range strings.FieldsSeq(r.Policies) {
 		rows.NetworksByPolicy.Add(object.Ref{Kind: object.KindPolicy, Namespace: k.Namespace(), Name: name}.String(), r.Network, n)
 	}
 }
 
-// IndexRecordedNetwork is the part of IndexRecord that is about the port's network.
+// IndexRecordedNetwork is the part of IndexRecord that is about the port's network. It is also for the copies of other zones.
 func (rows *Existing) IndexRecordedNetwork(nad string, r *PortRecord, n int) {
 	rows.RecordedNetworks.Add("", r.Network, n)
 	rows.recordedSettings.Add(r.Network, r.Settings, n)
@@ -154,10 +158,27 @@ func (rows *Existing) LastKnownSettings(network string) netsettings.Settings {
 	if h := rows.Get(rowgroup.Network(network)); h.Present {
 		return h.Settings()
 	}
-	// Apart from the subnets of their nodes, the copies differ only while a change is being recorded.
-	return netsettings.Merge(slices.SortedFunc(rows.recordedSettings.Get(network), func(a, b netsettings.Settings) int {
-		return strings.Compare(a.String(), b.String())
-	}))
+	if own := sortedSettings(rows.ownSettings.Get(network)); len(own) > 0 {
+		return own[0]
+	}
+	if all := rows.RecordedSettings(network); len(all) > 0 {
+		return all[0]
+	}
+	return netsettings.Settings{}
+}
+
+// RecordedSettings returns the settings in the backup copies of a network's ports in all zones, in an order that is the same everywhere.
+func (rows *Existing) RecordedSettings(network string) []netsettings.Settings {
+	return sortedSettings(rows.recordedSettings.Get(network))
+}
+
+func sortedSettings(all iter.Seq[netsettings.Settings]) []netsettings.Settings {
+	return slices.SortedFunc(all, func(a, b netsettings.Settings) int {
+		if a.Shared() == b.Shared() {
+			return strings.Compare(a.NodeSubnets, b.NodeSubnets)
+		}
+		return strings.Compare(a.Shared().String(), b.Shared().String())
+	})
 }
 
 // HasPorts reports whether the database has ports of pods or nodes on a network.

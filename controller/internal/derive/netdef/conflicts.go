@@ -5,6 +5,7 @@ package netdef
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/input"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
@@ -23,7 +24,7 @@ type Conflict struct {
 	// again if its pods' annotations show that they are attached.
 	RejectedNAD bool
 	// RejectedNADHasPods means that the rejected NAD also has attached pods, so the annotations alone wouldn't show
-	// which side has won.
+	// which side has won. It is also set while zones run the network with different settings.
 	RejectedNADHasPods bool
 	// Ports lists the ports that have an address which a rejected NAD wants for its router.
 	Ports []rowgroup.Key
@@ -117,7 +118,7 @@ func (nets *Networks) nadProblems() []problem.Problem {
 	for _, n := range nets.objects.NADs.All() {
 		problems = append(problems, n.ConfigKeyProblems()...)
 	}
-	return append(problems, nets.networkNameClashProblems()...)
+	return slices.Concat(problems, nets.nodeSubnetProblems(), nets.networkNameClashProblems())
 }
 
 // networkNameClashProblems returns a problem for each NAD of OVN-Kubernetes that names a network which we serve under

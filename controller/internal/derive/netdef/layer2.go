@@ -15,6 +15,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derived"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/netsettings"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nodesubnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -34,15 +35,10 @@ func (l layer2Layout) whyUnsupported() string { return l.nets.unsupported.Get(po
 // disruptiveSubnetChange lets the subnet grow. Nothing else may change, because the pods' leases depend on it and its router.
 func (l layer2Layout) disruptiveSubnetChange(known netsettings.Settings) string {
 	old, err := netip.ParsePrefix(known.Subnet)
-	if err != nil || isSameOrGrown(old, l.router.Subnet()) {
+	if err != nil || nodesubnet.IsSameOrGrown(old, l.router.Subnet()) {
 		return ""
 	}
 	return describeSubnetChange(old, l.router.Subnet())
-}
-
-// isSameOrGrown reports whether a subnet still has all of its old addresses, and the same first one for its router.
-func isSameOrGrown(old, subnet netip.Prefix) bool {
-	return subnet.Addr() == old.Addr() && subnet.Bits() <= old.Bits()
 }
 
 func describeSubnetChange(old, subnet netip.Prefix) string {

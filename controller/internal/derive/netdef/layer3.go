@@ -13,8 +13,6 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derived"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/input"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/netsettings"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
@@ -26,17 +24,21 @@ import (
 //
 //	pods ── switch ── router ── transit switch ══ tunnel ══ transit switch ── router of the active gateway node ── site
 //
-// The rows follow from the NAD and the Nodes alone, so a pod's start changes none of them in any zone.
+// The rows follow from the nodes' subnets and the Nodes alone, so a pod's start changes none of them in any zone.
 type layer3Layout struct {
 	zonedLayer2Layout
 	// node is the one whose subnet the layout's router has.
 	node string
+	// subnets are those of all nodes.
+	subnets map[string]netip.Prefix
 }
 
 func (nets *Networks) layer3Layout(conf *podnet.NetConf, node string) layer3Layout {
-	router, _ := topology.RouterOf(conf, node)
+	subnets := nets.NodeSubnets.Get(conf.Name).Subnets
+	router, _ := topology.RouterOf(conf, "")
+	router.Gateway = topology.GatewayIn(subnets[node])
 	shared := layer2Layout{nets: nets, conf: conf, names: topology.OverlayOf(conf.Topology, conf.Name), router: router}
-	return layer3Layout{zonedLayer2Layout{shared}, node}
+	return layer3Layout{zonedLayer2Layout{shared}, node, subnets}
 }
 
 func (l layer3Layout) whyUnsupported() string {
@@ -48,6 +50,11 @@ func (l layer3Layout) whyUnsupported() string {
 
 func (l layer3Layout) CheckAddress(a netip.Addr) error {
 	switch subnet := l.router.Subnet(); {
+	case l.nets.objects.UsedWithoutDatabase(): // An Observer doesn't know which NADs are served.
+		if !l.router.Routed().Contains(a) {
+			return fmt.Errorf("it is outside the network's subnets, %s", l.router.Routed())
+		}
+		return nil
 	case !subnet.IsValid():
 		return fmt.Errorf("node %s has no subnet in ipam.relay.nodeSubnets", l.node)
 	case !subnet.Contains(a):
@@ -79,8 +86,8 @@ func (l layer3Layout) SiteRows(pods nbdb.Switch) derived.Outcome {
 	})
 	// The site would send a packet for an unused part of the subnets back, again and again.
 	rows.StaticRoutes = append(rows.StaticRoutes, l.route("unused", l.router.Routed().String(), "discard"))
-	for _, node := range slices.Sorted(maps.Keys(l.conf.DHCP.Relay.NodeSubnets)) {
-		l.addRouteThrough(rows, node, "node:"+node, topology.NodeSubnet(l.conf, node).String())
+	for _, node := range slices.Sorted(maps.Keys(l.subnets)) {
+		l.addRouteThrough(rows, node, "node:"+node, l.subnets[node].String())
 	}
 	active := l.nets.gateways.activeGateway(l.conf).node
 	if active == l.node {
@@ -102,7 +109,7 @@ func (l layer3Layout) addRouteThrough(rows *nbdb.Rows, node, id, prefix string) 
 
 // transitUsers returns the nodes that have a subnet.
 func (l layer3Layout) transitUsers() sets.Set[string] {
-	return sets.KeySet(l.conf.DHCP.Relay.NodeSubnets)
+	return sets.KeySet(l.subnets)
 }
 
 func (l layer3Layout) connectOwnPort(port *nbdb.Port) {
@@ -118,43 +125,10 @@ func (l layer3Layout) remoteAddresses(node string) []string {
 
 func (layer3Layout) routerLocation(int) *derived.RouterLocation { return nil }
 
-// disruptiveSubnetChange lets a node's subnet grow, but not that of the network, since each pod has a route to it.
+// disruptiveSubnetChange lets the network's subnets not even grow, since each pod has a route to them.
 func (l layer3Layout) disruptiveSubnetChange(known netsettings.Settings) string {
 	if old, err := netip.ParsePrefix(known.Subnet); err == nil && old != l.router.Routed() {
 		return describeSubnetChange(old, l.router.Routed())
 	}
-	for node, old := range known.SubnetsByNode() {
-		subnet := topology.NodeSubnet(l.conf, node)
-		if isSameOrGrown(old, subnet) || !l.nets.hasPodsOn(l.conf, node) {
-			continue
-		}
-		if !subnet.IsValid() {
-			return fmt.Sprintf("ipam.relay.nodeSubnets to leave out node %s (%s) until no pod is left on that node", node, old)
-		}
-		return fmt.Sprintf("ipam.relay.nodeSubnets[%s] from %s to %s until no pod is left on that node", node, old, subnet)
-	}
 	return ""
-}
-
-// hasPodsOn reports whether a node, in any zone, has pods on a network.
-func (nets *Networks) hasPodsOn(conf *podnet.NetConf, node string) bool {
-	nads := slices.AppendSeq(nets.Transits.nadsWithPods(conf.Name), nets.rows.NADsByNetwork.Get(conf.Name))
-	return slices.ContainsFunc(nads, func(nad string) bool {
-		return slices.Contains(slices.Collect(nets.ports.NodesByNAD.Get(nad)), node)
-	})
-}
-
-// knownSettings returns a network's last known settings. After a loss of the rows, the pods' records lack the subnets of nodes
-// without such a record. The oldest NAD that agrees with the records supplies these, so that it isn't rejected for them.
-func (nets *Networks) knownSettings(network string, nads []*input.NAD) netsettings.Settings {
-	known := nets.rows.LastKnownSettings(network)
-	if known.NodeSubnets == "" || nets.rows.Get(rowgroup.Network(network)).Present {
-		return known
-	}
-	for _, n := range slices.SortedFunc(slices.Values(nads), (*input.NAD).CompareAge) {
-		if netsettings.Merge([]netsettings.Settings{known, n.Settings()}) == n.Settings() {
-			return n.Settings()
-		}
-	}
-	return known
 }

@@ -84,7 +84,7 @@ func (d *nadDecisions) add(n nadCandidate) (out NADStatus, winner string) {
 		out.Reason = podevent.NameCollision
 		out.Message = fmt.Sprintf("network %q would have the same switch as network %q, which has pods", name, d.recorded[switchName])
 		winner = d.recorded[switchName]
-	case n.inUse && n.disruptive != "":
+	case n.disruptive != "":
 		out.Reason = podevent.ConflictingNetworkConfig
 		out.Message = fmt.Sprintf("network %q is in use, and can't change %s", name, n.disruptive)
 	case n.inUse && n.Settings() != n.networkSettings && n.networkSettings != netsettings.Settings{}:
@@ -135,6 +135,9 @@ func (nets *Networks) UpdateNADStatus() {
 		if len(nads) == 0 {
 			continue
 		}
+		if nads[0].Conf.Topology == podnet.TopologyLayer3 {
+			nets.derivations.Begin(rowgroup.NodeSubnets(network))
+		}
 		if nets.tunnelKeyOf(network, nads[0].Settings()) != 0 {
 			nets.derivations.Begin(rowgroup.Transit(network))
 		}
@@ -149,7 +152,8 @@ func (nets *Networks) UpdateNADStatus() {
 func (nets *Networks) evaluateNADs() nadDecisions {
 	d := nadDecisions{nads: map[string]NADStatus{}, networks: map[string]ServedNADs{}, byPrefix: map[string]*input.NAD{}, bySwitch: map[string]*input.NAD{}}
 	d.disputes = networkConflicts{}
-	d.uplinks = nets.uplinksInUse(d.disputes)
+	effective, known := nets.effectiveNADs()
+	d.uplinks = nets.uplinksInUse(d.disputes, known, validByNetwork(effective))
 	d.recorded = map[string]string{}
 	for _, network := range slices.Sorted(nets.rows.RecordedNetworks.Get("")) {
 		if nets.otherOwners.Get(network) == "" {
@@ -157,7 +161,7 @@ func (nets *Networks) evaluateNADs() nadDecisions {
 		}
 	}
 	byNetwork, names := map[string][]*input.NAD{}, map[string]int{}
-	for _, n := range nets.effectiveNADs() {
+	for _, n := range effective {
 		if n.Conf == nil {
 			if n.Ours {
 				d.nads[n.Name] = NADStatus{Reason: derivation.ReasonOf(n.Err, podevent.InvalidNetworkConfig), Message: n.Err.Error()}
@@ -185,9 +189,12 @@ func (nets *Networks) evaluateNADs() nadDecisions {
 			}
 			continue
 		}
-		s, inUse := nets.agreedSettings(name, nads)
+		s, inUse := nets.agreedSettings(name, nads, known[name])
 		for _, n := range nads {
-			c := nadCandidate{NAD: n, networkSettings: s, inUse: inUse, disruptive: nets.disruptiveChange(n.Conf)}
+			c := nadCandidate{NAD: n, networkSettings: s, inUse: inUse}
+			if inUse {
+				c.disruptive = nets.disruptiveChange(n.Conf, known[name])
+			}
 			c.switchHolder = nets.switchHolder(name, foreign)
 			c.portNamesHolder = nets.portNamesHolder(n)
 			c.rank = nets.rankNAD(n, s, names[podnet.Prefix(n.Name)] > 1)
@@ -196,17 +203,23 @@ func (nets *Networks) evaluateNADs() nadDecisions {
 		d.networks[name] = ServedNADs{}
 	}
 	slices.SortFunc(all, nadCandidate.compare)
+	withPods := map[string][]string{}
 	for _, c := range all {
 		status, winner := d.add(c)
 		d.nads[c.Name] = status
 		if winner != "" { // a rejected NAD's ports on the winning network don't count: their nbrows.PortRecord holds that network's settings
-			d.disputes.addRejectedNAD(winner, nets.nadHasPods(c.NAD) && !nets.nadHasPortsOn(c.NAD, winner))
+			if _, ok := withPods[winner]; !ok {
+				withPods[winner] = nets.nadsWithPodsOn(winner, byNetwork[winner])
+			}
+			hasPodsElsewhere := nets.nadHasPods(c.NAD) && !slices.Contains(withPods[winner], c.Name)
+			d.disputes.addRejectedNAD(winner, hasPodsElsewhere || nets.objects.HasOtherZones() && len(nets.settingsInUse(winner)) > 1)
 		}
 	}
 	d.releaseAwaitedSwitches()
+	maps.DeleteFunc(d.networks, func(network string, served ServedNADs) bool { return len(served) == 0 && !nets.isKept(network, nil) })
 	for _, network := range slices.AppendSeq(nets.Transits.orphans(d.networks), maps.Values(d.recorded)) {
 		if len(d.networks[network]) == 0 {
-			nets.addPlaceholderNAD(d.networks, network)
+			nets.addPlaceholderNAD(d.networks, network, known[network])
 		}
 	}
 	return d
@@ -217,7 +230,8 @@ func (nets *Networks) evaluateNADs() nadDecisions {
 // the Services of another. A new pod on the rejected NAD gets no address anyway.
 func (nets *Networks) AcceptValidNADs() {
 	all := map[string]NADStatus{}
-	for _, n := range nets.effectiveNADs() {
+	effective, _ := nets.effectiveNADs()
+	for _, n := range effective {
 		if n.Conf != nil {
 			all[n.Name] = NADStatus{Network: n.Conf.Name, Conf: n.Conf}
 		}
@@ -227,9 +241,9 @@ func (nets *Networks) AcceptValidNADs() {
 
 // addPlaceholderNAD gives a network without a served NAD a placeholder, so that its existing ports are still served. It
 // does nothing if the network's last known settings are invalid or unsupported.
-func (nets *Networks) addPlaceholderNAD(to map[string]ServedNADs, network string) {
-	name := slices.Min(slices.AppendSeq(nets.Transits.nadsWithPods(network), nets.rows.NADsByNetwork.Get(network)))
-	conf := nets.rows.LastKnownSettings(network).NetConf(network, name)
+func (nets *Networks) addPlaceholderNAD(to map[string]ServedNADs, network string, known netsettings.Settings) {
+	name := slices.Min(nets.nadsWithPodsOn(network, nil))
+	conf := nets.withLastKnownNodeSubnets(network, known).NetConf(network, name)
 	if conf != nil && nets.LayoutOf(conf).whyUnsupported() == "" {
 		to[network] = ServedNADs{{Name: name, Ours: true, Conf: conf}}
 	}
@@ -242,7 +256,7 @@ func (nets *Networks) rankNAD(n *input.NAD, wanted netsettings.Settings, namesCo
 	if n.HasInvalidJSONKey() && !nets.nadHasPorts(n) {
 		return -1 // it always loses against a correct NAD
 	}
-	if n.Settings() == wanted {
+	if n.Settings() == wanted || nets.objects.HasOtherZones() && wanted == (netsettings.Settings{}) {
 		rank += agrees
 	}
 	if namesCollide && nets.nadHasPorts(n) {
@@ -252,48 +266,6 @@ func (nets *Networks) rankNAD(n *input.NAD, wanted netsettings.Settings, namesCo
 		rank += attached
 	}
 	return rank
-}
-
-// agreedSettings returns the settings that a network should have, given its valid NADs and its existing rows. It returns
-// the zero settings if any will do. inUse means that the network has ports and that some NAD wants other settings.
-//
-// A network keeps its settings until all NADs with ports on it agree on new ones. One NAD therefore can't move the pods
-// of another, even while that other NAD is missing or names another network. A rejected or newly arrived NAD has no
-// ports here, and so no influence. Because rows can be lost, attached pods count as ports, unless their NAD differs from the
-// network's known settings.
-func (nets *Networks) agreedSettings(network string, nads []*input.NAD) (s netsettings.Settings, inUse bool) {
-	s = nets.knownSettings(network, nads)
-	if !slices.ContainsFunc(nads, func(n *input.NAD) bool { return n.Settings() != s }) {
-		return s, false // no NAD wants other settings
-	}
-	inUse = nets.rows.NADsByNetwork.Has(network) || nets.Transits.IsInUse(network)
-	for _, name := range slices.AppendSeq(nets.Transits.nadsWithPods(network), nets.rows.NADsByNetwork.Get(network)) {
-		if !slices.ContainsFunc(nads, func(n *input.NAD) bool { return n.Name == name }) {
-			return s, inUse
-		}
-	}
-	var agreed netsettings.Settings
-	for _, n := range nads {
-		mayHavePorts := s == netsettings.Settings{} || s == n.Settings()
-		if !nets.nadHasPortsOn(n, network) && !(mayHavePorts && nets.nadHasPods(n)) {
-			continue
-		}
-		agreed = cmp.Or(agreed, n.Settings())
-		if agreed != n.Settings() || nets.disruptiveChange(n.Conf) != "" {
-			return s, inUse
-		}
-	}
-	return cmp.Or(agreed, s), inUse
-}
-
-// disruptiveChange returns the field disruptive of a nadCandidate.
-func (nets *Networks) disruptiveChange(conf *podnet.NetConf) string {
-	known := nets.rows.LastKnownSettings(conf.Name)
-	// The nodes have set the pods up for the current topology.
-	if nets.rows.HasOtherTopology(conf) || known != (netsettings.Settings{}) && known.Topology != netsettings.Of(conf).Topology {
-		return fmt.Sprintf("its topology to %q until no pod is left", conf.Topology)
-	}
-	return nets.LayoutOf(conf).disruptiveSubnetChange(known)
 }
 
 func (nets *Networks) nadHasPorts(n *input.NAD) bool { return nets.rows.NetworksByNAD.Has(n.Name) }
@@ -335,13 +307,14 @@ func (nets *Networks) containedEvaluation() (d nadDecisions, ok bool) {
 // the first plugin's name.
 type networkRename struct{ legacy, name string }
 
-// effectiveNADs returns all NADs, each with the configuration that applies to its pods. This differs from the written
-// configuration in two cases, in which running pods would otherwise be moved unintentionally. A network that exists
-// under the name of its first plugin keeps that name as long as it has ports. And a NAD with a misspelled, misplaced or
+// effectiveNADs returns all NADs, the oldest first, each with the configuration that applies to its pods. It also returns the
+// knownSettings of each network that has a valid NAD, rows or port records.
+//
+// A configuration differs from the written one in two cases, in which running pods would otherwise be moved unintentionally. A network
+// that exists under the name of its first plugin keeps that name as long as it has ports. And a NAD with a misspelled, misplaced or
 // unsupported key doesn't change the settings of its network.
-func (nets *Networks) effectiveNADs() []*input.NAD {
+func (nets *Networks) effectiveNADs() (all []*input.NAD, known map[string]netsettings.Settings) {
 	postponed := nets.renamesBlockedByPorts()
-	var all []*input.NAD
 	for _, n := range nets.objects.NADs.All() {
 		if bug := nets.blamed[n.Name]; bug != nil && n.Ours {
 			n = input.StandInNAD(n.Source, n, bug)
@@ -349,23 +322,36 @@ func (nets *Networks) effectiveNADs() []*input.NAD {
 		if n.Legacy != nil && postponed[pendingNetworkRename(n)] {
 			n = n.WithConf(n.Legacy)
 		}
-		if n.HasInvalidJSONKey() {
-			n = n.WithConf(nets.settingsDespiteBadKey(n).ApplyTo(*n.Conf))
-		}
 		all = append(all, n)
 	}
-	return all
+	slices.SortFunc(all, (*input.NAD).CompareAge)
+	byNetwork := validByNetwork(all)
+	networks := slices.AppendSeq(slices.Collect(maps.Keys(byNetwork)), nets.rows.RecordedNetworks.Get(""))
+	for network := range nets.rows.Topologies.All() {
+		networks = append(networks, network)
+	}
+	known = map[string]netsettings.Settings{}
+	for _, network := range networks {
+		if _, ok := known[network]; !ok {
+			known[network] = nets.knownSettings(network, byNetwork[network])
+		}
+	}
+	for i, n := range all {
+		if n.HasInvalidJSONKey() {
+			all[i] = nets.withSettingsDespiteBadKey(n, known[n.Conf.Name])
+		}
+	}
+	return all, known
 }
 
-// settingsDespiteBadKey returns the settings to use for a NAD with a misspelled, misplaced or unsupported key: the last
-// known settings of its network. A new network gets the settings with the key corrected, so that a misspelled vlanID
-// never puts a pod on the untagged network after the database was lost, or in a new zone.
-func (nets *Networks) settingsDespiteBadKey(n *input.NAD) netsettings.Settings {
-	known := nets.rows.LastKnownSettings(n.Conf.Name)
-	if known != (netsettings.Settings{}) || nets.rows.Get(rowgroup.Network(n.Conf.Name)).Present || n.Intended == nil {
-		return known
+func validByNetwork(nads []*input.NAD) map[string][]*input.NAD {
+	byNetwork := map[string][]*input.NAD{}
+	for _, n := range nads {
+		if n.Conf != nil {
+			byNetwork[n.Conf.Name] = append(byNetwork[n.Conf.Name], n)
+		}
 	}
-	return netsettings.Of(n.Intended)
+	return byNetwork
 }
 
 func (nets *Networks) renamesBlockedByPorts() map[networkRename]bool {

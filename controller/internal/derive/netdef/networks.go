@@ -18,6 +18,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plugintype"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/netsettings"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nodesubnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/segment"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/policy"
@@ -41,6 +42,8 @@ type Networks struct {
 
 	NADs   *derivation.Map[string, NADStatus]  // by NAD, those of ours only
 	Served *derivation.Map[string, ServedNADs] // by the network's name
+	// NodeSubnets maps a served layer3 network to the subnets of its nodes.
+	NodeSubnets *derivation.Map[string, nodesubnet.Decision]
 	// Neighbors maps a network to the other networks on its segment, sorted.
 	Neighbors *derivation.Map[string, []string]
 	// otherOwners maps a network to a description of the other program that owns its rows (see package ownership).
@@ -66,6 +69,8 @@ type Networks struct {
 // built from the last known settings.
 type ServedNADs []*input.NAD
 
+func isPlaceholder(n *input.NAD) bool { return n.Source == nil }
+
 func (s ServedNADs) same(other ServedNADs) bool {
 	return slices.EqualFunc(s, other, func(a, b *input.NAD) bool { return a.Source == b.Source && reflect.DeepEqual(a.Conf, b.Conf) })
 }
@@ -84,6 +89,7 @@ func New(in input.Facts, gateways *Gateways) *Networks {
 		NADs:        facts.NewMap[string, NADStatus](in.Derivations, NADStatus.same),
 		Served:      facts.NewMap[string, ServedNADs](in.Derivations, ServedNADs.same),
 		Neighbors:   facts.NewMap[string, []string](in.Derivations, slices.Equal),
+		NodeSubnets: facts.NewMap[string, nodesubnet.Decision](in.Derivations, derivation.DeepEqual),
 		otherOwners: facts.NewMap[string, string](in.Derivations, nil),
 		unsupported: facts.NewMap[string, string](in.Derivations, nil),
 		gateways:    gateways,

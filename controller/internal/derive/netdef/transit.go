@@ -102,7 +102,15 @@ func (t *Transits) layoutOf(conf *podnet.NetConf) transitLayout {
 
 // nadsWithPods returns those NADs of a network's transit switch that have attached pods in any zone.
 func (t *Transits) nadsWithPods(network string) []string {
-	return slices.DeleteFunc(slices.Clone(t.written.Get(network).nads), func(nad string) bool { return !t.nets.ports.AttachedNADs.Has(nad) })
+	return slices.DeleteFunc(slices.Clone(t.written.Get(network).nads), func(nad string) bool {
+		return !t.nets.ports.AttachedNADs.Has(nad) || t.hasLeft(nad, network)
+	})
+}
+
+// hasLeft reports whether a NAD names another network, and its pods' zones have had the time to say that they stay on this one.
+func (t *Transits) hasLeft(nad, network string) bool {
+	n := t.nets.objects.NADs.Get(nad)
+	return n != nil && n.Conf != nil && n.Conf.Name != network && n.Legacy == nil && !t.nets.awaitsRecords(n)
 }
 
 // IsInUse reports whether a network has a transit switch, and pods in any zone.

@@ -6,6 +6,7 @@ package netdef
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -27,8 +28,11 @@ type uplinkReservations struct {
 	// far.
 	existing, reserved map[nbrows.VLAN][]netsettings.RouterAddresses
 	disputes           networkConflicts
-	// tunnelKeys maps the keys of transit switches to their networks.
-	tunnelKeys map[int]string
+	// existingKeys and reservedKeys are the same for the keys of transit switches, which they map to networks.
+	existingKeys map[int][]string
+	reservedKeys map[int]string
+	// nads has the valid NADs by network.
+	nads map[string][]*input.NAD
 	// routerMACs maps the uplink MAC addresses of each router that exists or is about to be created to the router's network.
 	routerMACs map[macGroup]map[string]string
 }
@@ -49,13 +53,9 @@ func (u uplinkReservations) findConflict(n *input.NAD) string {
 	if err := u.nets.checkNodeIP(on, c.Address); err != nil {
 		return fmt.Sprintf("ipam.relay.address: %s is in use on %s: %v, and the router needs an address of its own", c.Address, on, err)
 	}
-	competitors := u.reserved[on]
-	if !slices.Contains(u.existing[on], c) { // of two existing routers that overlap, one must be served
-		competitors = slices.Concat(u.existing[on], competitors)
-	}
-	for _, other := range competitors {
+	for i, other := range slices.Concat(u.existing[on], u.reserved[on]) {
 		what := c.Overlap(other, s.NextHop)
-		if what == "" {
+		if what == "" || i < len(u.existing[on]) && !u.keepsOut(other.Network, c.Network, slices.Contains(u.existing[on], c)) {
 			continue
 		}
 		if c.Address != other.Address && u.isInDatabase(on, c) && u.isInDatabase(on, other) {
@@ -77,6 +77,12 @@ func (u uplinkReservations) findConflict(n *input.NAD) string {
 	}
 	u.disputes.addPort(u.nets.LastKnownPort(port).Network, port)
 	return fmt.Sprintf("ipam.relay.address: %s%spod %s: choose an address outside the VLAN's DHCP pool and static ranges", c.Address, inUse, port.PodName())
+}
+
+// keepsOut reports whether an existing network has precedence over another that needs the same. alsoHasIt says that the other's rows
+// have that too. One of the two must then be served.
+func (u uplinkReservations) keepsOut(existing, other string, alsoHasIt bool) bool {
+	return u.nets.isKept(existing, u.nads[existing]) && !(alsoHasIt && u.nets.isKept(other, u.nads[other]))
 }
 
 // isInDatabase reports whether the northbound database has a router with these addresses on a VLAN.
@@ -101,7 +107,9 @@ func (u uplinkReservations) portWithAddress(on nbrows.VLAN, a netip.Addr) (rowgr
 // reserve records that the network of a served NAD uses the addresses that its router needs.
 func (u uplinkReservations) reserve(n *input.NAD) {
 	s := n.Settings()
-	u.reserveTunnelKey(n.Conf.Name, s)
+	if key := u.nets.tunnelKeyOf(n.Conf.Name, s); key != 0 {
+		u.reservedKeys[key] = n.Conf.Name
+	}
 	u.reserveMACs(n.Conf.Name, s)
 	if c, ok := netsettings.RouterAddressesOf(s, n.Conf.Name); ok && !slices.Contains(u.reserved[nbrows.VLANOfSettings(s)], c) {
 		u.reserved[nbrows.VLANOfSettings(s)] = append(u.reserved[nbrows.VLANOfSettings(s)], c)
@@ -135,25 +143,23 @@ func (u uplinkReservations) reserveMACs(network string, s netsettings.Settings) 
 	}
 }
 
-// uplinksInUse returns the addresses of the layer2 routers in the database, and of those that existed before the
-// database was lost, according to the backup copies of ports in the pods' annotations.
-func (nets *Networks) uplinksInUse(disputes networkConflicts) uplinkReservations {
+// uplinksInUse returns the addresses of the routers that exist, according to the known settings of their networks.
+func (nets *Networks) uplinksInUse(disputes networkConflicts, known map[string]netsettings.Settings, nads map[string][]*input.NAD) uplinkReservations {
 	u := uplinkReservations{
-		nets:       nets,
-		existing:   map[nbrows.VLAN][]netsettings.RouterAddresses{},
-		reserved:   map[nbrows.VLAN][]netsettings.RouterAddresses{},
-		disputes:   disputes,
-		tunnelKeys: map[int]string{},
-		routerMACs: map[macGroup]map[string]string{},
+		nets:         nets,
+		existing:     map[nbrows.VLAN][]netsettings.RouterAddresses{},
+		reserved:     map[nbrows.VLAN][]netsettings.RouterAddresses{},
+		disputes:     disputes,
+		existingKeys: map[int][]string{},
+		reservedKeys: map[int]string{},
+		nads:         nads,
+		routerMACs:   map[macGroup]map[string]string{},
 	}
-	known := slices.Collect(nets.rows.RecordedNetworks.Get(""))
-	for network := range nets.rows.Topologies.All() {
-		known = append(known, network)
-	}
-	slices.Sort(known)
-	for _, network := range slices.Compact(known) {
-		s := nets.rows.LastKnownSettings(network)
-		u.reserveTunnelKey(network, s)
+	for _, network := range slices.Sorted(maps.Keys(known)) {
+		s := known[network]
+		if key := nets.tunnelKeyOf(network, s); key != 0 {
+			u.existingKeys[key] = append(u.existingKeys[key], network)
+		}
 		u.reserveMACs(network, s)
 		if c, ok := netsettings.RouterAddressesOf(s, network); ok {
 			u.existing[nbrows.VLANOfSettings(s)] = append(u.existing[nbrows.VLANOfSettings(s)], c)
@@ -209,17 +215,15 @@ func (nets *Networks) tunnelKeyOf(network string, s netsettings.Settings) int {
 	return topology.Layer2(network).TunnelKey(s.TunnelKey)
 }
 
-// reserveTunnelKey records that a network has its tunnel key, unless another has it already.
-func (u uplinkReservations) reserveTunnelKey(network string, s netsettings.Settings) {
-	if key := u.nets.tunnelKeyOf(network, s); key != 0 && u.tunnelKeys[key] == "" {
-		u.tunnelKeys[key] = network
-	}
-}
-
 // findTunnelKeyConflict is the part of findConflict that is about the tunnel key.
 func (u uplinkReservations) findTunnelKeyConflict(n *input.NAD) string {
 	key := u.nets.tunnelKeyOf(n.Conf.Name, n.Settings())
-	holder := u.tunnelKeys[key]
+	holder := u.reservedKeys[key]
+	for _, other := range u.existingKeys[key] {
+		if holder == "" && other != n.Conf.Name && u.keepsOut(other, n.Conf.Name, slices.Contains(u.existingKeys[key], n.Conf.Name)) {
+			holder = other
+		}
+	}
 	if holder == "" || holder == n.Conf.Name {
 		return ""
 	}

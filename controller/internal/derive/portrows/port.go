@@ -182,6 +182,11 @@ func (pp *Ports) admitPort(k rowgroup.Key) (port admittedPort, out derived.Outco
 	if !ok {
 		return admittedPort{}, ofNAD, false
 	}
+	if n != nil {
+		if out, ok := pp.admitOnNode(p, e, status.Conf); !ok {
+			return admittedPort{}, out, false
+		}
+	}
 	port, out, ok = pp.admitToNetwork(k, p, e, status)
 	port.nad = n
 	out.Problems = append(ofNAD.Problems, out.Problems...)

@@ -120,7 +120,7 @@ func (pr *Records) mayEditRecord(p *input.Pod, e input.Entry) bool {
 func (pr *Records) recordFor(k rowgroup.Key, p *input.Pod, e input.Entry, row nbrows.Summary) *nbrows.PortRecord {
 	s := pr.rows.LastKnownSettings(row.Network)
 	if nads := pr.networks.Served.Get(row.Network); len(nads) > 0 {
-		s = nads[0].Settings()
+		s = pr.networks.SettingsToStore(nads[0])
 	}
 	s = s.OnlyFor(p.Node)
 	if s.NetConf(row.Network, k.NAD()) == nil {

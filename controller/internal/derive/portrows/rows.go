@@ -57,6 +57,7 @@ func (pp *Ports) portOutcome(port admittedPort, problems []problem.Problem) deri
 	pp.stopARPAnswersForGuest(&out.Rows.Ports[0], port)
 	leaveAnnouncementsToNode(&out.Rows.Ports[0], port)
 	pp.passOnEditedUplink(&out, port)
+	pp.passOnNodeSubnet(&out, port)
 	out.SilentNextHop = pp.silentNextHop(port)
 	if port.nad != nil {
 		out.Problems = append(out.Problems, ignoredSelectionProblems(k, p, port.nad)...)

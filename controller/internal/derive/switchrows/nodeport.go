@@ -58,7 +58,7 @@ func (np *NodePorts) Desired(k rowgroup.Key) derived.Outcome {
 	}
 	layout := np.networks.LayoutOf(nads[0].Conf)
 	wanted := slices.Contains(layout.NodesWithEarlyPort(), node) || np.members.HasMembers(k.String()) || exists && !np.objects.IsNodeMissing(node)
-	if !wanted || !layout.HasNodePorts() {
+	if !wanted || !layout.HasNodePorts() || np.rows.HasOtherTopology(nads[0].Conf) {
 		return derived.Outcome{}
 	}
 	if np.rows.Topologies.Get(network) != nads[0].Conf.Topology {

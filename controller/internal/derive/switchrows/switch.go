@@ -70,7 +70,7 @@ func (sw *Switches) networkRows(n *input.NAD) derived.Outcome {
 			sw.networks.IDPrefix + "role":    podnet.RoleSecondary,
 			nbrows.TopologyKey:               conf.Topology,
 			nbrows.PluginKey:                 sw.objects.Plugin,
-			nbrows.SettingsKey:               n.Settings().String(),
+			nbrows.SettingsKey:               sw.networks.SettingsToStore(n).String(),
 		},
 	})
 	rows := &out.Rows

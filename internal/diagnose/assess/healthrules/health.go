@@ -51,7 +51,9 @@ type ListedAttachment struct {
 	Workload          string
 	Pod               types.NamespacedName
 	NAD, Node, Server string
-	Works             bool
+	// Address, with the length of its subnet, and Gateway are empty while there is none.
+	Address, Gateway string
+	Works            bool
 	// IsUnmeasured says that nothing shows whether the attachment reaches the site.
 	IsUnmeasured bool
 	Findings     []finding.Finding

@@ -41,7 +41,7 @@ func (h *Health) addNADs(c Cluster) {
 			valid = append(valid, key)
 		}
 	}
-	h.Findings = slices.Concat(h.Findings, c.differingSettings(valid, working), c.collidingNames(valid), c.overlappingRouters(valid))
+	h.Findings = slices.Concat(h.Findings, c.differingSettings(valid, working), c.collidingNames(valid), c.overlappingRouters(valid), c.rejectedNodeSubnets(valid))
 	h.addMissingGateways(c, valid)
 	broken := sets.New(faultyNADs(h.Findings)...)
 	for _, a := range c.Attachments {

@@ -246,7 +246,7 @@ func (c *healthCollector) readAttachments(l *lister) {
 				c.facts.Attachments = append(c.facts.Attachments, healthrules.ListedAttachment{
 					Workload: resourceOfPod(pod).String(), NAD: podnet.NADName(a.Network), Node: a.Node, Server: a.Server, Works: a.Works(), Findings: a.Findings,
 					Pod: types.NamespacedName{Namespace: pod.Namespace, Name: pod.Name}, IsUnmeasured: a.Reachability == status.ReachabilityUnknown && !lacksGuest,
-					DisabledObservers: a.DisabledObservers,
+					DisabledObservers: a.DisabledObservers, Address: a.Address, Gateway: a.Gateway,
 				})
 			}
 		}

@@ -19,6 +19,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plugintype"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/cudn"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/wire"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -169,6 +170,9 @@ func (s Search) choose(named []Definition) (Definition, error) {
 func sameWiring(a, b *Network) bool {
 	wiring := func(n *Network) string {
 		c := n.Conf
+		if c.Topology == podnet.TopologyLayer3 { // The controller says which subnets the nodes have.
+			c = topology.WithNodeSubnets(c, nil)
+		}
 		return fmt.Sprintln(c.Topology, c.PhysicalNetworkName, c.VLANID, c.MTU, c.Subnets, c.DHCP.Relay, n.IPv6Only, n.StaticOnly)
 	}
 	return wiring(a) == wiring(b) && plugintype.CanShareNetwork(a.Conf.Type, b.Conf.Type)
