@@ -122,7 +122,7 @@ func (q query4) parseReply(frame []byte) (Lease, error) {
 	kind := m.MessageType()
 	switch {
 	case !IsHost(server):
-		return Lease{}, discardReason("without server identifier")
+		return Lease{}, discardReason(dhcpreply.WithoutServerIdentifier)
 	case !q.isRequest && kind == dhcpv4.MessageTypeOffer:
 	case q.server.IsValid() && server != q.server:
 		return Lease{}, discardReason("from another server")
@@ -158,12 +158,12 @@ func (q query4) parseReply(frame []byte) (Lease, error) {
 func (q query4) parseLease(m *dhcpv4.DHCPv4) (Lease, error) {
 	own, _ := netip.AddrFromSlice(m.YourIPAddr)
 	if !IsHost(own) {
-		return Lease{}, discardReason("with an address that no host can have")
+		return Lease{}, discardReason(dhcpreply.WithNoHostAddress)
 	}
 	length, _ := PrefixLength(m.Options, q.held)
 	all := uint32(1)<<(32-length) - 1 // the mask of the address's host part
 	if host := binary.BigEndian.Uint32(own.AsSlice()) & all; length < 31 && (host == 0 || host == all) {
-		return Lease{}, discardReason("with the network or broadcast address of the subnet")
+		return Lease{}, discardReason(dhcpreply.WithSubnetAddress)
 	}
 	lease := Lease{
 		Addr:         netip.PrefixFrom(own, length),
@@ -180,7 +180,7 @@ func (q query4) parseLease(m *dhcpv4.DHCPv4) (Lease, error) {
 
 	switch period := m.IPAddressLeaseTime(q.client.defaultLeaseTime()); period {
 	case 0:
-		return Lease{}, discardReason("without lease time")
+		return Lease{}, discardReason(dhcpreply.WithoutLeaseTime)
 	case dhcpv4.MaxLeaseTime: // infinity, RFC 2131, 3.3
 	default:
 		lease.setTimes(period, m.IPAddressRenewalTime(period/2), m.IPAddressRebindingTime(period/8*7))

@@ -18,9 +18,17 @@ const (
 	ForAnotherTransaction = "for another transaction"
 )
 
-// IsDefect reports whether a key of dhcp.SilenceError.Discarded says what was wrong with a reply to the client's own request.
+// These are the keys for the replies to the client's own request that a server has got wrong. Others, such as a second offer, are harmless.
+const (
+	WithoutServerIdentifier = "without server identifier"
+	WithoutLeaseTime        = "without lease time"
+	WithNoHostAddress       = "with an address that no host can have"
+	WithSubnetAddress       = "with the network or broadcast address of the subnet"
+)
+
+// IsDefect reports whether a key of dhcp.SilenceError.Discarded is one of those.
 func IsDefect(key string) bool {
-	return key != Malformed && key != NotFromServer && key != ForAnotherClient && key != ForAnotherTransaction
+	return key == WithoutServerIdentifier || key == WithoutLeaseTime || key == WithNoHostAddress || key == WithSubnetAddress
 }
 
 // Reply is a server's OFFER, ACK or NAK.

@@ -67,6 +67,10 @@ func TestExplainSilence(t *testing.T) {
 		if err := m.explainSilence(test.add, onlyOffers); ExchangeOf(test.add, err).Unanswered != nil {
 			t.Errorf("a server that makes offers is called silent: %v", err)
 		}
+		var lateOffers error = &dhcp.SilenceError{Discovers: 2, Requests: 7, Answers: 1, Discarded: map[string]int{"of unexpected type OFFER": 1, "from another server": 2}}
+		if got := ExchangeOf(test.add, m.explainSilence(test.add, lateOffers)); got.Defects != "" {
+			t.Errorf("further offers that arrive during the REQUEST count as defects: %s", got.Defects)
+		}
 		var defective error = &dhcp.SilenceError{Discovers: 3, Discarded: map[string]int{"without lease time": 3, dhcpreply.Malformed: 1}}
 		if got := ExchangeOf(test.add, m.explainSilence(test.add, defective)); got.Unanswered != nil || got.Defects != "3 without lease time" {
 			t.Errorf("offers without a lease time give %+v", got)
