@@ -121,6 +121,13 @@ func (w editedLayer3World) testNewNode() {
 	w.waitForReport(2, w.traceArgs(pod, 0), "nothing has failed", "10.50.3.1")
 	w.waitForNetworkVerdicts("lan", "ok ok ok")
 
+	w.t.Log("a trace knows the subnet that only the other NAD names, for which the server has no scope")
+	withNode1 := w.relayWith("nodeSubnets", map[string]string{"node1": "10.50.1.0/24", "node2": "10.50.2.0/24", "node3": scopeOfNode3})
+	withNode1.Namespace = "team"
+	w.must(w.PutNetwork(withNode1))
+	w.waitForReport(0, w.traceNetworkArgs("lan"), "has no scope for the node's subnet, 10.50.1.0/24")
+	team = w.putNode3("team", scopeOfNode3)
+
 	w.t.Log("the older NAD can neither move the subnet of running pods, nor give it to another node")
 	own = w.relayWith("nodeSubnets", map[string]string{"node1": scopeOfNode3, "node2": "10.50.2.0/24", "node3": mistypedScope})
 	w.must(w.PutNetwork(own))

@@ -4,13 +4,14 @@
 package assess
 
 import (
+	"net/netip"
+
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nodesubnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
-	"net/netip"
 )
 
 // layout is the part of a diagnosis that depends on the network's topology.
@@ -41,10 +42,35 @@ func layoutOf(e *evidence.Evidence) layout {
 		return layoutOn(conf, "")
 	}
 	node := e.Subject.Spec.NodeName
-	if subnet := nodesubnet.In(podnet.AnnotationKeyOf(e.Subject).Value(e.Subject), e.NADKey); subnet.IsValid() && conf.Topology == podnet.TopologyLayer3 {
+	if conf.Topology != podnet.TopologyLayer3 {
+		return layoutOn(conf, node)
+	}
+	if subnet := subnetOfSubject(e, conf); subnet.IsValid() {
 		conf = topology.WithNodeSubnets(conf, map[string]netip.Prefix{node: subnet})
 	}
 	return layoutOn(conf, node)
+}
+
+// subnetOfSubject returns the subnet that the controller has named for a pod's node, which the pod's NAD may lack. A failed ADD leaves no
+// entry, but remembers the router through which it has asked. The result is the zero Prefix if neither says it.
+func subnetOfSubject(e *evidence.Evidence, conf *podnet.NetConf) netip.Prefix {
+	if subnet := nodesubnet.In(podnet.AnnotationKeyOf(e.Subject).Value(e.Subject), e.NADKey); subnet.IsValid() {
+		return subnet
+	}
+	isListed := topology.NodeSubnet(conf, e.Subject.Spec.NodeName).IsValid() // The NAD may have been corrected since that ADD.
+	if n := e.Node; !isListed && n != nil && !n.Attached && n.Add != nil && n.Add.DHCP != nil && n.Add.DHCP.Unanswered != nil {
+		return n.Add.DHCP.Unanswered.Router.Subnet()
+	}
+	return netip.Prefix{}
+}
+
+// wiring returns the wiring of the attachment's network, with the router that its node really has.
+func (a *attachment) wiring() evidence.Wiring {
+	wiring := evidence.WiringOf(a.conf, a.node)
+	if l, isOverlay := a.layout.(overlay); isOverlay {
+		wiring.Router = l.router
+	}
+	return wiring
 }
 
 // layoutOn returns the layout of a network for the pods of a node, which is "" for the network as a whole.

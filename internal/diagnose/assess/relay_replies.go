@@ -88,6 +88,8 @@ func likelyGateways(e evidence.Evidence, conf *podnet.NetConf) []string {
 type gatewayView struct {
 	// hasRequest says that a request has left for the server.
 	hasRequest bool
+	// hasOffer says that an offer has come back which OVN's relay passes.
+	hasOffer bool
 	// dropped describes a reply that OVN's relay drops, and cause says why. It is "" if there is none.
 	dropped string
 	cause   finding.Candidate
@@ -98,10 +100,10 @@ func (a *attachment) viewAtGateway() (view gatewayView) {
 	if len(a.Relayed) == 0 || a.conf == nil {
 		return view
 	}
-	router, _ := topology.RouterOf(a.conf, a.node)
+	router := a.wiring().Router
 	for _, client := range []string{unansweredMAC(a.add), nodePortMAC(a.conf, a.node)} {
 		of := viewOfClient(a.Relayed, router, client)
-		if of.dropped != "" {
+		if of.dropped != "" || of.hasOffer {
 			return of
 		}
 		view.hasRequest = view.hasRequest || of.hasRequest
@@ -124,7 +126,7 @@ func viewOfClient(byGateway map[string][]evidence.RelayedMessage, router topolog
 			defect, cause := whyRelayDrops(router, m)
 			switch {
 			case defect == "" && m.Offer.IsValid():
-				return gatewayView{hasRequest: true}
+				return gatewayView{hasRequest: true, hasOffer: true}
 			case defect != "" && view.dropped == "":
 				view.dropped = fmt.Sprintf("gateway node %s receives a reply %s", gateway, defect)
 				view.cause = cause

@@ -8,7 +8,11 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
+	"time"
 
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
@@ -121,4 +125,37 @@ func TestUnusableRepliesHaveTheirOwnRemedy(t *testing.T) {
 			}
 		}
 	}
+}
+
+// TestOwnOfferOutranksTestClient has a server that gives only unknown clients, such as the node's, an address of another subnet.
+func TestOwnOfferOutranksTestClient(t *testing.T) {
+	const pod = "02:00:00:00:00:07"
+	a := attachmentWithoutListedSubnet(pod)
+	offer := func(client, addr string) evidence.RelayedMessage {
+		return evidence.RelayedMessage{
+			Client: client, IsReply: true, From: netip.MustParseAddrPort("10.2.0.2:67"), To: netip.MustParseAddrPort("10.50.2.1:67"),
+			Relay: layer3Router.Gateway.Addr(), Server: layer3Router.Server, Offer: netip.MustParsePrefix(addr),
+		}
+	}
+	a.Relayed = map[string][]evidence.RelayedMessage{"gw1": {offer(nodePortMAC(a.conf, a.node), "10.50.3.7/24")}}
+	if view := a.viewAtGateway(); !strings.Contains(view.dropped, "10.50.3.7") {
+		t.Errorf("with only the test client's offer, got %+v", view)
+	}
+	a.Relayed["gw1"] = append(a.Relayed["gw1"], offer(pod, "10.50.2.7/24"))
+	if view := a.viewAtGateway(); view.dropped != "" {
+		t.Errorf("the pod's offer passes, but the view is %+v", view)
+	}
+}
+
+// attachmentWithoutListedSubnet returns a pod whose ADD has got no answer on a node that only another NAD gives a subnet.
+func attachmentWithoutListedSubnet(mac string) *attachment {
+	const config = `{"name": "lan", "type": "ovn-dhcp", "netAttachDefName": "default/lan", "topology": "layer3", "subnets": "10.50.0.0/16", "physicalNetworkName": "physnet",
+		"ipam": {"type": "dhcp", "relay": {"server": "10.2.0.2", "address": "10.1.192.50/24", "nextHop": "10.1.192.1", "nodes": ["gw1"], "nodeSubnets": {"gw1": "10.50.1.0/24"}}}}`
+	unanswered := &evidence.Unanswered{Wiring: evidence.Wiring{Router: layer3Router}}
+	a := attachmentOf(time.Now(), evidence.Evidence{
+		NADKey: "default/lan", NADConfig: config, Subject: &corev1.Pod{Spec: corev1.PodSpec{NodeName: "n2"}},
+		Node: &evidence.Node{Name: "n2", Add: &evidence.Add{MAC: mac, DHCP: &evidence.Exchange{Unanswered: unanswered}}},
+	})
+	a.conf = nadconfig.Read("default/lan", config, "").Conf
+	return a
 }

@@ -124,7 +124,7 @@ func (a *attachment) judgeServersFor(client dhcpClient) Result {
 func (a *attachment) serverFacts() serverFacts {
 	n := a.Node
 	f := serverFacts{
-		conf: evidence.WiringOf(a.conf, a.node), network: a.Evidence, hasSurveyed: true, answers: n.Servers.Servers, elsewhere: n.Elsewhere,
+		conf: a.wiring(), network: a.Evidence, hasSurveyed: true, answers: n.Servers.Servers, elsewhere: n.Elsewhere,
 		holdersServer: n.HoldersServer(), siteAnswers: a.siteAnswers(), cutOff: a.cutOff(), movedFrom: n.MovedFrom, atGateway: a.viewAtGateway(),
 	}
 	if n.LeaseHolder != nil {
