@@ -106,6 +106,32 @@ func TestCostOfVirtualIPs(t *testing.T) {
 	}
 }
 
+// TestCostOfNADs has a network with a pod on each of its NADs, of which half then want another topology.
+func TestCostOfNADs(t *testing.T) {
+	const localnet = `"topology":"localnet","ipam":{"type":"dhcp"}`
+	const layer2 = `"topology":"layer2","subnets":"10.0.0.0/8","ipam":{"type":"dhcp","relay":{"server":"192.0.2.2","address":"192.0.2.50/24","nextHop":"192.0.2.1","nodes":["n1"]}}`
+	nad := func(i int, settings string) string {
+		return strings.NewReplacer("name: net", fmt.Sprint("name: net", i), "ns/net", fmt.Sprint("ns/net", i), localnet, settings).Replace(fixture.NAD)
+	}
+	growth.AssertLinear(t, 240, func(n int) func() {
+		st, before, edits := New(Options{PluginType: DefaultPluginType}), source{}, source{}
+		for i := range n {
+			before.set(t, nad(i, localnet))
+			before.set(t, podWithEntries(fmt.Sprint("p", i), "", leasedEntry(fmt.Sprint("ns/net", i), i, "")))
+			if i%2 == 0 {
+				edits.set(t, nad(i, layer2))
+			}
+		}
+		deriveAll(st, before)
+		return func() {
+			deriveAll(st, edits)
+			if edited, other := st.networks.NADs.Peek("ns/net0"), st.networks.NADs.Peek("ns/net1"); edited.Conf != nil || other.Conf == nil {
+				t.Errorf("an edited NAD has the status %+v, and another %+v", edited, other)
+			}
+		}
+	})
+}
+
 // TestCostOfPeers adds a policy with a peer for each pod, and checks that each pod joins its address set.
 func TestCostOfPeers(t *testing.T) {
 	growth.AssertLinear(t, 240, func(n int) func() {

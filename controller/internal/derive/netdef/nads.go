@@ -211,7 +211,7 @@ func (nets *Networks) evaluateNADs() nadDecisions {
 			if _, ok := withPods[winner]; !ok {
 				withPods[winner] = nets.nadsWithPodsOn(winner, byNetwork[winner])
 			}
-			hasPodsElsewhere := nets.nadHasPods(c.NAD) && !slices.Contains(withPods[winner], c.Name)
+			hasPodsElsewhere := nets.nadHasPods(c.NAD) && !isAmong(withPods[winner], c.NAD)
 			d.disputes.addRejectedNAD(winner, hasPodsElsewhere || nets.objects.HasOtherZones() && len(nets.settingsInUse(winner)) > 1)
 		}
 	}

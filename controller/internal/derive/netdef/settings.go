@@ -38,7 +38,7 @@ func (nets *Networks) knownSettings(network string, nads []*input.NAD) netsettin
 		return own // The usual case reads nothing that a pod's start would change.
 	}
 	names := nets.nadsWithPodsOn(network, nads)
-	withPods := slices.DeleteFunc(slices.Clone(nads), func(n *input.NAD) bool { return !slices.Contains(names, n.Name) })
+	withPods := nadsAmong(names, nads)
 	if inUse := nets.settingsInUse(network); len(inUse) > 0 {
 		return nets.chooseAmong(inUse, network, slices.Concat(withPods, nads))
 	}
@@ -91,6 +91,16 @@ func (nets *Networks) nadsWithPodsOn(network string, nads []*input.NAD) []string
 	return slices.Compact(names)
 }
 
+// isAmong reports whether a result of nadsWithPodsOn, which is sorted, has a NAD.
+func isAmong(names []string, n *input.NAD) bool {
+	_, found := slices.BinarySearch(names, n.Name)
+	return found
+}
+
+func nadsAmong(names []string, nads []*input.NAD) []*input.NAD {
+	return slices.DeleteFunc(slices.Clone(nads), func(n *input.NAD) bool { return !isAmong(names, n) })
+}
+
 // leasesOn returns the leases of the pods on a network, in any zone.
 func (nets *Networks) leasesOn(network string, nads []*input.NAD) (leases []nodesubnet.Lease) {
 	for _, nad := range nets.nadsWithPodsOn(network, nads) {
@@ -139,15 +149,13 @@ func (nets *Networks) agreedSettings(network string, nads []*input.NAD, known ne
 	}
 	names := nets.nadsWithPodsOn(network, nads)
 	inUse = len(names) > 0
-	for _, name := range names {
-		if !slices.ContainsFunc(nads, func(n *input.NAD) bool { return n.Name == name }) {
-			return known, inUse
-		}
+	if len(nadsAmong(names, nads)) < len(names) { // A NAD with pods is missing or invalid.
+		return known, inUse
 	}
 	var agreed netsettings.Settings
 	for _, n := range nads {
 		mayHavePorts := known == netsettings.Settings{} || known == n.Settings()
-		if !slices.Contains(names, n.Name) && !(mayHavePorts && nets.nadHasPods(n)) {
+		if !isAmong(names, n) && !(mayHavePorts && nets.nadHasPods(n)) {
 			continue
 		}
 		agreed = cmp.Or(agreed, n.Settings())
