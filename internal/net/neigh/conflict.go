@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
@@ -126,6 +127,7 @@ func (r *probeRound) runWithNextHop(ctx context.Context) error {
 	hop := Query{Conn: r.conn, SenderMAC: r.probe.Sender, SenderIP: netip.IPv4Unspecified(), Target: r.probe.NextHop}
 	isReply := func(frame []byte) bool { return r.handleFrame(frame) || hop.HandleFrame(frame) }
 	probes := rawlink.Retransmitter{Insists: true}
+	began := time.Now()
 	err := rawlink.ErrNoAnswer
 	for try := 0; try < r.policy.Tries && errors.Is(err, rawlink.ErrNoAnswer); try++ {
 		err = probes.Transmit(ctx, r.conn, r.sendProbe, 0, isReply)
@@ -136,7 +138,7 @@ func (r *probeRound) runWithNextHop(ctx context.Context) error {
 	if err != nil || r.otherHost != nil {
 		return err
 	}
-	return rawlink.Await(ctx, r.conn, r.policy.WaitAfterNextHop, r.handleFrame)
+	return rawlink.Await(ctx, r.conn, max(r.policy.WaitAfterNextHop, min(time.Since(began), r.policy.ARPWait)), r.handleFrame)
 }
 
 func (r *probeRound) sendProbe() error {

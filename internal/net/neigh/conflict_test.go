@@ -77,6 +77,19 @@ func TestGuestCheckHearsASlowHolder(t *testing.T) {
 	})
 }
 
+// TestQuickCheckWaitsLongerOnSlowNetwork has a next hop that takes 100 ms to reply, as on a busy node, and a holder that takes 160.
+func TestQuickCheckWaitsLongerOnSlowNetwork(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newConn(replies{3: arpReply(otherMAC, addr4)})
+		time.AfterFunc(100*time.Millisecond, func() { c.rx <- arpReply(otherMAC, gateway) })
+		time.AfterFunc(160*time.Millisecond, func() { c.rx <- arpReply(otherMAC, addr4) })
+		got, err := DetectConflict(t.Context(), c, Probe{Addr: addr4, Sender: senderMAC, Owner: ownerMAC, NextHop: gateway}, QuickCheck)
+		if err != nil || !bytes.Equal(got, otherMAC) {
+			t.Errorf("got %q, %v, want %q", got, err, otherMAC)
+		}
+	})
+}
+
 // TestPolicies checks the result of each policy, the number of its frames, and its duration in virtual time.
 func TestPolicies(t *testing.T) {
 	const ms = time.Millisecond

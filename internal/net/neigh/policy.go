@@ -29,7 +29,8 @@ type Policy struct {
 	// FailOnSendError returns an error if a probe can't be sent. Otherwise the probe counts as lost, unless the link is gone.
 	FailOnSendError bool
 	// WaitAfterNextHop, if not 0, shortens a round for an IPv4 address. Each probe is followed by one for
-	// Probe.NextHop. Once the next hop has replied, other hosts have only this long to reply.
+	// Probe.NextHop. Once the next hop has replied, other hosts have only this long to reply. If the next hop has
+	// taken longer, as on a busy node, they get as long again, up to ARPWait.
 	WaitAfterNextHop time.Duration
 	// SkipsNoTry counts each request as a first transmission in the node's limit on sent frames.
 	SkipsNoTry bool
