@@ -126,6 +126,9 @@ func (w editedLayer3World) testNewNode() {
 	withNode1.Namespace = "team"
 	w.must(w.PutNetwork(withNode1))
 	w.waitForReport(0, w.traceNetworkArgs("lan"), "has no scope for the node's subnet, 10.50.1.0/24")
+	misspelled := w.relayWith("nodeSubnets", map[string]string{"nod2": "10.50.2.0/24", "node3": scopeOfNode3})
+	w.must(w.PutNetwork(misspelled))
+	w.waitForReport(0, w.traceNetworkArgs("lan"), "nodeSubnets[nod2] can't be", "names nod2, but the cluster has no such node")
 	team = w.putNode3("team", scopeOfNode3)
 
 	w.t.Log("the older NAD can neither move the subnet of running pods, nor give it to another node")

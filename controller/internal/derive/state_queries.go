@@ -4,7 +4,6 @@
 package derive
 
 import (
-	"maps"
 	"net/netip"
 	"slices"
 
@@ -143,7 +142,7 @@ func (st *State) DescribeNetwork(network, nad string) *evidence.ControllerNetwor
 	if conf := st.networks.Transits.ConfOf(network); conf != nil {
 		out.NodePorts = st.networks.Transits.UsedBy(network)
 		out.NodeSubnets = st.networks.NodeSubnets.Get(network).Subnets
-		for _, node := range slices.Sorted(maps.Keys(out.NodeSubnets)) {
+		for _, node := range st.networks.NodeSubnets.Get(network).NamedNodes() {
 			if st.in.Objects.IsNodeMissing(node) {
 				out.UnknownNodes = append(out.UnknownNodes, node)
 			}

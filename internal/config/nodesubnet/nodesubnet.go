@@ -125,6 +125,16 @@ func Decide(whole netip.Prefix, lists []List, leases []Lease) Decision {
 	return d
 }
 
+// NamedNodes returns the nodes that have a subnet or a rejected item, sorted.
+func (d Decision) NamedNodes() []string {
+	nodes := slices.Collect(maps.Keys(d.Subnets))
+	for item := range d.Rejected {
+		nodes = append(nodes, item.Node)
+	}
+	slices.Sort(nodes)
+	return slices.Compact(nodes)
+}
+
 // WhyNoNewPods says why a NAD's new pods can't start on a node. It returns "" if they can.
 func (d Decision) WhyNoNewPods(nad, node string) string {
 	if rejection, ok := d.Rejected[ItemName{nad, node}]; ok {

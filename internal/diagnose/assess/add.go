@@ -52,6 +52,9 @@ func (a *attachment) addFailure() Result {
 	case add.Reason != "":
 		reason = add.Reason
 		remedy = a.usualRemedy(reason)
+	case a.subnetRefusal() != "":
+		seen, reason = a.subnetRefusal(), podevent.NoNodeSubnet
+		remedy = a.usualRemedy(reason)
 	case add.NodeFull:
 		reason = podevent.ManyPortsOnNode
 		remedy = movePods
@@ -84,6 +87,17 @@ func (a *attachment) addFailure() Result {
 		remedy = a.usualRemedy(reason)
 	}
 	return failed(reason, "%s", seen).advise(remedy)
+}
+
+// subnetRefusal says why the controller gives the attachment no port on its node's subnet, or returns "" if that is not known.
+func (a *attachment) subnetRefusal() string {
+	if a.add != nil && a.add.Reason == podevent.NoNodeSubnet {
+		return a.add.Error
+	}
+	if a.Controller == nil {
+		return ""
+	}
+	return a.Controller.Problems[podevent.NoNodeSubnet]
 }
 
 // waitsForRows reports whether an ADD is still waiting for OVN, on a node whose ovn-controller works. An ADD that has failed names

@@ -5,6 +5,7 @@ package assess
 
 import (
 	"cmp"
+	"fmt"
 	"net/netip"
 	"slices"
 	"time"
@@ -369,15 +370,18 @@ func (c *comparedNetwork) withNodeSubnets(r Result) Result {
 	if r.Verdict != OK || network == nil {
 		return r
 	}
+	unknown := fmt.Sprintf("ipam.relay.nodeSubnets names %s, but the cluster has no such node", plaintext.FirstFew(network.UnknownNodes, 10))
 	if len(network.SubnetProblems) > 0 {
-		return failed(c.whole.worstReason(network.SubnetProblems), "NetworkAttachmentDefinition %s: %s", podnet.NADName(c.NADKey), list(network.SubnetProblems)).
-			advise(c.whole.changeNetwork("ipam.relay.nodeSubnets"))
+		r = failed(c.whole.worstReason(network.SubnetProblems), "NetworkAttachmentDefinition %s: %s", podnet.NADName(c.NADKey), list(network.SubnetProblems))
+		if len(network.UnknownNodes) > 0 {
+			r = r.alsoSeen("%s", unknown)
+		}
+		return r.advise(c.whole.changeNetwork("ipam.relay.nodeSubnets"))
 	}
 	if len(network.UnknownNodes) == 0 {
 		return r
 	}
-	return warning(podevent.CheckWarned, "ipam.relay.nodeSubnets names %s, but the cluster has no such node", plaintext.FirstFew(network.UnknownNodes, 10)).
-		advise("if a name is misspelled, or its node is gone for good, " + c.whole.changeNetwork("ipam.relay.nodeSubnets"))
+	return warning(podevent.CheckWarned, "%s", unknown).advise("if a name is misspelled, or its node is gone for good, " + c.whole.changeNetwork("ipam.relay.nodeSubnets"))
 }
 
 func (c *comparedNetwork) checkController() Result {

@@ -211,6 +211,9 @@ func (l overlay) checkScope(a *attachment) Result {
 	if !l.router.Gateway.IsValid() {
 		return skipped("the NetworkAttachmentDefinition has no subnet for the node in ipam.relay.nodeSubnets")
 	}
+	if a.subnetRefusal() != "" {
+		return skipped("the subnet that the NetworkAttachmentDefinition has for the node doesn't apply")
+	}
 	if rejected := a.rejectedOffer(); rejected != nil {
 		return explainRejection(rejected)
 	}

@@ -73,7 +73,7 @@ func (r relayFacts) causes() (causes []finding.Candidate) {
 }
 
 func (r relayFacts) serverDown() finding.Candidate {
-	return finding.Candidate{Name: finding.ServerDown.Name, Text: "the DHCP server is down, or is cut off from the relay", Remedy: checkRelayedServer(r.router)}
+	return finding.Candidate{Name: finding.ServerDown.Name, Text: "the DHCP server is down, or is cut off from the relay, or ipam.relay.server is wrong", Remedy: checkRelayedServer(r.router)}
 }
 
 var serverWasDown = finding.Candidate{
@@ -97,7 +97,11 @@ func (r relayFacts) missingScope() finding.Candidate {
 }
 
 func checkRelayedScope(r topology.Router) string {
-	return fmt.Sprintf("check that it has a scope for %s with free addresses", r.Subnet())
+	check := fmt.Sprintf("check that it has a scope for %s with free addresses", r.Subnet())
+	if r.Layer3.IsValid() {
+		check += ", or correct that subnet in ipam.relay.nodeSubnets"
+	}
+	return check
 }
 
 func (r relayFacts) withoutAddress() finding.Candidate {

@@ -147,6 +147,23 @@ func TestOwnOfferOutranksTestClient(t *testing.T) {
 	}
 }
 
+// TestRefusedSubnetExplainsTheADD has a pod whose NAD names a subnet for its node that the controller refuses.
+func TestRefusedSubnetExplainsTheADD(t *testing.T) {
+	a := attachmentWithoutListedSubnet("02:00:00:00:00:07")
+	a.add.Step = evidence.StepAwaitOVN
+	a.Node.Servers.Servers = []evidence.Server{{Address: layer3Router.Server, Offer: netip.MustParsePrefix("10.50.3.7/24"), Gateway: netip.MustParseAddr("10.50.3.1")}}
+	if r := a.layout.(overlay).checkScope(a); r.Reason != podevent.DHCPScopeMismatch {
+		t.Errorf("with a subnet that applies, the scope gives %+v", r)
+	}
+	a.Controller = &evidence.Controller{Problems: map[string]string{podevent.NoNodeSubnet: "pods on that node have leases in 10.50.3.0/24"}}
+	if r := a.layout.(overlay).checkScope(a); r.Reason != "" {
+		t.Errorf("the server is blamed: %+v", r)
+	}
+	if r := a.addFailure(); r.Reason != podevent.NoNodeSubnet {
+		t.Errorf("the ADD gives %+v", r)
+	}
+}
+
 // attachmentWithoutListedSubnet returns a pod whose ADD has got no answer on a node that only another NAD gives a subnet.
 func attachmentWithoutListedSubnet(mac string) *attachment {
 	const config = `{"name": "lan", "type": "ovn-dhcp", "netAttachDefName": "default/lan", "topology": "layer3", "subnets": "10.50.0.0/16", "physicalNetworkName": "physnet",

@@ -93,10 +93,12 @@ func (m *Manager) latestServerOn(on state.Segment) (s dhcpservers.Server, hasLea
 
 // HasLeftoverLease reports whether the node keeps a lease on a segment that no running workload has: one that it has not been able
 // to release, or that an ADD has taken over. After a power cut, only these show that the segment's server has served the node.
-func (m *Manager) HasLeftoverLease(on state.Segment) bool {
+// On layer3, the node's subnet may have changed since, so only leases behind router count, unless that is the zero Addr.
+func (m *Manager) HasLeftoverLease(on state.Segment, router netip.Addr) bool {
 	keys := sync.OnceValue(func() []string { return slices.Concat(m.keeper.Keys()) })
+	isBehind := func(a state.Attachment) bool { return !router.IsValid() || a.Layer3.Router == router }
 	for key, a := range m.attachments.All() {
-		if !a.IsLive() && a.Segment() == on && !a.HasFollowedEdit() && slices.Contains(keys(), key) {
+		if !a.IsLive() && a.Segment() == on && isBehind(a) && !a.HasFollowedEdit() && slices.Contains(keys(), key) {
 			return true
 		}
 	}

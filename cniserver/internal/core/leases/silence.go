@@ -127,7 +127,7 @@ func (m *Manager) explainSilence(a *state.Add, err error) error {
 func (m *Manager) describeUnanswered(a *state.Add) evidence.Add {
 	facts := &evidence.Unanswered{Wiring: evidence.WiringOf(a.Conf, a.Node)}
 	m.addServerFacts(facts, a)
-	facts.HasLeases = facts.HasLeases || m.HasLeftoverLease(a.Segment())
+	facts.HasLeases = facts.HasLeases || m.HasLeftoverLease(a.Segment(), a.Layer3.Router)
 	for _, other := range m.attachments.All() {
 		if !other.IsLive() || other.Segment() != a.Segment() {
 			continue

@@ -32,7 +32,7 @@ import (
 // checkNetwork fills in n, the node's answer, when the trace command asks about a whole network.
 func (c *Collector) checkNetwork(ctx context.Context, q evidence.Question, n *evidence.Node) {
 	n.Network = &evidence.NodeNetwork{HasLeases: c.hasLeases(q.Network.Name), Unleased: c.unleased(segmentOf(q, state.Attachment{}))}
-	n.Network.HasLeases = n.Network.HasLeases || c.leases.HasLeftoverLease(segmentOf(q, state.Attachment{}))
+	n.Network.HasLeases = n.Network.HasLeases || c.leases.HasLeftoverLease(segmentOf(q, state.Attachment{}), netip.Addr{})
 	n.Network.WrongLease = c.site.ServerProblemOn(segmentOf(q, state.Attachment{}))
 	n.MovedFrom = c.networkMovedFrom(q)
 	var both panics.Group
