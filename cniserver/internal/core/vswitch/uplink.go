@@ -40,13 +40,15 @@ type portInterface struct {
 // bridgeLayout maps each bridge to its ports, and each port to its interfaces.
 type bridgeLayout map[string]map[string][]portInterface
 
-// readBridgeLayout queries the database, because the daemon's copy leaves out columns that are seldom needed.
+// readBridgeLayout queries the database, because the daemon's copy leaves out columns that are seldom needed. It skips the
+// interfaces that OVN has installed, which are nearly all of them, and never on the way out of the node.
 func (v *Switch) readBridgeLayout(ctx context.Context) (bridgeLayout, error) {
 	s, err := v.session(ctx)
 	if err != nil {
 		return nil, err
 	}
-	rows, err := s.Select(ctx, ovs.InterfaceTable, []string{"_uuid", "name", "mac_in_use", "type", "mtu", "link_state", "options"})
+	isNotInstalled := libovsdb.NewCondition("external_ids", libovsdb.ConditionExcludes, libovsdb.OvsMap{GoMap: map[any]any{idInstalled: "true"}})
+	rows, err := s.Select(ctx, ovs.InterfaceTable, []string{"_uuid", "name", "mac_in_use", "type", "mtu", "link_state", "options"}, isNotInstalled)
 	if err != nil {
 		return nil, err
 	}
