@@ -125,6 +125,7 @@ func unknownKeys(t *trial, n int) {
 func nodeSubnets(t *trial, n int) {
 	layer3 := t.Layer3(t.name)
 	layer3.Namespace = t.name
+	t.isTolerated = true // An invalid subnet stops only the pods of its own node.
 	t.attached[0] = layer3
 	subnets := t.ipam()["relay"].(map[string]any)["nodeSubnets"].(map[string]string)
 	for i := 1; i < n; i++ {
