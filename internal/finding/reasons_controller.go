@@ -135,7 +135,7 @@ var networkEvents = []Row{{
 }, {
 	Reason: podevent.ConflictingNetworkConfig, Subject: Network, Impact: AtRisk, Event: "Warning", On: "NetworkAttachmentDefinition",
 	Meaning: "The NAD conflicts with another NAD or with running pods, for example because two NADs define the same network with different settings.",
-	Remedy:  "Correct the item of `nodeSubnets` that the message names, or else give all NADs of the network the settings in the message, or change the network's `name` in the conflicting NAD.",
+	Remedy:  "If the message is about a node's subnet, correct that subnet in the NAD's `ipam.relay.nodeSubnets`; otherwise give all NADs of the network the same settings, or change the network's `name` in the conflicting NAD.",
 }, {
 	Reason: podevent.InvalidPolicy, Subject: Policy, Impact: AtRisk, Event: "Warning", On: "MultiNetworkPolicy",
 	Meaning: "The [MultiNetworkPolicy](../guides/policies.md) is invalid.",
