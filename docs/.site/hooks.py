@@ -22,26 +22,22 @@ log = logging.getLogger("mkdocs.hooks")
 log.addFilter(warning_filter)
 
 LINK = re.compile(r"\]\(([^)\s]+)\)")
-TITLED_LINK = re.compile(r"\[([^]]+)" + LINK.pattern)
+# An entry of the index is a list item that begins with a link.
+ENTRY = re.compile(r"^\* \[([^]]+)" + LINK.pattern, re.MULTILINE)
 
 
 def on_config(config):
-    """Makes the navigation: a section for each folder, with the pages in the order and with the titles of the index."""
+    """Makes the navigation: a section for each heading of the index, with the pages that are listed below it."""
     docs = Path(config["docs_dir"])
-    pages = {page.relative_to(docs).as_posix() for page in docs.glob("[!.]*/**/*.md")}
-    titles = {}
-    for title, page in TITLED_LINK.findall((docs / "README.md").read_text()):
-        if page in pages:
-            # The last link to a page counts, since the index recommends some pages before it lists all.
-            titles.pop(page, None)
-            titles[page] = title.replace("`", "")
-    for page in sorted(pages - titles.keys()):
-        log.warning("docs/README.md has no link to %s, so the navigation lacks it", page)
-    sections = {}
-    for page, title in titles.items():
-        section = page.split("/")[0].replace("-", " ").capitalize()
-        sections.setdefault(section, []).append({title: page})
-    config["nav"] = [{"Overview": "README.md"}] + [{section: entries} for section, entries in sections.items()]
+    unlisted = {page.relative_to(docs).as_posix() for page in docs.glob("[!.]*/**/*.md")}
+    config["nav"] = [{"Overview": "README.md"}]
+    for section in (docs / "README.md").read_text().split("\n## ")[1:]:
+        heading = section.splitlines()[0]
+        entries = ENTRY.findall(section)
+        config["nav"].append({heading: [{title.replace("`", ""): page} for title, page in entries]})
+        unlisted -= {page for _, page in entries}
+    for page in sorted(unlisted):
+        log.warning("no section of docs/README.md lists %s, so the navigation lacks it", page)
     config["extra_css"].append("assets/manual.css")
     return config
 
