@@ -31,9 +31,17 @@ const eventsAppendix = `
 ## How Events are reported
 
 The controller repeats an Event every 20 to 30 minutes while the problem lasts. When a problem ends, the controller reports a Normal Event with the same reason as the Warning.
-The node daemon limits how often it repeats an Event, but logs every occurrence.
+The node daemon reports up to 25 Events for each pod and reason, and then one every five minutes, but it logs every occurrence.
 
-The messages of Events can change between versions, so scripts should use an Event's reason and its [annotations](../../internal/podevent/README.md).
+The messages of Events can change between versions, so scripts should use an Event's reason and these annotations:
+
+| Annotation | Events that have it | Value |
+| --- | --- | --- |
+| 'ovn-dhcp-ipam/network' | Those of the node daemon | The name of the network. |
+| 'ovn-dhcp-ipam/facts' | Those of the node daemon, and 'AddressInUse', 'MACAddressInUse', 'DHCPClientIDInUse' and 'PortNotBound' | A JSON list of the problems. |
+
+Each problem in that list names the NAD in 'attachment'. A conflict also has the contested 'address', 'mac' or 'client_id', and in 'holder' the 'namespace', 'pod' and 'attachment' of the other pod.
+An Event about a DHCP client behind a VM has the 'mac' of that client.
 `
 
 // commonReasons are those that a new user is most likely to meet. The page has them first, in this order.
@@ -110,14 +118,14 @@ func eventsPage() string {
 	return page.String()
 }
 
-// writeIndex writes links to the common reasons, and then a line of links for each initial letter of the sorted rows.
+// writeIndex writes a line of links for each initial letter of the sorted rows.
 func writeIndex(page *strings.Builder, rows []finding.Row) {
 	byInitial := map[string][]string{}
 	for _, row := range rows {
 		initial := row.Reason[:1]
 		byInitial[initial] = append(byInitial[initial], row.Reason)
 	}
-	fmt.Fprintf(page, "\n## Index\n\n**Most common:** %s\n\n", linksTo(commonReasons))
+	page.WriteString("\n## Index\n\n")
 	for _, initial := range slices.Sorted(maps.Keys(byInitial)) {
 		fmt.Fprintf(page, "* %s\n", linksTo(byInitial[initial]))
 	}
