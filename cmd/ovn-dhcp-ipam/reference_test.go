@@ -68,6 +68,7 @@ const pluginIntroduction = `# Commands of the kubectl plugin
 
 The [kubectl plugin](../operations/kubectl.md) runs each command on this page as ~kubectl ovn-dhcp COMMAND~. The program ~ovn-dhcp-ipam~ has the same commands as the plugin.
 The commands also accept kubectl's connection flags, such as ~--kubeconfig~, ~--context~ and ~-n~, and the [shared flags](#shared-flags) at the end of this page.
+~kubectl ovn-dhcp COMMAND --help~ also shows examples.
 `
 
 // internalCommands are left out of the manual, because only other commands run them.
@@ -91,7 +92,7 @@ func pluginPage(t *testing.T) string {
 	page.WriteString(withBackticks(pluginIntroduction))
 	for _, path := range paths {
 		help := readHelp(t, path...)
-		usage := strings.ReplaceAll(help.usage, "  "+cli.Program+" ", "  kubectl ovn-dhcp ")
+		usage := strings.Replace(help.usage, cli.Program, "kubectl ovn-dhcp", 1)
 		fmt.Fprintf(&page, "\n## %s\n\n%s\n\n```text\n%s\n```\n", strings.Join(path, " "), asMarkdown(help.about), usage)
 		writeFlags(&page, slices.DeleteFunc(help.flags, owners.isShared))
 	}
@@ -183,7 +184,7 @@ func writeFlags(page *strings.Builder, flags []flagHelp) {
 	}
 }
 
-// commandHelp holds the parts of a command's help. usage includes the examples.
+// commandHelp holds the parts of a command's help. usage is the line with the command's syntax.
 type commandHelp struct {
 	about, usage string
 	flags        []flagHelp
@@ -220,7 +221,8 @@ func readHelp(t *testing.T, path ...string) commandHelp {
 	text, _, _ := strings.Cut(helpOf(t, path...), "\nGlobal Flags:\n")
 	text, flags, _ := strings.Cut(text, "\nFlags:\n")
 	about, usage, _ := strings.Cut(text, "\n\nUsage:")
-	return commandHelp{about, strings.TrimSpace("Usage:" + usage), readFlags(t, flags)}
+	usage, _, _ = strings.Cut(strings.TrimSpace(usage), "\n")
+	return commandHelp{about, usage, readFlags(t, flags)}
 }
 
 func readFlags(t *testing.T, list string) (flags []flagHelp) {
