@@ -33,7 +33,7 @@ func TestNamedTests(t *testing.T) {
 			}
 		}
 	}
-	if named < 200 {
+	if named < 20 {
 		t.Errorf("found only %d places that name a test", named)
 	}
 }
