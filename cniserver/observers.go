@@ -162,7 +162,7 @@ func (s *Server) observeSite(o *observers, on observedDatapath) {
 		return
 	}
 	h.Add.CheckMigration = o.site.CheckMigration
-	h.Add.SlowOffer = o.site.Doubt
+	h.Add.SlowOffer = o.site.MeasureNow
 	h.Add.LastOffer = o.site.LastOffer
 	h.Add.SiteOf = o.site.CurrentVerdict
 	h.Add.HasAnsweredSince = o.site.HasAnsweredSince

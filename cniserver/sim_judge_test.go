@@ -393,7 +393,7 @@ func (j *judge) noteRefusal(c *client, x simnet.Exchange) {
 		return
 	}
 	// An overdue guest now keeps the address until OVN's lease runs out. So a newcomer that has waited for the guest's node waits
-	// again, because "the server refuses the holder's lease, which ends within five minutes" (guestlease/README.md).
+	// again, because the server refuses the holder's lease, which ends within five minutes (newaddress/holder.go).
 	for other, theirs := range j.ledgers {
 		if other != c && theirs.latest == x.Addr {
 			delete(j.since, condition{getsRule, other})

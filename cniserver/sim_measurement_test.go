@@ -21,7 +21,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// TestPromisedWriteRate reboots the switch of a full node. README.md promises ten entries a second.
+// TestPromisedWriteRate reboots the switch of a full node. The node must write ten entries a second.
 func TestPromisedWriteRate(t *testing.T) {
 	simulate(t, 1, simnet.Noise{}, func(s *simulation) {
 		const pods, perSecond = 100, 10

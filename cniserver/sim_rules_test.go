@@ -230,7 +230,7 @@ func (j *judge) isTolerated(c *client, addr netip.Addr) bool {
 	return isSilent || j.history.learnsAll || j.dhcp.Backs(c.mac, addr)
 }
 
-// checkDecline checks that the node spoils no address that would have worked on a plain switch: "If the server leases that address
+// checkDecline checks that the node declines no address that would have worked on a plain switch: "If the server leases that address
 // to another workload, the node may decline it". A reservation has no substitute, so it must not be declined against a lease that has run out, unless the
 // holder's node can't end that.
 func (j *judge) checkDecline(c *client, x simnet.Exchange) {

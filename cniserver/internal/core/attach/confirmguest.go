@@ -41,7 +41,7 @@ func (s *Attacher) checkGuestAddress(ctx context.Context, a state.Attachment) (n
 	isCurrent := func(latest state.Attachment) bool {
 		return latest.IsLive() && latest.Sequence == a.Sequence && !s.attachments.IsReplaced(latest)
 	}
-	addr := s.ovn.lastingDrop(ctx, s.ovn.timeout, func() (state.Attachment, netip.Addr) {
+	addr := s.ovn.addressStillDropped(ctx, s.ovn.timeout, func() (state.Attachment, netip.Addr) {
 		latest, _ := s.attachments.Get(a.Key())
 		if !isCurrent(latest) {
 			return latest, netip.Addr{}
@@ -52,30 +52,31 @@ func (s *Attacher) checkGuestAddress(ctx context.Context, a state.Attachment) (n
 		return reconcile.Done, nil
 	}
 	pod, err := s.pods.PodOf(ctx, a)
-	if err != nil || pod == nil || !isOwedToGuest(s.pods.Annotation().Value(pod), a.NADKey, addr) {
+	if err != nil || pod == nil || !shouldOVNAllow(s.pods.Annotation().Value(pod), a.NADKey, addr) {
 		return reconcile.Done, err
 	}
-	var doubt state.Unconfirmed
+	var unconfirmed state.Unconfirmed
 	err = s.attachments.WithLock(ctx, a.Key(), state.WorkTimeout, func(_ context.Context, latest state.Attachment) error {
 		if !isCurrent(latest) {
 			return nil
 		}
-		doubt = state.Unconfirmed{Addr: addr, Since: time.Now(), IsDropped: true}
-		latest.Unconfirmed = doubt
+		unconfirmed = state.Unconfirmed{Addr: addr, Since: time.Now(), IsDropped: true}
+		latest.Unconfirmed = unconfirmed
 		_, _ = s.attachments.Keep(a.Key(), latest) // If the disk fails, SyncLater reports that and tries again.
 		return nil
 	})
-	if doubt.IsDropped {
+	if unconfirmed.IsDropped {
 		s.onConfirmation(a.Key())
-		s.pods.Event(ctx, a, corev1.EventTypeWarning, podevent.AddressUnconfirmed, fmt.Sprintf("network %s: the pod has started, although %s", a.Network, doubt))
+		s.pods.Event(ctx, a, corev1.EventTypeWarning, podevent.AddressUnconfirmed, fmt.Sprintf("network %s: the pod has started, although %s", a.Network, unconfirmed))
 	}
 	return reconcile.Done, err
 }
 
-// lastingDrop returns an attachment's address if the flows still drop it after patience, and otherwise the zero Addr. current returns
-// the record and the address, which is the zero Addr if none is left. Flows that can't be read have findings of their own.
-func (o *ovnWaiter) lastingDrop(ctx context.Context, patience time.Duration, current func() (state.Attachment, netip.Addr)) netip.Addr {
-	deadline := time.Now().Add(patience)
+// addressStillDropped returns an attachment's address if the flows still drop it after timeout, and otherwise the zero Addr.
+// current returns the record and the address, which is the zero Addr if none is left.
+// Flows that can't be read have findings of their own.
+func (o *ovnWaiter) addressStillDropped(ctx context.Context, timeout time.Duration, current func() (state.Attachment, netip.Addr)) netip.Addr {
+	deadline := time.Now().Add(timeout)
 	for {
 		a, addr := current()
 		if !addr.IsValid() {
@@ -92,8 +93,9 @@ func (o *ovnWaiter) lastingDrop(ctx context.Context, patience time.Duration, cur
 	}
 }
 
-// isOwedToGuest reports whether a pod's annotation gives the controller no reason to withhold a leased address.
-func isOwedToGuest(annotation, nadKey string, addr netip.Addr) bool {
+// shouldOVNAllow reports whether OVN ought to let a guest use an address by now. That is so if the pod's annotation has a valid lease
+// of the address, and no problem from the controller.
+func shouldOVNAllow(annotation, nadKey string, addr netip.Addr) bool {
 	e, _, err := podnet.EntryIn(annotation, nadKey)
 	if err != nil || e.Leased().Addr() != addr || len(entryproblem.Controller.Read(annotation)[nadKey].Problems) > 0 {
 		return false

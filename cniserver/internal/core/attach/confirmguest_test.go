@@ -17,7 +17,7 @@ import (
 )
 
 func TestLastingDropOfGuestAddress(t *testing.T) {
-	const patience, never = 20 * time.Second, time.Hour
+	const timeout, never = 20 * time.Second, time.Hour
 	for name, test := range map[string]struct {
 		// The flows give before and readErr until allowedAt. The attachment has its address until leftAt.
 		before            outcome.Result
@@ -29,10 +29,10 @@ func TestLastingDropOfGuestAddress(t *testing.T) {
 	}{
 		"allowed at once":      {leftAt: never},
 		"allowed late":         {before: outcome.Failed, allowedAt: 18 * time.Second, leftAt: never, endsAt: 18 * time.Second},
-		"never allowed":        {before: outcome.Failed, allowedAt: never, leftAt: never, want: ownAddr, endsAt: patience},
+		"never allowed":        {before: outcome.Failed, allowedAt: never, leftAt: never, want: ownAddr, endsAt: timeout},
 		"the address ends":     {before: outcome.Failed, allowedAt: never, leftAt: 4 * time.Second, endsAt: 4 * time.Second},
 		"no flows":             {allowedAt: never, leftAt: never},
-		"ovs-vswitchd is down": {readErr: errors.New("refused"), allowedAt: never, leftAt: never, endsAt: patience},
+		"ovs-vswitchd is down": {readErr: errors.New("refused"), allowedAt: never, leftAt: never, endsAt: timeout},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
@@ -42,7 +42,7 @@ func TestLastingDropOfGuestAddress(t *testing.T) {
 				}
 				return vswitch.AddressFlows{Allowed: test.before}, test.readErr
 			}}
-			got := o.lastingDrop(t.Context(), patience, func() (state.Attachment, netip.Addr) {
+			got := o.addressStillDropped(t.Context(), timeout, func() (state.Attachment, netip.Addr) {
 				if time.Since(began) >= test.leftAt {
 					return state.Attachment{}, netip.Addr{}
 				}
@@ -55,7 +55,7 @@ func TestLastingDropOfGuestAddress(t *testing.T) {
 	}
 }
 
-func TestWhichAddressIsOwedToGuest(t *testing.T) {
+func TestWhichAddressOVNShouldAllow(t *testing.T) {
 	const own = `"ip_addresses":["192.0.2.7/24"],`
 	for fields, want := range map[string]bool{
 		own + `"dhcp":{"state":"open"}`:  true,
@@ -65,7 +65,7 @@ func TestWhichAddressIsOwedToGuest(t *testing.T) {
 		`"ip_addresses":["192.0.2.8/24"],"dhcp":{"state":"open"}`:                                false,
 	} {
 		annotation := `{"ns/lan":{"mac_address":"02:00:00:00:00:07","ipam_mode":"dhcp",` + fields + "}}"
-		if got := isOwedToGuest(annotation, "ns/lan", ownAddr); got != want {
+		if got := shouldOVNAllow(annotation, "ns/lan", ownAddr); got != want {
 			t.Errorf("%s: got %v, want %v", fields, got, want)
 		}
 	}

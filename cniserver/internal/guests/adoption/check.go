@@ -161,8 +161,8 @@ func (p *Port) whyUncheckable(c *candidate) string {
 		return "the VM was attached without IPv6: set the network's ipam.ipv6 and restart the VM, or remove the address from the guest"
 	case c.addr == r.Gateway, !inRange && p.isGatewayOfRange(c.addr):
 		return "it is the gateway's address: give the guest another address; " + granttext.GatewayNeeds
-	case !inRange && c.doubt != "":
-		return p.describeRanges(c.addr) + "; " + c.doubt
+	case !inRange && c.hint != "":
+		return p.describeRanges(c.addr) + "; " + c.hint
 	case !inRange:
 		return p.describeRanges(c.addr)
 	}

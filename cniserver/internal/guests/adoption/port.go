@@ -73,8 +73,8 @@ type candidate struct {
 	problem string
 	// duringDHCP says that the guest began to use the address while it was asking for a lease.
 	duringDHCP bool
-	// doubt is the argument of UseDoubtful, or "".
-	doubt string
+	// hint is added to the report if the address is outside the ranges. It is the argument of UseWithGracePeriod, or "".
+	hint string
 	// asked are the granted addresses for which the guest was asked in the last check.
 	asked []netip.Addr
 	// replaces are the granted addresses that the guest has abandoned for this one. They are given up only together with
@@ -161,7 +161,7 @@ func (p *Port) SetOffer(now time.Time, offer *podnet.Adoption) {
 		case c.stage == claimed && !rejection.Takeover.IsZero():
 			c.hasPartner = true
 			c.takeover.OnOffer(rejection.Takeover, now)
-		case c.stage == claimed && isRejected && p.wasOvertaken(c):
+		case c.stage == claimed && isRejected && p.reachedLimitSinceCheck(c):
 			c.stage = waiting
 			c.due = now
 			c.replaces = nil
@@ -182,9 +182,9 @@ func (p *Port) SetOffer(now time.Time, offer *podnet.Adoption) {
 	}
 }
 
-// wasOvertaken reports whether the NIC has reached its limit with an address that was granted after a candidate's check.
+// reachedLimitSinceCheck reports whether the NIC has reached its limit with an address that was granted after a candidate's check.
 // The guest may have given that address up while its claim was pending, so it has to be asked.
-func (p *Port) wasOvertaken(c *candidate) bool {
+func (p *Port) reachedLimitSinceCheck(c *candidate) bool {
 	r, inRange := p.offer.RangeOf(c.addr)
 	others := p.othersThan(c.addr)
 	return inRange && len(others) >= r.PerNIC && slices.ContainsFunc(others, func(a netip.Addr) bool { return !slices.Contains(c.asked, a) })
@@ -218,14 +218,15 @@ func (p *Port) isInRange(addr netip.Addr) bool {
 }
 
 // Use records that the guest uses an address which is not its leased, static or virtual one. peer is the host that it
-// asks for, or the zero Addr. Use returns false if the address is no matter of adoption.
+// asks for, or the zero Addr. Use returns false if adoption doesn't apply to the address.
 func (p *Port) Use(now time.Time, addr, peer netip.Addr) bool {
-	return p.UseDoubtful(now, addr, peer, "")
+	return p.UseWithGracePeriod(now, addr, peer, "")
 }
 
-// UseDoubtful is like Use for a guest that can come by an address outside the ranges without the node seeing a lease.
-// The caller has exchangeTime to Forget such an address. After that it is reported, with doubt as a further remark.
-func (p *Port) UseDoubtful(now time.Time, addr, peer netip.Addr, doubt string) bool {
+// UseWithGracePeriod is like Use, for a guest that may rightly have an address outside the ranges although the node has seen no lease.
+// Such an address is reported only after exchangeTime, unless the caller calls Forget meanwhile. The report ends with hint.
+// If hint is "", UseWithGracePeriod is the same as Use.
+func (p *Port) UseWithGracePeriod(now time.Time, addr, peer netip.Addr, hint string) bool {
 	if p.offer.Grants(addr) {
 		p.keep(addr)
 		return true
@@ -235,7 +236,7 @@ func (p *Port) UseDoubtful(now time.Time, addr, peer netip.Addr, doubt string) b
 	}
 	c := p.find(addr)
 	if c == nil {
-		c = p.add(now, addr, doubt)
+		c = p.add(now, addr, hint)
 	}
 	if c == nil {
 		p.reportOverflow(now, addr)
@@ -283,7 +284,7 @@ func (p *Port) IsChecking(addr netip.Addr) bool {
 	return c != nil && c.stage == checking
 }
 
-// Forget drops the addresses that the guest has come by in another way.
+// Forget drops the addresses that the guest has got in another way, such as a lease.
 func (p *Port) Forget(has func(netip.Addr) bool) {
 	p.remove(func(c *candidate) bool { return has(c.addr) })
 }
@@ -309,12 +310,12 @@ func (p *Port) find(addr netip.Addr) *candidate {
 }
 
 // add returns a new candidate, or nil if the port has too many.
-func (p *Port) add(now time.Time, addr netip.Addr, doubt string) *candidate {
+func (p *Port) add(now time.Time, addr netip.Addr, hint string) *candidate {
 	inRange := p.isInRange(addr)
-	c := &candidate{addr: addr, due: now, doubt: doubt, duringDHCP: now.Sub(p.lastDHCP) < exchangeTime}
+	c := &candidate{addr: addr, due: now, hint: hint, duringDHCP: now.Sub(p.lastDHCP) < exchangeTime}
 	limit := podnet.MaxAdopted
 	switch {
-	case !inRange && (c.duringDHCP || doubt != ""):
+	case !inRange && (c.duringDHCP || hint != ""):
 		c.due = now.Add(exchangeTime)
 		limit = maxOutside
 	case !inRange:
@@ -380,12 +381,12 @@ func (p *Port) OnLease(now time.Time, addr netip.Addr) {
 	if addr != p.leased {
 		p.remove(p.awaitsReport) // one of them may be the address of the previous lease
 		p.leased = addr
-		p.planReview(now, addr)
+		p.planCheckOfOtherAddresses(now, addr)
 	}
 }
 
-// planReview plans to ask the guest for the other adopted addresses in the family of its new address.
-func (p *Port) planReview(now time.Time, addr netip.Addr) {
+// planCheckOfOtherAddresses plans to ask the guest for the other adopted addresses in the family of its new address.
+func (p *Port) planCheckOfOtherAddresses(now time.Time, addr netip.Addr) {
 	if len(p.othersThan(addr)) > 0 {
 		p.addNewAddress(addr)
 		p.settled = now.Add(settleTime)
@@ -424,7 +425,7 @@ func (p *Port) adopt(now time.Time, c *candidate) {
 		message += ", and has given up " + strings.Join(podnet.Texts(c.replaces), ", ")
 	}
 	p.abandoned = append(p.abandoned, c.replaces...)
-	p.planReview(now, c.addr)
+	p.planCheckOfOtherAddresses(now, c.addr)
 	r, _ := p.offer.RangeOf(c.addr)
 	p.outcomes = append(p.outcomes, Outcome{Addr: c.addr, Adopted: true, Message: message, Peer: cmp.Or(c.peer, r.Gateway)})
 }

@@ -91,7 +91,7 @@ func (p *guestPort) showARPToAdoption(now time.Time, arp watcher.ARP) bool {
 		ad.lease.unused = false
 		return false
 	}
-	used := ad.UseDoubtful(now, arp.Sender, arp.Target, p.doubtAboutOtherAddresses())
+	used := ad.UseWithGracePeriod(now, arp.Sender, arp.Target, p.hintForAddressOutsideRanges())
 	if !used || p.mayChooseAddress() && !ad.Covers(arp.Sender) {
 		return false
 	}
@@ -109,9 +109,9 @@ func (p *guestPort) mayChooseAddress() bool {
 	return p.state.Chooses && !state.HasAdoptedIPv4(p.adoption.Offer())
 }
 
-// doubtAboutOtherAddresses returns a remark for the Event about an address outside the ranges, if the guest can come by
+// hintForAddressOutsideRanges returns a remark for the Event about an address outside the ranges, if the guest can get
 // such an address without the node seeing a lease. Otherwise it returns "".
-func (p *guestPort) doubtAboutOtherAddresses() string {
+func (p *guestPort) hintForAddressOutsideRanges() string {
 	switch {
 	case p.mayChooseAddress():
 		return "with learn: all a guest can instead choose one free address outside all static ranges, but this one has not been accepted"

@@ -149,7 +149,7 @@ func (p *guestPort) applySighting(now time.Time, seen watcher.Sighting) {
 		if isChosenByClientID(now, old, p.state.Lease) {
 			p.byClientID = p.state.Lease.Addr.Addr()
 		}
-		p.former = guestlease.FormerLease(now, old, p.state, seen)
+		p.former = guestlease.ReturnEvent(now, old, p.state, seen)
 		if _, hasReturned := seen.(guestlease.Returned); p.former.Lease.Addr.IsValid() && !hasReturned {
 			p.planReturn(now.Add(guestlease.OwnClientTime))
 		}

@@ -27,7 +27,7 @@ func (k Checker) RunAnswered(ctx context.Context, a state.Attachment, lease dhcp
 		withClient(func(client *Client, _ time.Time) { lease.Expires = duetime.Latest(lease.Expires, client.ackedUntil) })
 	}
 	c := &Check{lease: lease, mac: a.HardwareAddr(), isFirst: isFirst, recorded: podnet.Refusal(lease.Refusal)}
-	c.leaseFacts = factsOf(k.Now(), stateOfKept(lease), 0, false)
+	c.leaseFacts = factsOf(k.Now(), stateOfKeeperLease(lease), 0, false)
 	if c.standing == standing.InForce && !lease.IsRefused() && k.IsGuestGone(a) && k.MayHaveMigrated(ctx, a, lease) {
 		// The target of the migration would not learn of a renewal, and so would end the address too early.
 		if k.Now().Before(lease.Rebind) {

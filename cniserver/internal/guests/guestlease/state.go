@@ -87,8 +87,8 @@ func WithoutAddressLearning(port watcher.State) watcher.State {
 	return port
 }
 
-// stateOfKept returns the state that stands for a lease which the Keeper renews for a guest.
-func stateOfKept(lease dhcp.Lease) watcher.State {
+// stateOfKeeperLease returns a guest's state for a lease that the node's dhcp.Keeper renews in the guest's place.
+func stateOfKeeperLease(lease dhcp.Lease) watcher.State {
 	return watcher.State{Phase: podnet.StateBound, Lease: lease, Confirmed: true, Renewal: watcher.Renewal{Pending: true}}
 }
 
@@ -170,9 +170,9 @@ type Returned struct {
 	Renewal watcher.Renewal
 }
 
-// FormerLease returns the event that undoes a port's move from one lease in force to another. It returns the zero value
-// if seen has changed the address in any other way.
-func FormerLease(now time.Time, old, next watcher.State, seen watcher.Sighting) (former Returned) {
+// ReturnEvent is called after seen has moved a port from one valid lease to another. It returns the event that would move the port back
+// to the previous lease. It returns the zero value if seen has changed the address in any other way.
+func ReturnEvent(now time.Time, old, next watcher.State, seen watcher.Sighting) (former Returned) {
 	if StandingOf(now, old) != standing.InForce || isLearned(old.Lease) || !next.Lease.Addr.IsValid() {
 		return Returned{}
 	}

@@ -165,7 +165,7 @@ func TestReturnToFormerLease(t *testing.T) {
 		"a DECLINE":                       {bound(), watcher.Decline{Addr: leased}, false},
 	} {
 		moved := test.from.after(test.event)
-		former := FormerLease(moved.now, test.from.State, moved.State, test.event)
+		former := ReturnEvent(moved.now, test.from.State, moved.State, test.event)
 		if former.Lease.Addr.IsValid() != test.canReturn {
 			t.Errorf("%s: got the former lease %+v", name, former.Lease)
 		}

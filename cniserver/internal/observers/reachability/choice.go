@@ -80,8 +80,8 @@ func (s *subnet) backgroundOf(w workload) background {
 	}
 	b.known.AnsweredProbes = s.answersStrangers == outcome.Passed
 	b.known.IsPeerUnused = len(s.members) > 0 && !slices.ContainsFunc(slices.Collect(maps.Values(s.members)), (*member).hasOwnPeer)
-	if s.caller.isRecent(now) || s.awaitsCaller() {
-		b.caller = s.caller.from
+	if s.unansweredNeighbor.isRecent(now) || s.isOutageKnownOnlyFromNeighbor() {
+		b.unansweredNeighbor = s.unansweredNeighbor.from
 	}
 	if s.last != nil {
 		b.likelySize = s.last.Passes

@@ -39,16 +39,16 @@ type background struct {
 	// neighbors are a few other workloads in the subnet, and outsideHosts are hosts outside of the node that have talked to any.
 	neighbors    []workload
 	outsideHosts []netip.Addr
-	// server is the subnet's DHCP server, and caller a host that keeps asking for a workload. otherSubnet is a workload of another
-	// subnet on the segment. Each may be zero.
-	server, caller netip.Addr
-	otherSubnet    workload
+	// server is the subnet's DHCP server, and unansweredNeighbor a host that keeps asking for a workload.
+	// otherSubnet is a workload of another subnet on the segment. Each may be zero.
+	server, unansweredNeighbor netip.Addr
+	otherSubnet                workload
 }
 
 // otherHosts returns the hosts to compare with the peer. It has the DHCP server only if the peer has got worse, so that a healthy
 // site with a small or silent gateway costs no further frames.
 func (b background) otherHosts(isWorse bool) (hosts []netip.Addr) {
-	candidates := append(slices.Clone(b.outsideHosts), b.caller)
+	candidates := append(slices.Clone(b.outsideHosts), b.unansweredNeighbor)
 	if isWorse {
 		candidates = append(candidates, b.server)
 	}
@@ -333,7 +333,7 @@ func (m *Monitor) compareAtUplink(ctx context.Context, w workload, b background,
 	if isAnswered {
 		return errRecovered
 	}
-	e.addHostTests(others, packets, b.caller)
+	e.addHostTests(others, packets, b.unansweredNeighbor)
 	e.OwnMAC = probes.OwnMAC
 	e.OtherMAC = probes.OtherMAC
 	e.Multicast = probes.Multicast
@@ -365,7 +365,7 @@ func (m *Monitor) compareByUnicast(ctx context.Context, w workload, e *examinati
 	return nil
 }
 
-func (e *examination) addHostTests(tests []*hostTest, packets []probe.ARP, caller netip.Addr) {
+func (e *examination) addHostTests(tests []*hostTest, packets []probe.ARP, unansweredNeighbor netip.Addr) {
 	for _, t := range tests {
 		switch {
 		case t.result == outcome.Passed && !hasReplyArrived(packets, t.from, t.host.Addr): // OVN answers for the ports of its zone.
@@ -376,7 +376,7 @@ func (e *examination) addHostTests(tests []*hostTest, packets []probe.ARP, calle
 		default:
 			e.OtherHosts = cmp.Or(e.OtherHosts, t.result)
 		}
-		if t.host.Addr == caller {
+		if t.host.Addr == unansweredNeighbor {
 			e.Caller = t.result
 		}
 	}

@@ -119,9 +119,10 @@ func (s *subnet) hasSender(mac string) bool {
 	return false
 }
 
-// hear takes the hints from an ARP packet that has arrived. mayBeOwn says that it may have left through another uplink.
+// hear schedules the tests for which an arriving ARP packet gives a reason. mayBeOwn says that the node may have sent the packet
+// itself, through another uplink.
 //
-// An ARP probe is no hint. Switches that track devices keep sending them, and a host that then takes the address announces it.
+// An ARP probe causes no test. Switches that track devices keep sending them, and a host that then takes the address announces it.
 func (s *subnet) hear(now time.Time, packet probe.ARP, mayBeOwn bool) {
 	for _, m := range s.members {
 		switch {
@@ -150,7 +151,7 @@ func (s *subnet) hear(now time.Time, packet probe.ARP, mayBeOwn bool) {
 func (s *subnet) hearPeerOf(now time.Time, m *member, packet probe.ARP) {
 	if !packet.IsReply && m.asked.add(now, packet.Sender) {
 		m.isolation.raise(now)
-		s.noteCaller(now, m)
+		s.noteUnansweredNeighbor(now, m)
 		s.wakeUp()
 	}
 	if packet.Sender == m.nextHop {
@@ -165,32 +166,35 @@ func (s *subnet) addOutsideHost(host netip.Addr) {
 	s.outsideHosts = append([]netip.Addr{host}, others[:min(len(others), maxOutsideHosts-1)]...)
 }
 
-// noteCaller remembers a neighbor that asks for a member in vain. Where the peer is silent anyway, nothing else shows an outage.
-func (s *subnet) noteCaller(now time.Time, m *member) {
+// noteUnansweredNeighbor remembers a host that keeps sending ARP requests for a workload, as if it got no reply. In a subnet whose
+// gateway is missing or never answers the node's probes, such requests are the only sign that the workload is cut off.
+func (s *subnet) noteUnansweredNeighbor(now time.Time, m *member) {
 	if m.asked.from == s.scope.nextHop || !m.prefix.Contains(m.asked.from) {
 		return
 	}
-	if !s.caller.isRecent(now) && s.last != nil && s.last.Reply != outcome.Passed {
+	if !s.unansweredNeighbor.isRecent(now) && s.last != nil && s.last.Reply != outcome.Passed {
 		s.examineSoon(now)
 	}
-	s.caller = m.asked
+	s.unansweredNeighbor = m.asked
 	m.askedInVain = m.asked
 }
 
-// awaitsCaller reports whether a caller's silence is the only sign of an outage. The caller may give up during the outage,
-// so that outlasts its requests. But it may also have been switched off, so the outage doesn't wait for its answer for ever.
-func (s *subnet) awaitsCaller() bool {
+// isOutageKnownOnlyFromNeighbor reports whether the only sign of an outage is a host that has asked for a workload, but doesn't answer
+// the node's probes. The host may stop asking while the outage lasts, so the end of its requests doesn't end the outage. But the host
+// may also have been switched off, so it counts only for evidenceLasts after its last request.
+func (s *subnet) isOutageKnownOnlyFromNeighbor() bool {
 	e := s.accepted
-	return e != nil && e.Caller == outcome.Failed && !e.missesGateway() && s.isCutOff() && time.Since(s.caller.last) < evidenceLasts
+	return e != nil && e.Caller == outcome.Failed && !e.missesGateway() && s.isCutOff() && time.Since(s.unansweredNeighbor.last) < evidenceLasts
 }
 
-// recallCaller continues such an outage of a member, after a restart or a change of its gateway. caller may be the zero Addr.
-func (s *subnet) recallCaller(now time.Time, m *member, caller netip.Addr) {
-	if !m.prefix.Contains(caller) {
+// restoreUnansweredNeighbor restores the host by which a member's outage was found, after a restart of the daemon or a change of
+// the member's gateway. It does nothing if neighbor is the zero Addr.
+func (s *subnet) restoreUnansweredNeighbor(now time.Time, m *member, neighbor netip.Addr) {
+	if !m.prefix.Contains(neighbor) {
 		return
 	}
-	s.caller = requestRun{from: caller, last: now}
-	s.hasAnswered = s.hasAnswered || caller == s.scope.nextHop // Its requests have shown that it is no placeholder.
-	s.addOutsideHost(caller)
-	m.askedInVain = s.caller
+	s.unansweredNeighbor = requestRun{from: neighbor, last: now}
+	s.hasAnswered = s.hasAnswered || neighbor == s.scope.nextHop // A next hop that has sent requests exists.
+	s.addOutsideHost(neighbor)
+	m.askedInVain = s.unansweredNeighbor
 }

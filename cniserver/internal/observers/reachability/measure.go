@@ -100,7 +100,7 @@ func (m *Monitor) measure(ctx context.Context, s *subnet) {
 			s.spendSpareFrame(time.Now())
 			s.lastMeasured = time.Now()
 			s.steadyRounds++
-			s.isUnconfirmed = false
+			s.isRequestPending = false
 		})
 		return
 	}

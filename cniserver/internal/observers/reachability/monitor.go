@@ -251,7 +251,7 @@ func (s *subnet) takeOver(now time.Time, old *subnet, w workload) {
 	}
 	s.members[w.Key()] = &member{workload: m.workload, isInherited: m.isInherited, double: m.double, defenses: m.defenses, outsideUses: m.outsideUses}
 	if old.on == s.on && m.prefix == w.prefix {
-		s.recallCaller(now, s.members[w.Key()], m.published.Problem.Caller)
+		s.restoreUnansweredNeighbor(now, s.members[w.Key()], m.published.Problem.Caller)
 	}
 	s.offerSender(now, w)
 }
@@ -362,7 +362,7 @@ func (s *subnet) inherit(now time.Time, m *member, report sitereport.Report, pro
 		switch p.Reason {
 		case podevent.SiteUnreachable:
 			s.wasCutOff = true
-			s.recallCaller(now, m, p.Caller)
+			s.restoreUnansweredNeighbor(now, m, p.Caller)
 			if p.Causes == finding.Reflection.Name {
 				s.reflection.due = now
 			}

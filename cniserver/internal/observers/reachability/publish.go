@@ -67,8 +67,8 @@ func (s *subnet) resultOf(m *member) (r Result) {
 		Isolation: m.isolation.problem, Conflict: m.conflictProblem(time.Now()), Server: s.serverProblem(m),
 	})
 	r.Verdict, r.Problem = siterules.GivenSilence(r.Verdict, r.Problem, m.silence.problem)
-	if isAskedInVain && r.Problem.Reason == podevent.SiteUnreachable && s.awaitsCaller() {
-		r.Problem.Caller = cmp.Or(m.published.Problem.Caller, s.caller.from)
+	if isAskedInVain && r.Problem.Reason == podevent.SiteUnreachable && s.isOutageKnownOnlyFromNeighbor() {
+		r.Problem.Caller = cmp.Or(m.published.Problem.Caller, s.unansweredNeighbor.from)
 	}
 	r.IgnoresProbes = r.Verdict != sitereport.Unknown && m.IsVM() && (s.answersStrangers == outcome.Failed || s.accepted.Reply != outcome.Passed)
 	r.NeverAnswered = r.Verdict != sitereport.Unknown && m.peer().IsValid() && !s.hasAnsweredItself && !s.accepted.HasAnswered && !s.answersSource

@@ -134,25 +134,26 @@ func (m *Monitor) FindOtherHolder(ctx context.Context, a state.Attachment) (stri
 	return other, err
 }
 
-// Doubt has a segment's working subnets measured now, because an ADD there gets no answer. It does so at most once in an interval.
-func (m *Monitor) Doubt(on state.Segment) {
+// MeasureNow starts a measurement of each subnet on a segment whose last result was good. An ADD that gets no answer there calls it,
+// because an outage may just have begun. It starts at most one measurement of a subnet in each interval.
+func (m *Monitor) MeasureNow(on state.Segment) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	now := time.Now()
 	for _, s := range m.subnetsOn(on) {
-		if s.accepted == nil || s.accepted.Reply != outcome.Passed || now.Sub(s.lastDoubted) < interval {
+		if s.accepted == nil || s.accepted.Reply != outcome.Passed || now.Sub(s.lastRequested) < interval {
 			continue
 		}
-		s.lastDoubted = now
-		s.isUnconfirmed = true
+		s.lastRequested = now
+		s.isRequestPending = true
 		s.due = now
 		s.wakeUp()
 	}
 }
 
-// MayBeOutdated reports whether an attachment's result waits for a measurement that Doubt has asked for, or that confirms a change.
+// MayBeOutdated reports whether an attachment's result waits for a measurement that MeasureNow has asked for, or that confirms a change.
 func (m *Monitor) MayBeOutdated(a state.Attachment) (mayBe bool) {
-	m.update(a, func(s *subnet, _ *member) { mayBe = s.isUnconfirmed || s.accepted != s.last })
+	m.update(a, func(s *subnet, _ *member) { mayBe = s.isRequestPending || s.accepted != s.last })
 	return mayBe
 }
 

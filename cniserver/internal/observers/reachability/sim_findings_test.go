@@ -399,28 +399,28 @@ func TestTraceAsksTheNeighborsGateway(t *testing.T) {
 	})
 }
 
-// TestDoubtFindsAFreshOutage has ADDs that get no answer, first while the site works, and then just after it has stopped answering.
-func TestDoubtFindsAFreshOutage(t *testing.T) {
+// TestMeasureNowFindsAFreshOutage has ADDs that get no answer, first while the site works, and then just after it has stopped answering.
+func TestMeasureNowFindsAFreshOutage(t *testing.T) {
 	onSimSite(t, func(s *simSite) {
 		w := s.attach(asUsual)
 		s.restart()
 		time.Sleep(2 * time.Minute)
 		s.takeProbes()
 		for range 120 {
-			s.monitor.Doubt(w.record.Segment())
+			s.monitor.MeasureNow(w.record.Segment())
 			time.Sleep(time.Second)
 			if s.monitor.MayBeOutdated(w.record) {
-				s.t.Fatal("the site's answer has not ended the doubt")
+				s.t.Fatal("the result still counts as outdated, although the site has answered")
 			}
 		}
 		s.checkRate(s.takeProbes(), 2*probesPerHealthyMinute, time.Minute)
 
 		time.Sleep(interval)
 		s.Gateway.SetPaused(true)
-		s.monitor.Doubt(w.record.Segment())
+		s.monitor.MeasureNow(w.record.Segment())
 		for range 25 {
 			if r, _ := s.monitor.ResultOf(w.record); r.Verdict == sitereport.Reachable && !s.monitor.MayBeOutdated(w.record) {
-				s.t.Fatal("the node still vouches for the site")
+				s.t.Fatal("the node still reports the site as reachable")
 			}
 			time.Sleep(time.Second)
 		}

@@ -70,11 +70,11 @@ type subnet struct {
 	// reflection is pending while the node's own frames may be coming back. lastReflected is when they last did.
 	reflection    suspicion
 	lastReflected time.Time
-	// isInDoubt says that a test outside the measurements has contradicted the last examination.
-	isInDoubt bool
-	// lastDoubted is when Monitor.Doubt last asked for a measurement, and isUnconfirmed says that this has not ended yet.
-	lastDoubted   time.Time
-	isUnconfirmed bool
+	// needsExamination says that a test outside the measurements has contradicted the last examination.
+	needsExamination bool
+	// lastRequested is when Monitor.MeasureNow last asked for a measurement. isRequestPending is true until that measurement has ended.
+	lastRequested    time.Time
+	isRequestPending bool
 	// steadyRounds counts the measurements since the last examination.
 	steadyRounds int
 	// isSpareFrameSpent says that the present measurement has caused a second frame already.
@@ -85,8 +85,9 @@ type subnet struct {
 	answersStrangers outcome.Result
 	// outsideHosts are hosts outside of the node that have exchanged ARP with a member, the latest first.
 	outsideHosts []netip.Addr
-	// caller is the last host other than the peer that has asked for a member in vain.
-	caller requestRun
+	// unansweredNeighbor is the last host other than the peer that has repeated its ARP requests for a member, and so has probably
+	// got no reply. Observations and entries have its result and its address in their fields Caller.
+	unansweredNeighbor requestRun
 	// rivalTests is by the address of the DHCP server whose subnet was tested.
 	rivalTests map[netip.Addr]rivalTest
 	// announced is the judgement that the Events on the Node follow. warned is that of the last warning, until its fault has ended.
@@ -162,7 +163,7 @@ func (s *subnet) measureSoon(now time.Time) {
 // examineSoon moves the next measurement forward, and makes it a whole examination. The one probe of the steady state can miss
 // a fault that another test has seen: a ping still passes while ARP is dropped, until the gateway's cache entry expires.
 func (s *subnet) examineSoon(now time.Time) {
-	s.isInDoubt = true
+	s.needsExamination = true
 	s.measureSoon(now)
 }
 
@@ -189,12 +190,12 @@ func (s *subnet) isCutOff() bool {
 // steadyState returns the examination that one probe can confirm, or nil if the subnet has to be examined.
 func (s *subnet) steadyState() *examination {
 	e := s.accepted
-	if e == nil || e != s.last || s.isInDoubt {
+	if e == nil || e != s.last || s.needsExamination {
 		return nil
 	}
 	j := siterules.Judge(e.Observation)
 	hasLearned := e.Reply == outcome.Failed && !e.FromNode && !e.IsProxied && s.hasAnswered != e.HasAnswered
-	mayBeOutage := j.Verdict == sitereport.Unknown && (j.Reason != "" || s.caller.isRecent(time.Now()))
+	mayBeOutage := j.Verdict == sitereport.Unknown && (j.Reason != "" || s.unansweredNeighbor.isRecent(time.Now()))
 	if j.Verdict == sitereport.Unreachable || hasLearned || mayBeOutage {
 		return nil
 	}
@@ -229,8 +230,8 @@ func (s *subnet) record(now time.Time, e examination) {
 	hasSuspects := s.suspectUnanswered(now, e) // Their outage stays until they have been tested.
 	s.last = &e
 	s.lastMeasured = now
-	s.isInDoubt = false
-	s.isUnconfirmed = false
+	s.needsExamination = false
+	s.isRequestPending = false
 	s.steadyRounds = 0
 	s.learnFrom(e)
 	if (isGood || isRepeated) && !hasLostSize && !hasSuspects {
