@@ -258,12 +258,14 @@ rules:
   verbs: [list, watch, create, patch, delete]
 ---
 # Source: ovn-dhcp-ipam/templates/view.yaml
-# This role lets the users of a namespace run "kubectl ovn-dhcp status" and "trace" there. Nobody has the role until an administrator
-# creates a RoleBinding. The role doesn't include pods/exec on the daemons, which would give power over all workloads.
+# This role lets the users of a namespace run "kubectl ovn-dhcp status" and "trace" there. Kubernetes adds its rules to the roles view,
+# edit and admin, so it must only read, and never Secrets. It doesn't include pods/exec on the daemons, which would give power over all workloads.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
   name: ovn-dhcp-ipam-view
+  labels:
+    rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
 - apiGroups: [""]
   resources: [pods, events]
@@ -278,7 +280,22 @@ rules:
   verbs: [get, list]
 - apiGroups: [k8s.cni.cncf.io]
   resources: [network-attachment-definitions, multi-networkpolicies]
-  verbs: [get, list]
+  verbs: [get, list, watch]
+- apiGroups: [k8s.ovn.org]
+  resources: [networkqoses]
+  verbs: [get, list, watch]
+---
+# Source: ovn-dhcp-ipam/templates/view.yaml
+# This role lets the users of a namespace write its policies. It is not a part of the role edit, because its holders can also
+# delete or widen the policies that an administrator has put into the namespace. Nobody has it until an administrator binds it.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: ovn-dhcp-ipam-edit-policies
+rules:
+- apiGroups: [k8s.cni.cncf.io]
+  resources: [multi-networkpolicies]
+  verbs: [get, list, watch, create, update, patch, delete, deletecollection]
 ---
 # Source: ovn-dhcp-ipam/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1

@@ -20,11 +20,15 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
-func (w *world) yamlBlocksOf(page string) (blocks []string) {
+func (w *world) yamlBlocksOf(page string) []string {
 	w.t.Helper()
 	text, err := os.ReadFile("../../" + page)
 	w.must(err)
-	for _, match := range regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(string(text), -1) {
+	return yamlBlocks(string(text))
+}
+
+func yamlBlocks(text string) (blocks []string) {
+	for _, match := range regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(text, -1) {
 		blocks = append(blocks, match[1])
 	}
 	return blocks

@@ -58,8 +58,8 @@ func (u apiUser) run(t *testing.T, input string, args ...string) {
 	}
 }
 
-// addTenant gives a user the role edit in tenantNamespace. Kubernetes' own controller fills that role.
-func addTenant(t *testing.T, plane *kube.ControlPlane) (admin, tenant apiUser) {
+// addTenant gives a user the role edit in a new namespace. Kubernetes' own controller fills that role.
+func addTenant(t *testing.T, plane *kube.ControlPlane, namespace string) (admin, tenant apiUser) {
 	t.Helper()
 	admin, tenant = newAPIUser(t, plane, "tenants-admin", "system:masters"), newAPIUser(t, plane, "tenant")
 	manager := exec.CommandContext(t.Context(), kube.Tool(t, "kube-controller-manager"), "--kubeconfig", admin.kubeconfig,
@@ -68,10 +68,10 @@ func addTenant(t *testing.T, plane *kube.ControlPlane) (admin, tenant apiUser) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = manager.Wait() }) // The end of the test's context kills it.
-	admin.run(t, "", "create", "namespace", tenantNamespace)
-	admin.run(t, "", "create", "rolebinding", "tenant", "--namespace", tenantNamespace, "--clusterrole=edit", "--user=tenant")
+	admin.run(t, "", "create", "namespace", namespace)
+	admin.run(t, "", "create", "rolebinding", "tenant", "--namespace", namespace, "--clusterrole=edit", "--user=tenant")
 	for _, verb := range []string{"create", "get"} { // The second comes by way of the role view.
-		poll.Eventually(t, func() error { return tenant.try(t, "", "auth", "can-i", verb, "pods", "--namespace", tenantNamespace) })
+		poll.Eventually(t, func() error { return tenant.try(t, "", "auth", "can-i", verb, "pods", "--namespace", namespace) })
 	}
 	return admin, tenant
 }
@@ -101,7 +101,7 @@ func newDefaultsWorld(t *testing.T) defaultsWorld {
 	}, routerAdvertisementArgs...)
 	w.kubeWorld = newKubeWorld(t, site.Options{Lab: lab.Options{Nodes: 2, DNSMasqArgs: args}})
 	w.enableIPv6(nil)
-	w.admin, w.tenant = addTenant(t, w.api)
+	w.admin, w.tenant = addTenant(t, w.api, tenantNamespace)
 	var err error
 	w.multus, err = w.installMultus()
 	w.must(err)
@@ -130,9 +130,15 @@ func (w defaultsWorld) createSandbox(user apiUser, pod *corev1.Pod) kube.Sandbox
 	manifest, err := yaml.Marshal(pod)
 	w.must(err)
 	user.run(w.t, string(manifest), "create", "--validate=false", "-f", "-")
-	stored, err := w.GetPod(pod.Namespace, pod.Name)
+	return w.sandboxOf(pod.Namespace, pod.Name)
+}
+
+// sandboxOf returns an existing pod's sandbox before the ADD.
+func (w defaultsWorld) sandboxOf(namespace, name string) kube.Sandbox {
+	w.t.Helper()
+	stored, err := w.GetPod(namespace, name)
 	w.must(err)
-	netns := w.addNetns("sandbox-" + pod.Namespace + "-" + pod.Name)
+	netns := w.addNetns("sandbox-" + namespace + "-" + name)
 	return kube.Sandbox{Pod: stored, ContainerID: netns, Netns: w.Lab.NetnsPath(netns)}
 }
 

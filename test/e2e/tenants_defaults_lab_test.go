@@ -66,7 +66,7 @@ func TestTenantsAreApartByDefault(t *testing.T) {
 // The daemons' tokens stand for a tenant that has broken out to its node.
 func testAnnotationBesideOVNKubernetes(t *testing.T) {
 	plane := kube.New(t, kube.Options{})
-	admin, tenant := addTenant(t, plane)
+	admin, tenant := addTenant(t, plane, tenantNamespace)
 	manifest, err := exec.CommandContext(t.Context(), kube.Tool(t, "helm"), "template", "ovn-dhcp-ipam", "../../deploy/chart",
 		"--namespace", site.Namespace, "--set", "form=interconnect").Output()
 	if err != nil {

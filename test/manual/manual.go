@@ -66,11 +66,11 @@ func Shows(t testing.TB, o Output, run func() string) {
 			}
 		}
 		got := excerpt(whole, o.Only)
-		essence := withoutVarying(got, o.Varies)
+		essence := withoutVarying(InDefault(got), o.Varies)
 		if essence == "" {
 			return fmt.Errorf("%s: %q prints nothing to show:\n%s", o.Page, o.Command, whole)
 		}
-		if essence == withoutVarying(labNotice.ReplaceAllString(shown, ""), o.Varies) {
+		if essence == withoutVarying(InDefault(labNotice.ReplaceAllString(shown, "")), o.Varies) {
 			return nil
 		}
 		if essence != previous {
@@ -107,6 +107,9 @@ func (o Output) write(output string) error {
 	found, err := o.find(string(page))
 	if err != nil {
 		return err
+	}
+	if examplesNamespace.MatchString(found.output) {
+		output = inExamplesNamespace(output)
 	}
 	return os.WriteFile(o.file(), []byte(found.pageWith(output)), 0o644)
 }
