@@ -30,7 +30,12 @@ const (
 // errUnchecked is the result of a check that could show nothing this time.
 var errUnchecked = errors.New("not checked")
 
-// uncheckable is the result of a check that can show nothing as the daemon is set up. It says why.
+// turnedOff is the result of a check that a setting rules out. It names the setting.
+type turnedOff string
+
+func (t turnedOff) Error() string { return string(t) }
+
+// uncheckable is the result of a check that is turned on, but can show nothing on this node. It says why.
 type uncheckable string
 
 func (u uncheckable) Error() string { return string(u) }
@@ -49,10 +54,15 @@ func (s *Server) follow(name dependency.Name, check func(context.Context) error)
 			err := check(limited)
 			cancel()
 			pause := dependency.PollInterval
+			setting, isTurnedOff := errors.AsType[turnedOff](err)
 			why, isUncheckable := errors.AsType[uncheckable](err)
-			s.dependencies.SetUnchecked(name, string(why))
+			if isUncheckable {
+				s.dependencies.SetUncheckable(name, string(why))
+			} else {
+				s.dependencies.SetUnchecked(name, string(setting))
+			}
 			switch {
-			case isUncheckable, errors.Is(err, errUnchecked):
+			case isTurnedOff, isUncheckable, errors.Is(err, errUnchecked):
 				use.Forget()
 			case err != nil:
 				use.Report(err)
@@ -71,7 +81,7 @@ func (s *Server) follow(name dependency.Name, check func(context.Context) error)
 func (s *Server) checkVSwitchd(ctx context.Context) error {
 	err := s.vswitch.Ping(ctx)
 	if err == nil && !strings.HasPrefix(s.cfg.OVSDB, "unix:") {
-		return uncheckable("--ovs-db is no Unix socket, so the node daemon can't find that of ovs-vswitchd")
+		return turnedOff("--ovs-db is no Unix socket, so the node daemon can't find that of ovs-vswitchd")
 	}
 	return err
 }

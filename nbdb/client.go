@@ -101,6 +101,7 @@ func (c *Client) Run(ctx context.Context, serve func(ctx context.Context, s *Ses
 		defer stopSweeper()
 		sweeper.Go(func() { session.keepSweeping(sweepCtx, cmp.Or(c.cfg.Log, slog.Default())) })
 		sweeper.Go(func() { session.followNorthd(sweepCtx) })
+		sweeper.Go(func() { session.checkNorthdOnRequest(sweepCtx) })
 		return serve(ctx, session)
 	})
 	return context.Cause(ctx)

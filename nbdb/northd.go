@@ -82,6 +82,36 @@ func (s *Session) followNorthd(ctx context.Context) {
 	}
 }
 
+const (
+	// northdPatience is how long ovn-northd may take for a requested check until that counts as an error.
+	northdPatience = 1500 * time.Millisecond
+	// northdRest is how many times as long as it has taken a requested check stays valid. Repeated requests then add little to the
+	// work of a slow ovn-northd, and see its success.
+	northdRest = 20
+)
+
+// checkNorthdOnRequest increments nb_cfg whenever the command health asks, until ctx ends. Nothing else shows that ovn-northd has
+// stopped while no port or policy changes.
+func (s *Session) checkNorthdOnRequest(ctx context.Context) {
+	use := dependency.From(ctx).Track(dependency.Northd)
+	defer use.Close()
+	use.Presume()
+	var validUntil time.Time
+	use.CheckOnRequest(ctx, func() {
+		began := time.Now()
+		if began.Before(validUntil) {
+			return
+		}
+		use.Expect(northdPatience, errors.New("changes don't reach the southbound database: ovn-northd has not handled an increment of nb_cfg"))
+		if g, err := s.awaitNorthd(ctx); err != nil || !g.hasNorthd() {
+			use.Forget() // The session reports the database's errors, and followNorthd that no ovn-northd has run.
+			return
+		}
+		use.Report(nil)
+		validUntil = time.Now().Add(min(northdRest*time.Since(began), policyInterval))
+	})
+}
+
 func isPolicyTable(table string) bool {
 	return table == nb.ACLTable || table == nb.PortGroupTable || table == nb.AddressSetTable || table == nb.QoSTable
 }

@@ -94,3 +94,38 @@ func TestFirstLagOfNorthdHasGrace(t *testing.T) {
 		}
 	})
 }
+
+func TestRequestRevealsAnIdleNorthdThatHasStopped(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var list dependency.List
+		server := &globalServer{connection: &newFake(t).server}
+		go (&Session{session: server}).checkNorthdOnRequest(dependency.NewContext(t.Context(), &list))
+		synctest.Wait()
+		request := func() dependency.States {
+			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+			defer cancel()
+			list.Request(ctx, dependency.Northd)
+			return list.States()
+		}
+		if all := request(); len(all) != 1 || len(all.InError()) > 0 {
+			t.Errorf("want a success, got %+v", all)
+		}
+		if request(); server.nbCfg.Load() != 1 {
+			t.Errorf("two requests at once have made %d increments", server.nbCfg.Load())
+		}
+		time.Sleep(time.Second)
+		server.isStopped.Store(true)
+		if all := request(); len(all.InError()) != 1 || all.Err() != nil {
+			t.Errorf("want an error that doesn't count yet, got %+v", all)
+		}
+		time.Sleep(time.Minute)
+		if request().Err() == nil || server.nbCfg.Load() != 2 {
+			t.Errorf("a lasting stop must count without a further increment, but there were %d", server.nbCfg.Load())
+		}
+		server.isStopped.Store(false)
+		time.Sleep(maxNorthdPause + time.Second)
+		if all := list.States(); len(all.InError()) > 0 {
+			t.Errorf("the error outlasts the repair: %+v", all)
+		}
+	})
+}

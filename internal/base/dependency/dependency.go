@@ -59,6 +59,14 @@ var kinds = []kind{
 	{AnnotationKey, "is waiting for the annotation's key", 0},
 }
 
+// Names returns the names of all dependencies, each before those that may fail because of it.
+func Names() (names []Name) {
+	for _, k := range kinds {
+		names = append(names, k.name)
+	}
+	return names
+}
+
 // Problem returns what a daemon suffers while the dependency fails, as the rest of a sentence about that daemon.
 func (n Name) Problem() string {
 	for _, k := range kinds {

@@ -53,6 +53,8 @@ type Use struct {
 	isNew bool
 	// isPresumed says that the dependency seems to have worked before the use began.
 	isPresumed bool
+	// requests is nil unless the use checks the dependency on request.
+	requests chan chan<- struct{}
 
 	current fault
 	// overdue becomes the current fault at its time, unless a result comes first.

@@ -22,21 +22,31 @@ type Unchecked struct {
 	Name Name `json:"name"`
 	// Why is a clause that names the setting.
 	Why string `json:"why"`
+	// IsUnintended says that no setting turns the check off, so that the daemon would make it if it could.
+	IsUnintended bool `json:"unintended,omitempty"`
 }
 
-// SetUnchecked records why a check can't be made, or with an empty why that it can.
-func (l *List) SetUnchecked(name Name, why string) {
+// SetUnchecked records which setting turns a check off, or with an empty why that the check is made.
+func (l *List) SetUnchecked(name Name, why string) { l.setUnchecked(Unchecked{Name: name, Why: why}) }
+
+// SetUncheckable records why a check that is turned on can't be made.
+func (l *List) SetUncheckable(name Name, why string) {
+	l.setUnchecked(Unchecked{Name: name, Why: why, IsUnintended: true})
+}
+
+func (l *List) setUnchecked(u Unchecked) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if why == "" {
-		delete(l.unchecked, name)
+	if u.Why == "" {
+		delete(l.unchecked, u.Name)
 		return
 	}
 	if l.unchecked == nil {
 		l.unchecked = map[Name]Unchecked{}
 	}
-	l.unchecked[name] = Unchecked{name, printable(why)}
-	delete(l.past, name) // An earlier result no longer says anything.
+	u.Why = printable(u.Why)
+	l.unchecked[u.Name] = u
+	delete(l.past, u.Name) // An earlier result no longer says anything.
 }
 
 // Unchecked returns the checks that can't be made, sorted by name.
