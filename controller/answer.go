@@ -20,12 +20,14 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/dependency"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/unixsocket"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/daemondump"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/tracesocket"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/sbdb"
@@ -60,11 +62,7 @@ func (c *Controller) serveQuestions(ctx context.Context) error {
 // answer returns what is known about an attachment of a pod.
 func (c *Controller) answer(ctx context.Context, q evidence.Question) evidence.Controller {
 	if q.OnlyDependencies {
-		out := evidence.Controller{Dependencies: c.loop.dependencies.States(), Unchecked: c.loop.dependencies.Unchecked(), Leads: true}
-		if err := c.loop.checkInStep(reportedLag); err != nil {
-			out.Behind = err.Error()
-		}
-		return out
+		return c.answerAboutItself(ctx, q)
 	}
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
@@ -94,6 +92,25 @@ func (c *Controller) answer(ctx context.Context, q evidence.Question) evidence.C
 	return out
 }
 
+// answerAboutItself returns the answer to a question that is about no attachment.
+func (c *Controller) answerAboutItself(ctx context.Context, q evidence.Question) (out evidence.Controller) {
+	if q.ForHealth {
+		ctx, cancel := context.WithTimeout(ctx, answerTimeout)
+		defer cancel()
+		var northd sync.WaitGroup
+		northd.Go(func() { c.loop.dependencies.Request(ctx, dependency.Northd) })
+		out.ObjectProblems = c.ask(ctx, q).ObjectProblems
+		northd.Wait()
+	}
+	out.Leads = true
+	out.Dependencies = c.loop.dependencies.States()
+	out.Unchecked = c.loop.dependencies.Unchecked()
+	if err := c.loop.checkInStep(reportedLag); err != nil {
+		out.Behind = err.Error()
+	}
+	return out
+}
+
 // ask has the loop answer between two rounds. It returns Busy if the loop doesn't answer until ctx ends.
 func (c *Controller) ask(ctx context.Context, q evidence.Question) evidence.Controller {
 	answer := make(chan evidence.Controller, 1)
@@ -113,6 +130,10 @@ func (c *Controller) ask(ctx context.Context, q evidence.Question) evidence.Cont
 }
 
 func (l *loop) answer(db Database, q evidence.Question) evidence.Controller {
+	if q.ForHealth {
+		faults := slices.DeleteFunc(l.problems.OfKind(object.KindNAD), func(p problem.Problem) bool { return finding.RowOf(p.Reason).Impact == finding.Advice })
+		return evidence.Controller{ObjectProblems: l.describeProblems(faults)}
+	}
 	if q.Audit != nil {
 		return evidence.Controller{Audit: l.state.ReviewRequests(q.Audit.Requests)}
 	}

@@ -42,6 +42,8 @@ const (
 	Grant    Kind = "grant"
 	// Daemon is only in the output of health, for a fault of a daemon's pods that belongs to no single node.
 	Daemon Kind = "daemon"
+	// Installation is only in the output of health, for a fault of the objects that the manifests have beside the daemons.
+	Installation Kind = "installation"
 	// Start is only in the metric, so that alerts can tell a workload that can't start from one that has lost its network.
 	Start Kind = "start"
 )
@@ -130,6 +132,9 @@ type Patch struct {
 // IsObjectName reports whether a text can be the name in a Patch. The API server doesn't validate the names in owner
 // references and annotations, so a tenant can put a flag there.
 func IsObjectName(name string) bool { return len(validation.IsDNS1123Subdomain(name)) == 0 }
+
+// CorrectRequest is the name of the remedy for an ADD that was refused for what the pod asks for.
+const CorrectRequest = "correct-request"
 
 // RemedyForRollingUpdate is for a pod that asks for something which only one pod can have. The old pod would never make room.
 const RemedyForRollingUpdate = "if a rolling update has started the pod beside its predecessor, set the Deployment's strategy.type to Recreate"

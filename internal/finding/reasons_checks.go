@@ -35,7 +35,7 @@ var checkFindings = []Row{{
 	Meaning: "A layer2 or layer3 network is cut off from the physical network, because none of its gateway nodes works.",
 	Remedy:  "Check ovn-controller and `ovn-bridge-mappings` on the gateway nodes, or list other nodes in the NAD's `ipam.relay.nodes`.",
 }, {
-	Reason: podevent.NetworkNotFound, Subject: Network, Impact: AtRisk, Place: PlaceNetwork, breaks: theUpdates,
+	Reason: podevent.NetworkNotFound, Subject: Network, Impact: AtRisk, Place: PlaceNetwork, breaks: theUpdates, Traits: TenantInput,
 	Meaning:     "The pod asks for a NAD that doesn't exist.",
 	Remedy:      "Create the NAD, or correct its name in the pod's annotation `k8s.v1.cni.cncf.io/networks`.",
 	GuestRemedy: "Create the NAD, or correct `networkName` in the VM.",
@@ -57,6 +57,18 @@ var checkFindings = []Row{{
 	Meaning: "The Node is not ready, so its workloads are down, or their state is unknown.",
 	Remedy:  "Check the node's power, its network and its kubelet.",
 }, {
+	Reason: podevent.AdmissionPolicyMissing, Subject: Installation, Impact: AtRisk,
+	Meaning: "One of the installation's ValidatingAdmissionPolicies or its binding is missing, or the binding denies nothing. Tenants or daemons may then make changes that the policy would refuse.",
+	Remedy:  "Apply the manifests again, or run `helm upgrade` with the same values.",
+}, {
+	Reason: podevent.AnnotationKeyDenied, Subject: Installation, Impact: AtRisk,
+	Meaning: "The installation's admission policy doesn't let the daemons write the pod annotation that they use, so new pods can't start.",
+	Remedy:  "Set the chart value `annotationKey` to the annotation that the daemons use, or add the kustomize component `shared-annotation`.",
+}, {
+	Reason: podevent.InvalidNetworkSelection, Subject: Workload, Impact: AtRisk, Traits: TenantInput,
+	Meaning: "The pod's annotation `k8s.v1.cni.cncf.io/networks` can't be read, or the pod names a node that can't have its network.",
+	Remedy:  "Correct the pod's manifest, and recreate the pod.",
+}, {
 	Reason: podevent.PodNotRunning, Subject: Workload, Impact: Advice, Traits: NothingAttached,
 	Meaning: "The pod that you traced doesn't exist, has ended, or isn't scheduled yet.",
 	Remedy:  "Check the pod's name and namespace. For a pending pod, run `kubectl describe pod`.",
@@ -69,7 +81,7 @@ var checkFindings = []Row{{
 	Meaning: "`trace` was given the socket of the wrong node, or a NAD that doesn't exist.",
 	Remedy:  "Correct the flag `--network` or `--node-socket` of `trace`, or run it on the pod's node.",
 }, {
-	Reason: podevent.NoNodeForNetwork, Subject: Workload, Impact: Outage, Traits: NothingAttached,
+	Reason: podevent.NoNodeForNetwork, Subject: Workload, Impact: Outage, Traits: TenantInput | NothingAttached,
 	Meaning: "The pod [can't be scheduled](../guides/scheduling.md), because no suitable node reaches all of its networks.",
 	Remedy:  "Connect more nodes to the pod's networks, or repair the nodes that have lost a network. `kubectl ovn-dhcp trace` shows which network each node lacks.",
 }, {

@@ -12,7 +12,7 @@ var portEvents = []Row{{
 	Remedy:  "Find what wrote the pod's `pod-networks` annotation, and recreate the pod to reset it.",
 }, {
 	Reason: podevent.NetworkUnusable, Subject: Network, Impact: AtRisk, Event: "Warning", On: "Pod, MultiNetworkPolicy, NetworkQoS, Service",
-	Place: PlaceNetwork, Rechecked: ByController, breaks: theUpdates, followsFrom: theUpdates,
+	Place: PlaceNetwork, Rechecked: ByController, breaks: theUpdates, followsFrom: theUpdates, Traits: TenantInput,
 	Meaning: "The object refers to a NAD that is missing or invalid. Running pods keep their interfaces.",
 	Remedy:  "Check the spelling of the NAD's name in the object that has the Event. If the NAD is invalid, `kubectl ovn-dhcp health` says why.",
 }, {
@@ -22,12 +22,12 @@ var portEvents = []Row{{
 	Remedy:  "[Add or correct the node's subnet](../guides/layer3.md#add-or-remove-a-node) in `ipam.relay.nodeSubnets`, or run the pod on another node.",
 }, {
 	Reason: podevent.NameCollision, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod, NetworkAttachmentDefinition",
-	Place: PlacePort, Rechecked: ByController, breaks: thePort | theRow,
+	Place: PlacePort, Rechecked: ByController, breaks: thePort | theRow, Traits: TenantInput,
 	Meaning: "Two networks or two pod interfaces would get the same name in OVN, for example because one is called `a-b` and the other `a.b`.",
 	Remedy:  "Rename the newer of the networks or NADs whose names collide.",
 }, {
 	Reason: podevent.MACAddressInUse, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
-	Place: PlacePort, Rechecked: ByController, Traits: LacksAddress, breaks: thePort | theRow | theIdentity,
+	Place: PlacePort, Rechecked: ByController, Traits: TenantInput | LacksAddress, breaks: thePort | theRow | theIdentity,
 	Meaning:     "The pod can't use the network, because its MAC address belongs to another pod or host.",
 	Remedy:      "Change or remove `mac` in the pod's annotation `k8s.v1.cni.cncf.io/networks`. If a rolling update duplicated the MAC address, set the Deployment's `strategy.type` to `Recreate`.",
 	GuestRemedy: "Change or remove `macAddress` in the VM, and in the template of its VirtualMachinePool if it has one. Then restart the VM. If the VM is a copy that replaces a running host, stop that host instead.",
@@ -103,7 +103,7 @@ var networkEvents = []Row{{
 	Meaning: "The network works, but some keys or annotations of its NAD don't have the intended effect.",
 	Remedy:  "Delete or [correct](configuration.md#misspelled-and-unknown-keys) the NAD's keys that the message names.",
 }, {
-	Reason: podevent.WrongResourceName, Subject: Network, Impact: AtRisk, Event: "Warning", On: "NetworkAttachmentDefinition",
+	Reason: podevent.WrongResourceName, Subject: Network, Impact: AtRisk, Event: "Warning", On: "NetworkAttachmentDefinition", Traits: TenantInput,
 	Meaning: "The NAD's `resourceName` annotation names the [extended resource](../guides/scheduling.md) of another VLAN, so new pods may stay pending.",
 	Remedy:  "Set the NAD's `resourceName` annotation to the name in the message. If a ClusterUserDefinedNetwork created the NAD, set `resourceName` in that object's annotations. Then recreate the pending pods.",
 }, {
@@ -116,32 +116,32 @@ var networkEvents = []Row{{
 	Remedy:  "Correct the namespace's name in the NetworkGrant, or create the namespace.",
 }, {
 	Reason: podevent.WrongPluginType, Subject: Network, Impact: AtRisk, Event: "Warning", On: "NetworkAttachmentDefinition",
-	Traits: BlocksStarts, breaks: theUpdates,
+	Traits: TenantInput | BlocksStarts, breaks: theUpdates,
 	Meaning: "The NAD has a plugin `type` that this installation of ovn-dhcp-ipam doesn't serve.",
 	Remedy:  "Change the NAD's `type` to the one in the message. If the NAD belongs to another network plugin, check that plugin's controller.",
 }, {
-	Reason: podevent.UnknownGatewayNode, Subject: Network, Impact: AtRisk, Event: "Warning", On: "NetworkAttachmentDefinition",
+	Reason: podevent.UnknownGatewayNode, Subject: Network, Impact: AtRisk, Event: "Warning", On: "NetworkAttachmentDefinition", Traits: TenantInput,
 	Meaning: "A node in the NAD's `ipam.relay.nodes` doesn't exist.",
 	Remedy:  "Correct the [list of gateway nodes](../guides/layer2.md#gateway-nodes-and-failover) in the NAD.",
 }, {
-	Reason: podevent.UnmappedGatewayNode, Subject: Network, Impact: AtRisk, Event: "Warning", On: "NetworkAttachmentDefinition",
+	Reason: podevent.UnmappedGatewayNode, Subject: Network, Impact: AtRisk, Event: "Warning", On: "NetworkAttachmentDefinition", Traits: TenantInput,
 	Meaning: "A node in the NAD's `ipam.relay.nodes` has no bridge for the physical network.",
 	Remedy:  "Add the physical network to the node's `ovn-bridge-mappings`.",
 }, {
 	Reason: podevent.InvalidNetworkConfig, Subject: Network, Impact: AtRisk, Event: "Warning", On: "NetworkAttachmentDefinition",
-	Place: PlaceNetwork, Traits: BlocksStarts, breaks: theUpdates,
+	Place: PlaceNetwork, Traits: TenantInput | BlocksStarts, breaks: theUpdates,
 	Meaning: "The NAD's configuration is invalid, for example because of a misspelled key. Running pods keep their interfaces.",
 	Remedy:  "Correct the [field](configuration.md#network-configuration) named in the message.",
 }, {
-	Reason: podevent.ConflictingNetworkConfig, Subject: Network, Impact: AtRisk, Event: "Warning", On: "NetworkAttachmentDefinition",
+	Reason: podevent.ConflictingNetworkConfig, Subject: Network, Impact: AtRisk, Event: "Warning", On: "NetworkAttachmentDefinition", Traits: TenantInput,
 	Meaning: "The NAD conflicts with another NAD or with running pods, for example because two NADs define the same network with different settings.",
 	Remedy:  "If the message is about a node's subnet, correct that subnet in the NAD's `ipam.relay.nodeSubnets`; otherwise give all NADs of the network the same settings, or change the network's `name` in the conflicting NAD.",
 }, {
-	Reason: podevent.InvalidPolicy, Subject: Policy, Impact: AtRisk, Event: "Warning", On: "MultiNetworkPolicy",
+	Reason: podevent.InvalidPolicy, Subject: Policy, Impact: AtRisk, Event: "Warning", On: "MultiNetworkPolicy", Traits: TenantInput,
 	Meaning: "The [MultiNetworkPolicy](../guides/policies.md) is invalid.",
 	Remedy:  "Correct the field named in the message.",
 }, {
-	Reason: podevent.InvalidNetworkQoS, Subject: Policy, Impact: AtRisk, Event: "Warning", On: "NetworkQoS",
+	Reason: podevent.InvalidNetworkQoS, Subject: Policy, Impact: AtRisk, Event: "Warning", On: "NetworkQoS", Traits: TenantInput,
 	Meaning: "The NetworkQoS is invalid and has no effect, or is too large for some of its networks.",
 	Remedy:  "Correct the field named in the message.",
 }, {

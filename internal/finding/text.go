@@ -141,6 +141,8 @@ func (s Subject) String() string {
 		return segment
 	case s.Kind == Workload:
 		return "pod " + name
+	case s.Kind == Installation:
+		return "the installation"
 	}
 	return fmt.Sprintf("%s %s", s.Kind, name)
 }

@@ -50,15 +50,20 @@ func (c *Cluster) KeyProtection(ctx context.Context) (KeyProtection, error) {
 	return p, nil
 }
 
-// Warning says what is wrong and what to set, or returns "". Daemons that share OVN-Kubernetes' annotation have no protection to lose.
+// Warning says what to set if the daemons may write more than they need, or returns "". Daemons that share OVN-Kubernetes' annotation
+// have no protection to lose.
 func (p KeyProtection) Warning() string {
-	switch {
-	case p.Allowed == "" && p.Recorded == podnet.OwnAnnotation:
-		return fmt.Sprintf("Nothing keeps a compromised daemon from changing a pod's primary network in OVN-Kubernetes' annotation. "+
-			"Set the chart value annotationKey to %s, or apply the kustomize overlay without the component shared-annotation.", p.Recorded)
-	case p.Allowed != "" && p.Recorded != "" && p.Allowed != p.Recorded:
-		return fmt.Sprintf("The daemons use the annotation %[1]s, but the admission policy %[2]s allows only %[3]s, so new pods can't start. "+
-			"Set the chart value annotationKey to %[1]s, or add the kustomize component shared-annotation.", p.Recorded, keyPolicy, p.Allowed)
+	if p.Allowed != "" || p.Recorded != podnet.OwnAnnotation {
+		return ""
 	}
-	return ""
+	return fmt.Sprintf("Nothing keeps a compromised daemon from changing a pod's primary network in OVN-Kubernetes' annotation. "+
+		"Set the chart value annotationKey to %s, or apply the kustomize overlay without the component shared-annotation.", p.Recorded)
+}
+
+// Denial says in a clause that the policy denies the daemons their annotation, or returns "".
+func (p KeyProtection) Denial() string {
+	if p.Allowed == "" || p.Recorded == "" || p.Allowed == p.Recorded {
+		return ""
+	}
+	return fmt.Sprintf("the daemons use the annotation %s, but the admission policy %s allows only %s, so new pods can't start", p.Recorded, keyPolicy, p.Allowed)
 }

@@ -39,7 +39,7 @@ func (b *bench) commands(ctx context.Context) error {
 		last := p.podName(vms - 1)
 		all := []*timedCommand{
 			{name: "kubectl get pods -A", line: []string{kubectl, "get", "pods", "-A"}, prints: last},
-			{name: "health", line: []string{ours, "health"}, prints: fmt.Sprintf(" %d\n", vms)},
+			{name: "health", line: []string{ours, "health"}, prints: fmt.Sprintf(" %d\n", vms), mayFail: "the state is unknown"},
 			{name: "status -A", line: []string{ours, "status", "-A"}, prints: last},
 			{name: "status ADDRESS", line: []string{ours, "status", fmt.Sprint(attachmentOf(vms - 1).addr)}, prints: last},
 		}
@@ -63,7 +63,9 @@ func (b *bench) commands(ctx context.Context) error {
 type timedCommand struct {
 	name, prints string
 	line         []string
-	took         times.Times
+	// mayFail is an error that leaves the output complete, or "". No kubelet lets health ask the daemons here.
+	mayFail string
+	took    times.Times
 }
 
 // timeByTurns runs each command so many times, after one run that fills the caches.
@@ -81,7 +83,8 @@ func (p *population) timeByTurns(ctx context.Context, all []*timedCommand, round
 			if round > 0 {
 				c.took = append(c.took, time.Since(began))
 			}
-			if err != nil || !bytes.Contains(out, []byte(c.prints)) {
+			isExcused := c.mayFail != "" && bytes.Contains(out, []byte(c.mayFail))
+			if err != nil && !isExcused || !bytes.Contains(out, []byte(c.prints)) {
 				return fmt.Errorf("%s must succeed and print %q: %v\n%.2000s", c.name, c.prints, err, out)
 			}
 		}

@@ -121,7 +121,7 @@ func TestHiddenOVNControllerIsNotChecked(t *testing.T) {
 	w.must(w.StopNode(0, syscall.SIGTERM))
 	w.must(w.StartNode(t.Context(), 0))
 	const why = "not checked: the node daemon can't open its control socket"
-	w.waitForAdminReport([]string{"health"}, "healthy as far as it was checked", "ovn-controller is "+why)
+	w.waitForFailure("health", "the state is unknown", "ovn-controller is "+why)
 	w.waitForAdminReport([]string{"trace", "pod", "running"}, "ovn-controller "+why, "nothing has failed")
 	w.waitForAdminReport([]string{"trace", "network", "lan"}, "unknown: ovn-controller on node1", why)
 

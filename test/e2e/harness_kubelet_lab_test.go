@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os/exec"
+	"strings"
 	"sync"
 	"time"
 
@@ -28,12 +29,19 @@ import (
 
 // serveExec stands in for a node's kubelet when a command asks the daemons through the API server.
 func (w kubeWorld) serveExec(node int) {
-	name := w.Lab.Nodes[node].Name
+	sockets := map[string]string{"node": w.CNISocket(node), "controller": w.ControllerSocketFor(0, node)}
 	mux := http.NewServeMux()
-	for daemon, socket := range map[string]string{"node": w.CNISocket(node), "controller": w.ControllerSocketFor(0, node)} {
-		mux.Handle(fmt.Sprintf("/exec/%s/%s-%s/", site.Namespace, daemon, name), execHandler(w.binary("ovn-dhcp-ipam"), socket))
-	}
-	server := httptest.NewTLSServer(mux)
+	mux.HandleFunc("/exec/"+site.Namespace+"/{pod}/", func(response http.ResponseWriter, request *http.Request) {
+		daemon, _, _ := strings.Cut(request.PathValue("pod"), "-")
+		execHandler(w.binary("ovn-dhcp-ipam"), sockets[daemon])(response, request)
+	})
+	w.serveAsKubelet(node, mux)
+}
+
+// serveAsKubelet makes the API server send its requests for a node's kubelet to a handler.
+func (w kubeWorld) serveAsKubelet(node int, handler http.Handler) {
+	name := w.Lab.Nodes[node].Name
+	server := httptest.NewTLSServer(handler)
 	w.t.Cleanup(server.Close)
 	address := server.Listener.Addr().(*net.TCPAddr)
 	patch := fmt.Appendf(nil, `{"status": {"addresses": [{"type": "Hostname", "address": "%s"}], "daemonEndpoints": {"kubeletEndpoint": {"Port": %d}}}}`,
@@ -92,7 +100,7 @@ func (w kubeWorld) keepProbing(pod, address string) {
 			if answersOK(ctx, address, "/livez") || ctx.Err() != nil {
 				livenessFailures = 0
 			}
-			if livenessFailures == failureThreshold { // A single probe can meet a daemon that the test is restarting.
+			if livenessFailures == failureThreshold && !w.stopsDaemons { // A single probe can meet a daemon that the test is restarting.
 				w.t.Errorf("%s has failed its liveness probe", pod)
 			}
 			failures++

@@ -39,6 +39,7 @@ func newOperatorWorld(t *testing.T, o site.Options) operatorWorld {
 	o.NodeArgs = slices.Concat(metricsArgs, []string{"--add-timeout", "30s", "--install-timeout", "25s"})
 	w := newKubeWorld(t, o)
 	for i, node := range w.Lab.Nodes {
+		w.serveExec(i)
 		for _, daemon := range []string{"node", "controller"} {
 			w.runAsDaemon(w.Pod("ovn-dhcp-ipam", daemon+"-"+node.Name, i, ""), daemon, true, true)
 		}

@@ -29,6 +29,8 @@ type world struct {
 	sourceFlag string
 	// vms makes newPod create launcher pods, for virtual machines of the given names.
 	vms bool
+	// stopsDaemons says that the test stops daemons for so long that their liveness probes fail.
+	stopsDaemons bool
 	// probed and marks count the probes and markers so far.
 	probed, marks uint16
 	// hasLastingFault is shared with the copies that subtests have; see endsWithFault.

@@ -27,6 +27,7 @@ func TestHealth(t *testing.T) {
 	t.Parallel()
 	w := newKubeWorld(t, site.Options{})
 	w.assertCommandFails([]string{"health"}, "the state is unknown")
+	w.serveExec(0)
 	w.createDaemonPod("ovn-dhcp-ipam", "node", true, true)
 	w.createDaemonPod("ovn-dhcp-ipam", "controller", true, true)
 	for _, name := range []string{"node-x", "controller-x"} {
@@ -103,7 +104,7 @@ func (w kubeWorld) testHealthWithInvalidPolicy(guest *lab.Guest) {
 		}
 		return ""
 	})
-	w.waitForManual(manual.Output{Page: kubectlTour, Command: "kubectl ovn-dhcp health", Await: []string{"40 (1 in outage)", "1 broken"}, Varies: []string{`v\d+\.\S+`}})
+	w.waitForManual(manual.Output{Page: kubectlTour, Command: "kubectl ovn-dhcp health -n default", Await: []string{"40 (1 in outage)", "1 broken"}, Varies: []string{`v\d+\.\S+`}})
 	w.waitForAdminReport([]string{"status", "--problems"}, "virt-launcher-db", "InvalidPolicy")
 	w.waitForAdminReport([]string{"status", "--as", "tenant"}, "not read: policies")
 	w.waitForAdminReport([]string{"trace", "vm/db", "--as", "tenant"}, "including the policies")
@@ -111,7 +112,7 @@ func (w kubeWorld) testHealthWithInvalidPolicy(guest *lab.Guest) {
 	w.apply(fmt.Sprintf(egress, "all", "0.0.0.0/0"))
 	w.waitForGuestOnline(guest)
 	w.waitForAdminReport([]string{"status", "--problems"}, "No attachments match")
-	w.waitForFailure("health", "AT RISK: InvalidPolicy", "policies 2 (1 broken)")
+	w.waitForFailure("health -n default", "AT RISK: InvalidPolicy", "policies 2 (1 broken)")
 	w.apply(fmt.Sprintf(egress, "db", "10.0.0.0/8"))
 	w.waitForHealthy()
 }

@@ -27,6 +27,7 @@ func TestDisabledObservers(t *testing.T) {
 	t.Parallel()
 	w := observedWorld{newKubeWorld(t, adoptionOptions(2))}
 	for i, node := range w.Lab.Nodes {
+		w.serveExec(i)
 		for _, daemon := range []string{"node", "controller"} {
 			w.runAsDaemon(w.Pod(site.Namespace, daemon+"-"+node.Name, i, ""), daemon, true, true)
 		}

@@ -21,6 +21,7 @@ import (
 func TestSecondDHCPServer(t *testing.T) {
 	t.Parallel()
 	w := newKubeWorld(t, site.Options{NodeArgs: metricsArgs})
+	w.serveExec(0)
 	w.createDaemonPod("ovn-dhcp-ipam", "node", true, true)
 	w.createDaemonPod("ovn-dhcp-ipam", "controller", true, true)
 	_, err := w.Lab.StartSiteServer(t.Context(), lab.SiteConfig{Kind: lab.ServerDhcpd})

@@ -240,9 +240,11 @@ func testKustomizeUpgrade(c *accountCluster) {
 	}
 	c.run(kubectl, "apply", "-k", "overlays/interconnect")
 	c.checkProtected(true)
-	if health := c.health(c.kubeconfig); strings.Contains(health, "annotation") {
-		t.Errorf("health speaks of the annotation:\n%s", health)
+	if health := c.health(c.kubeconfig); strings.Contains(health, "annotation") || strings.Contains(health, "ValidatingAdmissionPolicy") {
+		t.Errorf("health speaks of the annotation or of the policies:\n%s", health)
 	}
+	c.run(kubectl, "delete", "validatingadmissionpolicy,validatingadmissionpolicybinding", "ovn-dhcp-ipam-vm-instances")
+	c.checkHealthSays(c.kubeconfig, "ValidatingAdmissionPolicyBinding ovn-dhcp-ipam-vm-instances does not exist")
 
 	applyWith("shared-annotation")
 	c.checkProtected(false)
@@ -261,7 +263,7 @@ func testKustomizeUpgrade(c *accountCluster) {
 	c.run(kubectl, "create", "clusterrolebinding", "reader", "--clusterrole=reader", "--user=reader")
 	reader, err := c.plane.Kubeconfig("reader")
 	must(t, err)
-	c.checkHealthSays(reader, "the protection of OVN-Kubernetes' pod annotation: validatingadmissionpolicies")
+	c.checkHealthSays(reader, "the admission policies: no permission")
 }
 
 // health returns what that command prints as JSON. It fails on this cluster, in which no daemon runs.

@@ -183,6 +183,19 @@ func (r *Reporter) Forget(o object.Ref) {
 	}
 }
 
+// OfKind returns the present problems of all objects of one kind, one for each reason.
+func (r *Reporter) OfKind(kind string) (problems []Problem) {
+	for o := range r.byObject {
+		if o.Kind != kind {
+			continue
+		}
+		for reason, message := range r.Messages(o) {
+			problems = append(problems, New(o, reason, message))
+		}
+	}
+	return problems
+}
+
 // Messages returns the present problems of an object, as messages by reason. Each is one short line.
 func (r *Reporter) Messages(o object.Ref) map[string]string {
 	messages := map[string][]string{}

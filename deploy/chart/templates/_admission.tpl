@@ -26,3 +26,14 @@
     field == "ownerReferences" && !k.uid.matches("^[-0-9a-f]+$") || variables.managed.exists(fields, "f:" + field in fields &&
     (field == "ownerReferences" ? 'k:{"uid":"' + k.uid + '"}' : field == "finalizers" ? 'v:"' + k + '"' : "f:" + k) in fields["f:" + field]))))
 {{- end }}
+
+{{- /* The names of the ValidatingAdmissionPolicyBindings that come with the node daemon, separated by commas. "health" looks for them. */}}
+{{- define "ovn-dhcp-ipam.admissionBindings" -}}
+{{- $names := list }}
+{{- range list "admission.yaml" "admission-controller.yaml" "admission-kubevirt.yaml" }}
+{{- range regexFindAll "kind: ValidatingAdmissionPolicyBinding\nmetadata:\n  name: .*" (include (print $.Template.BasePath "/" .) $) -1 }}
+{{- $names = append $names (last (splitList " " .)) }}
+{{- end }}
+{{- end }}
+{{- join "," (sortAlpha $names) }}
+{{- end }}

@@ -30,7 +30,7 @@ spec:
   {{- include "ovn-dhcp-ipam.daemonSetStrategy" (list . "node") | nindent 2 }}
   template:
     metadata:
-      {{- include "ovn-dhcp-ipam.podMetadata" (list . "node" "ovn-dhcp-ipam-node" (dict "kubectl.kubernetes.io/default-container" "node")) | nindent 6 }}
+      {{- include "ovn-dhcp-ipam.podMetadata" (list . "node" "ovn-dhcp-ipam-node" (dict "kubectl.kubernetes.io/default-container" "node" "ovn-dhcp-ipam/admission-bindings" (include "ovn-dhcp-ipam.admissionBindings" .))) | nindent 6 }}
     spec:
       serviceAccountName: ovn-dhcp-ipam-node
       hostNetwork: true

@@ -17,7 +17,7 @@ spec:
   {{- include "ovn-dhcp-ipam.deploymentStrategy" (list . "services") | nindent 2 }}
   template:
     metadata:
-      {{- include "ovn-dhcp-ipam.podMetadata" (list . "services" "ovn-dhcp-ipam-services" (dict)) | nindent 6 }}
+      {{- include "ovn-dhcp-ipam.podMetadata" (list . "services" "ovn-dhcp-ipam-services" (dict "ovn-dhcp-ipam/admission-bindings" "ovn-dhcp-ipam-services")) | nindent 6 }}
     spec:
       serviceAccountName: ovn-dhcp-ipam-services
       {{- with .Values.imagePullSecrets }}

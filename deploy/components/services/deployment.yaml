@@ -16,6 +16,8 @@ spec:
     metadata:
       labels:
         app.kubernetes.io/name: ovn-dhcp-ipam-services
+      annotations:
+        ovn-dhcp-ipam/admission-bindings: ovn-dhcp-ipam-services
     spec:
       serviceAccountName: ovn-dhcp-ipam-services
       priorityClassName: "system-cluster-critical"

@@ -72,6 +72,8 @@ type Question struct {
 	Relay *RelayQuestion `json:"relay,omitempty"`
 	// OnlyDependencies asks only for what the daemon answers from memory: Dependencies, Unchecked, and a controller's role and lag.
 	OnlyDependencies bool `json:"onlyDependencies,omitempty"`
+	// ForHealth adds what takes the leading controller some work: it checks ovn-northd, and lists the NADs' problems in ObjectProblems.
+	ForHealth bool `json:"forHealth,omitempty"`
 }
 
 // DependenciesQuestion asks either daemon for its dependencies.

@@ -86,7 +86,11 @@ func (a *attachment) addFailure() Result {
 	default:
 		remedy = a.usualRemedy(reason)
 	}
-	return failed(reason, "%s", seen).advise(remedy)
+	r := failed(reason, "%s", seen).advise(remedy)
+	if reason == podevent.NotAttached && (add.InvalidSelection || add.InvalidConfig) {
+		r.Remedies[0].Name = finding.CorrectRequest
+	}
+	return r
 }
 
 // subnetRefusal says why the controller gives the attachment no port on its node's subnet, or returns "" if that is not known.

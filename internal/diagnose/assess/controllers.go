@@ -44,7 +44,7 @@ func (d *Daemons) standbyRisks() (risks []finding.Finding) {
 	for _, node := range slices.Sorted(maps.Keys(d.Controllers)) {
 		for _, pod := range d.Controllers[node] {
 			failed := d.Answers[pod.Name].Dependencies.Failing()
-			if len(failed) == 0 || !d.MayControl(node) {
+			if len(failed) == 0 || !d.MayControl(node) || d.isPodStarting(pod) {
 				continue
 			}
 			f := ofDependencies(podevent.ControllerNotReady, "pod "+pod.Name+", which doesn't lead,", failed)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/observer"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/dependency"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/kuberules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
@@ -38,6 +39,8 @@ type DaemonPod struct {
 	IsReady bool
 	// IsFailing says that the process runs, but fails its readiness probe.
 	IsFailing bool
+	// IsStarting says that it is within an ordinary start, or is making room for its successor.
+	IsStarting bool
 	// Owner names the object that has created it. The old and new pods of a Deployment's rollout have different ones.
 	Owner string
 	// DisabledObservers are those that its arguments turn off.
@@ -51,7 +54,9 @@ type DaemonAnswer struct {
 	// These three are as in evidence.Controller.
 	Leads, IsStandby bool
 	Behind           string
-	Err              error
+	// NADProblems are those that a leader has found. Only health asks for them.
+	NADProblems []evidence.ObjectProblem
+	Err         error
 	// IsSilent says that Err is the daemon's failure to answer, and not the command's failure to ask.
 	IsSilent bool
 }
@@ -168,6 +173,9 @@ var controllerReasons = []string{podevent.ControllerNotReady, podevent.Northboun
 func (d *Daemons) nodeProblem(node string) *daemonProblem {
 	obstacle := d.Kubernetes.Of(podevent.NodeComponent, node)
 	p := d.problemOf(d.Nodes[node], obstacle, podevent.NodeDaemonNotReady, podevent.NodeComponent, node, withoutNodeDaemon)
+	if p != nil && d.isStarting(d.Nodes[node], obstacle, d.Kubernetes.AwaitsPod(podevent.NodeComponent, node)) {
+		p.Impact = finding.Advice
+	}
 	return cmp.Or(d.unreadyNodeProblem(node, p), p)
 }
 
@@ -184,6 +192,10 @@ func (d *Daemons) controllerProblem(node string) *daemonProblem {
 		obstacle = cmp.Or(obstacle, d.Kubernetes.Of(podevent.ControllerComponent, ""))
 	}
 	p := d.problemOf(d.withoutBystanders(pods), obstacle, podevent.ControllerNotReady, podevent.ControllerComponent, node, withoutController)
+	isAwaited := d.Kubernetes.AwaitsPod(podevent.ControllerComponent, node) || d.Kubernetes.AwaitsPod(podevent.ControllerComponent, "")
+	if p != nil && d.isStarting(pods, obstacle, isAwaited) {
+		p.Impact = finding.Advice
+	}
 	if p != nil && d.HasZones {
 		p.Observations[0].Text = fmt.Sprintf("zone %s has no working controller: %s", node, p.Observations[0].Text)
 	}

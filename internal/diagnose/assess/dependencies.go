@@ -110,13 +110,16 @@ func ofDependencies(reason, daemon string, failed dependency.States) finding.Fin
 }
 
 // OptionalPod is a pod of a daemon that no workload needs to get its address, such as the one for Services.
-type OptionalPod struct{ App, Name string }
+type OptionalPod struct {
+	App string
+	DaemonPod
+}
 
 // OptionalRisks returns a finding for each of the Optional pods, and each standby, that has said what it is waiting for.
 func (d *Daemons) OptionalRisks() (risks []finding.Finding) {
 	for _, pod := range d.Optional {
 		failed := d.Answers[pod.Name].Dependencies.Failing()
-		if len(failed) == 0 {
+		if len(failed) == 0 || d.isPodStarting(pod.DaemonPod) {
 			continue
 		}
 		f := ofDependencies(podevent.DaemonNotReady, "pod "+pod.Name, failed)

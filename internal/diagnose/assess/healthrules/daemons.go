@@ -39,9 +39,9 @@ func (h *Health) addDaemons(c Cluster) {
 	for _, component := range c.Components {
 		switch {
 		case component.Ready < component.Desired:
-			h.Pending = append(h.Pending, fmt.Sprintf("%s has %d of %d pods ready", component.Name, component.Ready, component.Desired))
+			h.await(PartName(component.Name), fmt.Sprintf("%s has %d of %d pods ready", component.Name, component.Ready, component.Desired))
 		case component.IsUpdating:
-			h.Pending = append(h.Pending, component.Name+" has pods that are not updated yet")
+			h.await(PartName(component.Name), component.Name+" has pods that are not updated yet")
 		}
 	}
 	d := c.Daemons
@@ -49,10 +49,10 @@ func (h *Health) addDaemons(c Cluster) {
 		return
 	}
 	if len(d.Nodes) == 0 {
-		h.Pending = append(h.Pending, "no node has a pod of "+podevent.NodeComponent)
+		h.await(NodeDaemon, "no node has a pod of "+podevent.NodeComponent)
 	}
 	if d.HasEmbeddedController() {
-		h.Unread = append(h.Unread, "the controller, which has no pod: it is missing, or runs in another program")
+		h.miss(Controller, "the controller, which has no pod: it is missing, or runs in another program")
 	}
 	h.Dependencies = map[string]dependency.States{}
 	for pod, answer := range d.Answers {
@@ -62,9 +62,15 @@ func (h *Health) addDaemons(c Cluster) {
 	}
 	nodes := c.nodesThatNeedDaemons()
 	for _, node := range nodes {
-		h.Findings = append(h.Findings, d.Risks(node)...)
-		if doubt := d.ControllerDoubt(node); doubt != "" && !slices.Contains(h.Unread, assess.DescribeDoubt(doubt)) {
-			h.Unread = append(h.Unread, assess.DescribeDoubt(doubt))
+		for _, risk := range d.Risks(node) {
+			if assess.IsFault(risk) {
+				h.Findings = append(h.Findings, risk)
+			} else {
+				h.await(partOf(risk), risk.Message())
+			}
+		}
+		if doubt := d.ControllerDoubt(node); doubt != "" {
+			h.miss(Controller, assess.DescribeDoubt(doubt))
 		}
 	}
 	h.Findings = append(h.Findings, d.OptionalRisks()...)
@@ -84,6 +90,7 @@ func (h *Health) shareFaults(report *kuberules.Report) {
 	for _, f := range faults {
 		if f.IsTentative {
 			tentative = append(tentative, f.Message())
+			h.doubts = append(h.doubts, doubt{partOf(f.Finding), Starting})
 			continue
 		}
 		h.Findings = append(h.Findings, f.Finding)
@@ -132,7 +139,7 @@ func (c Cluster) withoutInventedNodes() []ListedAttachment {
 			continue
 		}
 		all[i].Node = ""
-		all[i].Findings = []finding.Finding{assess.RiskOf(a.subject(), podevent.NodeDaemonNotReady, fmt.Sprintf("the pod's Node %q does not exist", a.Node))}
+		all[i].Findings = []finding.Finding{assess.RiskOf(a.subject(), podevent.InvalidNetworkSelection, fmt.Sprintf("the pod's Node %q does not exist", a.Node))}
 	}
 	return all
 }
@@ -164,7 +171,7 @@ func (c Cluster) withoutDPUNodes() Cluster {
 }
 
 func (a ListedAttachment) findingOnDPUNode() finding.Finding {
-	f := assess.RiskOf(a.subject(), podevent.NodeDaemonNotReady,
+	f := assess.RiskOf(a.subject(), podevent.InvalidNetworkSelection,
 		fmt.Sprintf("the pod is on node %s, which is a DPU or the host of one, and the node daemon doesn't run on such nodes", a.Node))
 	if !a.Works {
 		f.Impact = finding.Outage

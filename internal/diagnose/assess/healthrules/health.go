@@ -23,6 +23,8 @@ import (
 
 // Cluster is what the API says about a whole installation.
 type Cluster struct {
+	// Namespace is the only one whose objects were read, or "".
+	Namespace string
 	// Daemons is nil if nothing is known about their pods.
 	Daemons    *assess.Daemons
 	Components []Component
@@ -39,8 +41,12 @@ type Cluster struct {
 	NADsCreated map[string]time.Time
 	Objects     []ReportedObject
 	Attachments []ListedAttachment
+	// InvalidSelections has the errors of the pods whose network selection can't be read.
+	InvalidSelections map[types.NamespacedName]error
 	// Prerequisites is nil if they were not checked.
 	Prerequisites *assess.Prerequisites
+	// Admission is read only if Daemons is not nil.
+	Admission Admission
 	// Unread says what could not be read, and why.
 	Unread []string
 }
@@ -65,23 +71,11 @@ func (a ListedAttachment) subject() finding.Subject {
 	return finding.Subject{Kind: finding.Workload, Namespace: a.Pod.Namespace, Name: a.Pod.Name, Network: a.NAD}
 }
 
-// HealthState is the conclusion about an installation.
-type HealthState string
-
-// These are the states, from the worst to the best.
-const (
-	// Unhealthy means that a finding is an outage or a risk.
-	Unhealthy HealthState = "unhealthy"
-	// NotReady means that a rollout is incomplete, or that the controller has not reported on a change.
-	NotReady HealthState = "not-ready"
-	// HealthUnknown means that nothing wrong was found, but not everything was read.
-	HealthUnknown HealthState = "unknown"
-	Healthy       HealthState = "healthy"
-)
-
 // Health sums up an installation. Its JSON is the output of the command health, so its fields and values are public.
 type Health struct {
-	State     HealthState    `json:"state"`
+	State HealthState `json:"state"`
+	// Parts is the table from which the state follows.
+	Parts     []Part         `json:"parts"`
 	Daemons   []Component    `json:"daemons"`
 	Workloads WorkloadCounts `json:"workloads"`
 	// Dependencies has the lists of the daemons that were asked, by their pods.
@@ -92,7 +86,7 @@ type Health struct {
 	DisabledEverywhere observer.Set `json:"-"`
 	// Unprobed counts those of Workloads.Unmeasured that are so only for lack of an observer.
 	Unprobed int `json:"-"`
-	// Unchecked has the checks that the daemons which were asked can't make. They don't change the state.
+	// Unchecked has the checks that the daemons which were asked can't make.
 	Unchecked []UncheckedBy `json:"unchecked,omitempty"`
 	// Networks are sorted with the worst first.
 	Networks []NetworkHealth `json:"networks"`
@@ -102,10 +96,15 @@ type Health struct {
 	Objects map[string]ObjectCounts `json:"objects"`
 	// Findings are the daemons that don't run, the failed dependencies, the other outages, and then the risks.
 	Findings []finding.Finding `json:"findings"`
+	// Mistakes counts the last of Findings, which are tenants' own mistakes. They change only the state of NamespacesWithMistakes.
+	Mistakes               int      `json:"mistakes,omitempty"`
+	NamespacesWithMistakes []string `json:"namespacesWithMistakes,omitempty"`
 	PrerequisiteHealth
 	// Pending has the reasons for the state NotReady, and Unread those for HealthUnknown.
 	Pending []string `json:"pending"`
 	Unread  []string `json:"unread"`
+
+	doubts []doubt
 }
 
 // OfCluster sums up an installation.
@@ -123,24 +122,18 @@ func OfCluster(c Cluster) Health {
 	h.addDaemons(c)
 	h.addDisabledObservers(c)
 	h.addUnchecked(c)
+	h.addAdmission(c)
 	h.addResources(c)
 	h.addNADs(c)
 	h.addObjects(c)
+	h.Findings = append(h.Findings, c.invalidSelections()...)
 	h.Findings = append(h.Findings, c.withUncreatedNetworks(c.origins())...)
 	h.Findings = distinctFaults(c.Daemons.WithSharedSubjects(h.Findings))
 	h.shareFaults(c.Kubernetes)
 	h.Networks = c.networks(h.Findings)
 	h.markUnchecked(c.Attachments)
-	switch {
-	case len(h.Findings) > 0:
-		h.State = Unhealthy
-	case len(h.Pending) > 0:
-		h.State = NotReady
-	case len(h.Unread) > 0:
-		h.State = HealthUnknown
-	default:
-		h.State = Healthy
-	}
+	h.Parts = partsOf(c, h.setMistakesApart(c), h.doubts)
+	h.State = stateOf(h.Parts)
 	return h
 }
 

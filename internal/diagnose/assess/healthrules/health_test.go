@@ -36,8 +36,8 @@ func TestStateOfCluster(t *testing.T) {
 		"no controller":              {func(c *Cluster) { c.Daemons = &assess.Daemons{Nodes: c.Daemons.Nodes} }, HealthUnknown},
 		"no node daemon":             {func(c *Cluster) { c.Daemons.Nodes = nil }, NotReady},
 		"an idle zone lacks its pod": {func(c *Cluster) { c.Daemons.Controllers = nil }, Unhealthy},
-		"a pod is not created":       {func(c *Cluster) { c.Components = []Component{{Desired: 2, Ready: 1}} }, NotReady},
-		"an upgrade":                 {func(c *Cluster) { c.Components = []Component{{IsUpdating: true}} }, NotReady},
+		"a pod is not created":       {func(c *Cluster) { c.Components = []Component{{Name: podevent.NodeComponent, Desired: 2, Ready: 1}} }, NotReady},
+		"an upgrade":                 {func(c *Cluster) { c.Components = []Component{{Name: podevent.NodeComponent, IsUpdating: true}} }, NotReady},
 		"a failed policy":            {object(kind, nil, inZone("b", "True", 2), inZone("a", "False", 2)), Unhealthy},
 		"a deleted node's condition": {object(kind, nil, inZone("a", "True", 2), inZone("gone", "False", 2)), Healthy},
 		"an edited policy":           {object(kind, nil, inZone("a", "True", 1)), NotReady},
@@ -45,6 +45,10 @@ func TestStateOfCluster(t *testing.T) {
 		"a CRD without status":       {object(kind, mistake), Unhealthy},
 		"a QoS of OVN-Kubernetes":    {object("NetworkQoS", nil, inZone("a", "False", 2)), Healthy},
 		"a policy's NAD is unread":   {func(c *Cluster) { c.Objects = []ReportedObject{{Kind: kind, NADs: []NamedNAD{{Unread: mistake}}}} }, HealthUnknown},
+		"unread admission policies":  {func(c *Cluster) { c.Admission.Err = mistake }, HealthUnknown},
+		"a missing binding":          {func(c *Cluster) { c.Admission.Gaps = []string{"gap"} }, Unhealthy},
+		"a binding is yet to come":   {func(c *Cluster) { c.Admission = Admission{Gaps: []string{"gap"}, IsBeingApplied: true} }, NotReady},
+		"a denied annotation":        {func(c *Cluster) { c.Admission.Denial = "denial" }, Unhealthy},
 		"a new grant":                {object("NetworkGrant", nil), NotReady},
 	} {
 		ready := map[string][]assess.DaemonPod{"a": {{IsReady: true}}}

@@ -18,12 +18,13 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding/objectrules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// A NAD has no status, so its faults are found in the NADs themselves. Only OVN's rows show which of two conflicting NADs the
-// controller rejects. So a conflict is reported on the one that is more likely to be the mistake, and names the other.
+// A NAD has no status, so its faults are found in the NADs themselves, and the controllers that are asked add what only OVN shows.
+// A conflict is reported on the NAD that is more likely to be the mistake, and names the other.
 
 // addNADs adds the faults of our NADs, and counts them. It counts the findings about NADs that were added earlier too.
 func (h *Health) addNADs(c Cluster) {
@@ -42,7 +43,7 @@ func (h *Health) addNADs(c Cluster) {
 		}
 	}
 	h.Findings = slices.Concat(h.Findings, c.differingSettings(valid, working), c.collidingNames(valid), c.overlappingRouters(valid), c.rejectedNodeSubnets(valid))
-	h.addMissingGateways(c, valid)
+	h.Findings = append(h.Findings, c.furtherRejections(h.Findings)...)
 	broken := sets.New(faultyNADs(h.Findings)...)
 	for _, a := range c.Attachments {
 		broken.Insert(faultyNADs(a.Findings)...)
@@ -192,25 +193,20 @@ func (c Cluster) overlappingRouters(nads []string) (faults []finding.Finding) {
 	return faults
 }
 
-// addMissingGateways notes the gateways that are no Node. That is no proof of a fault, since OVN may have a chassis of that name.
-func (h *Health) addMissingGateways(c Cluster, nads []string) {
-	if len(c.Nodes) == 0 { // They were not read.
-		return
+// furtherRejections returns the controllers' problems with NADs. It leaves out the reasons of the known findings, because those may
+// be about the other NAD of the same conflict.
+func (c Cluster) furtherRejections(known []finding.Finding) (faults []finding.Finding) {
+	if c.Daemons == nil {
+		return nil
 	}
-	known := sets.New[string]()
-	for _, node := range c.Nodes {
-		known.Insert(node.Name)
-	}
-	for _, key := range nads {
-		relay := c.NADs[key].Conf.DHCP.Relay
-		if relay == nil {
-			continue
-		}
-		for _, node := range relay.Nodes {
-			if !known.Has(node) {
-				h.Unread = append(h.Unread, fmt.Sprintf("gateway %q of %s %s, which is no Node of the cluster; trace network checks it", node, nadKind, key))
-				known.Insert(node)
+	for _, pod := range slices.Sorted(maps.Keys(c.Daemons.Answers)) {
+		for _, p := range c.Daemons.Answers[pod].NADProblems {
+			isKnown := slices.ContainsFunc(known, func(f finding.Finding) bool { return f.Reason == p.Reason })
+			p.Network = p.Namespace + "/" + p.Name
+			if _, isRead := c.NADs[p.Network]; isRead && !isKnown {
+				faults = append(faults, objectrules.OfObject(p))
 			}
 		}
 	}
+	return faults
 }

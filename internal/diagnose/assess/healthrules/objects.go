@@ -78,7 +78,7 @@ func (h *Health) addObjectWithConditions(c Cluster, o ReportedObject, isEnforced
 	case len(current) > 0:
 		faults = c.conditionFaults(o, current)
 	case len(ours) > 0 || o.Kind == v1alpha1.NetworkGrantKind:
-		h.Pending = append(h.Pending, fmt.Sprintf("the controller has not reported on the latest spec of %s %s", o.Kind, path.Join(o.Namespace, o.Name)))
+		h.await(o.part(), fmt.Sprintf("the controller has not reported on the latest spec of %s %s", o.Kind, path.Join(o.Namespace, o.Name)))
 	default:
 		faults = c.mistakesIn(o)
 		h.addUnreadNADs(o)
@@ -87,10 +87,17 @@ func (h *Health) addObjectWithConditions(c Cluster, o ReportedObject, isEnforced
 	h.Findings = append(h.Findings, faults...)
 }
 
+func (o ReportedObject) part() PartName {
+	if o.Kind == v1alpha1.NetworkGrantKind {
+		return Grants
+	}
+	return Policies
+}
+
 func (h *Health) addUnreadNADs(o ReportedObject) {
 	for _, nad := range o.NADs {
 		if nad.Unread != nil {
-			h.Unread = append(h.Unread, fmt.Sprintf("%s %s of %s %s: %v", nadKind, nad.Name, o.Kind, path.Join(o.Namespace, o.Name), nad.Unread))
+			h.miss(Policies, fmt.Sprintf("%s %s of %s %s: %v", nadKind, nad.Name, o.Kind, path.Join(o.Namespace, o.Name), nad.Unread))
 		}
 	}
 }

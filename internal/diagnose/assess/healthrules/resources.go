@@ -125,7 +125,7 @@ func (h *Health) addMissingOffer(r ResourceHealth, nads []ReportedObject) {
 		return
 	}
 	if len(r.NotOfferedBy[noderesource.Testing]) > 0 {
-		h.Pending = append(h.Pending, "the nodes are still testing "+string(r.Name))
+		h.await(Networks, "the nodes are still testing "+string(r.Name))
 		return
 	}
 	var all assess.UnfitNodes

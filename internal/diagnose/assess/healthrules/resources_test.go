@@ -99,7 +99,10 @@ func TestHealthOfResources(t *testing.T) {
 		{"", noderesource.Full, Healthy},
 		{"ovn-dhcp-ipam.io/lan", "", Unhealthy},
 	} {
+		ready := []assess.DaemonPod{{IsReady: true}}
 		got := OfCluster(Cluster{
+			Namespace:    "default",
+			Daemons:      &assess.Daemons{Nodes: map[string][]assess.DaemonPod{"n1": ready, "n2": ready}, Controllers: map[string][]assess.DaemonPod{"": ready}},
 			Nodes:        []*corev1.Node{nodeWithLAN("n1", test.first), nodeWithLAN("n2", noderesource.CutOff)},
 			NADs:         map[string]nadconfig.Config{"default/lan": nadconfig.Read("default/lan", lan, "")},
 			NADResources: map[string]corev1.ResourceName{"default/lan": test.named},

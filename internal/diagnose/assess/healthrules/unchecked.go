@@ -4,46 +4,50 @@
 package healthrules
 
 import (
-	"context"
-	"errors"
 	"maps"
 	"slices"
-
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/dependency"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
 )
 
-// UncheckedBy is a check that some daemons can't make as they are set up, or that needs their answer and got none.
+// UncheckedBy is a check that some daemons can't make as they are set up.
 type UncheckedBy struct {
 	dependency.Unchecked
 	// Pods are those that have said so. Not all are asked, so others may be set up alike.
 	Pods []string `json:"pods"`
 }
 
-// addUnchecked lists each check once for each of its reasons.
+// addUnchecked adds what the daemons' answers leave open. It lists each check once for each of its reasons.
 func (h *Health) addUnchecked(c Cluster) {
 	if c.Daemons == nil {
 		return
 	}
+	for _, d := range c.Daemons.Doubts() {
+		h.miss(PartName(d.Part), d.What)
+	}
 	for _, pod := range slices.Sorted(maps.Keys(c.Daemons.Answers)) {
-		for _, u := range uncheckedOf(c.Daemons.Answers[pod]) {
+		for _, u := range c.Daemons.Answers[pod].Unchecked {
 			i := slices.IndexFunc(h.Unchecked, func(by UncheckedBy) bool { return by.Unchecked == u })
 			if i < 0 {
 				i = len(h.Unchecked)
 				h.Unchecked = append(h.Unchecked, UncheckedBy{Unchecked: u})
 			}
 			h.Unchecked[i].Pods = append(h.Unchecked[i].Pods, pod)
+			if u.IsUnintended {
+				h.doubts = append(h.doubts, doubt{PartName(u.Name), Unchecked})
+			}
 		}
 	}
 }
 
-// uncheckedOf returns the checks that a daemon's answer lacks. Kubernetes takes most of a minute to notice a dead node, and
-// until then only a question that times out shows it.
-func uncheckedOf(answer assess.DaemonAnswer) []dependency.Unchecked {
-	if errors.Is(answer.Err, context.DeadlineExceeded) || apierrors.IsInternalError(answer.Err) {
-		return []dependency.Unchecked{{Name: dependency.Node, Why: "the API server has got no answer from the daemon, as when its node has just failed"}}
+// turnsOffCheckOf reports whether a daemon has said that a setting keeps it from checking a dependency.
+func (c Cluster) turnsOffCheckOf(name dependency.Name) bool {
+	if c.Daemons == nil {
+		return false
 	}
-	return answer.Unchecked
+	isTurnedOff := func(u dependency.Unchecked) bool { return u.Name == name && !u.IsUnintended }
+	return slices.ContainsFunc(slices.Collect(maps.Values(c.Daemons.Answers)), func(a assess.DaemonAnswer) bool {
+		return slices.ContainsFunc(a.Unchecked, isTurnedOff)
+	})
 }

@@ -4,27 +4,70 @@
 package healthrules
 
 import (
-	"context"
 	"errors"
-	"fmt"
+	"slices"
+	"strings"
 	"testing"
+	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/dependency"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
 )
 
-func TestSilentDaemonIsNotChecked(t *testing.T) {
-	for err, want := range map[error]int{
-		nil: 0,
-		fmt.Errorf("exec: %w", context.DeadlineExceeded):           1,
-		apierrors.NewInternalError(errors.New("no route to host")): 1,
-		errors.New("command terminated with exit code 2"):          0,
+// workingCluster has one node, whose daemons are ready.
+func workingCluster() Cluster {
+	return Cluster{Daemons: &assess.Daemons{
+		Nodes:       map[string][]assess.DaemonPod{"a": {{Name: "node", IsReady: true}}},
+		Controllers: map[string][]assess.DaemonPod{"": {{Name: "controller", IsReady: true}}},
+	}}
+}
+
+func TestAnswersOfReadyDaemons(t *testing.T) {
+	failure := errors.New("timed out")
+	forbidden := apierrors.NewForbidden(schema.GroupResource{}, "", failure)
+	newError := func(name dependency.Name) assess.DaemonAnswer {
+		return assess.DaemonAnswer{Dependencies: dependency.States{{Name: name, Since: time.Now()}}}
+	}
+	unchecked := func(name dependency.Name, isUnintended bool) assess.DaemonAnswer {
+		return assess.DaemonAnswer{Unchecked: []dependency.Unchecked{{Name: name, Why: "why", IsUnintended: isUnintended}}}
+	}
+	for _, test := range []struct {
+		pod    string
+		answer assess.DaemonAnswer
+		part   Part
+		unread string
+	}{
+		{"node", assess.DaemonAnswer{}, Part{NodeDaemon, Working}, ""},
+		{"node", assess.DaemonAnswer{Err: failure, IsSilent: true}, Part{NodeDaemon, Unchecked}, "does not answer"},
+		{"node", assess.DaemonAnswer{Err: failure}, Part{"ovs-vswitchd", Unchecked}, "could not be asked"},
+		{"node", assess.DaemonAnswer{Err: forbidden}, Part{NodeDaemon, Unchecked}, "pods/exec"},
+		{"controller", assess.DaemonAnswer{Err: failure, IsSilent: true}, Part{Controller, Unchecked}, "does not answer"},
+		{"controller", assess.DaemonAnswer{Err: failure}, Part{"ovn-northd", Unchecked}, "could not be asked"},
+		{"node", newError(dependency.OVNController), Part{"ovn-controller", Unchecked}, "a new error"},
+		{"node", newError(dependency.APIWrite), Part{"api-write", Working}, ""},
+		{"node", unchecked(dependency.OVNController, true), Part{"ovn-controller", Unchecked}, ""},
+		{"controller", unchecked(dependency.Southbound, false), Part{"southbound", TurnedOff}, ""},
 	} {
-		var h Health
-		h.addUnchecked(Cluster{Daemons: &assess.Daemons{Answers: map[string]assess.DaemonAnswer{"ns/node": {Err: err}}}})
-		if len(h.Unchecked) != want {
-			t.Errorf("after %v, %v is not checked", err, h.Unchecked)
+		c := workingCluster()
+		c.Daemons.Answers = map[string]assess.DaemonAnswer{test.pod: test.answer}
+		want := Healthy
+		if test.part.State == Unchecked {
+			want = HealthUnknown
+		}
+		h := OfCluster(c)
+		if h.State != want || !slices.Contains(h.Parts, test.part) || !strings.Contains(strings.Join(h.Unread, ""), test.unread) {
+			t.Errorf("%s answers %+v: want %s with %v and %q, got %+v", test.pod, test.answer, want, test.part, test.unread, h)
+		}
+	}
+}
+
+func TestEachDependencyIsAPart(t *testing.T) {
+	for _, name := range dependency.Names() {
+		if !slices.Contains(PartNames(), PartName(name)) {
+			t.Errorf("the table of parts lacks %s", name)
 		}
 	}
 }

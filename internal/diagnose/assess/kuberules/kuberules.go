@@ -70,6 +70,8 @@ type Facts struct {
 	// unready are the pods that may have an obstacle, and live counts those that have not ended, ready or not.
 	unready []unreadyPod
 	live    map[place]int
+	// lastCreated has the time at which each daemon's newest pod was created.
+	lastCreated map[string]time.Time
 	// events has the warnings, of which several can be about one object.
 	events map[object][]*corev1.Event
 }
@@ -119,6 +121,7 @@ type Report struct {
 	live    map[place]int
 	ofPods  map[place]Obstacle
 	missing []missingPods
+	active  []Owner
 }
 
 // missingPods is the obstacle of an owner that lacks pods.
@@ -141,7 +144,10 @@ func (f *Facts) Report(now time.Time) *Report {
 		r.Faults[i] = append(r.Faults[i], o)
 	}
 	for _, owner := range f.Owners {
-		if o, isFound := f.obstacleOfOwner(owner); isFound {
+		if owner.isActive(now) {
+			r.active = append(r.active, owner)
+		}
+		if o, isFound := f.obstacleOfOwner(now, owner); isFound {
 			r.missing = append(r.missing, missingPods{o, owner})
 			add(o)
 		}

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
@@ -38,10 +39,11 @@ type Owner struct {
 
 	namespace, name string
 	uid             types.UID
+	changed         time.Time
 	// existing counts the pods that it has created.
 	existing int
-	// isStuck says that its controller has had its turn, and that the missing pods wait for no others.
-	isStuck bool
+	// waitsForNothing says that its controller creates the missing pods without waiting for other pods.
+	waitsForNothing bool
 	// failure is the reason and message of a condition which says that it can't create pods.
 	failure string
 }
@@ -52,16 +54,17 @@ func (o Owner) App() string { return o.Pod.Labels[AppLabel] }
 func newOwner(kind string, meta metav1.ObjectMeta, template corev1.PodTemplateSpec, desired, existing int32) Owner {
 	return Owner{
 		Kind: kind, Pod: &corev1.Pod{ObjectMeta: template.ObjectMeta, Spec: template.Spec}, Desired: int(desired),
-		namespace: meta.Namespace, name: meta.Name, uid: meta.UID, existing: int(existing),
+		namespace: meta.Namespace, name: meta.Name, uid: meta.UID, changed: lastChange(meta), existing: int(existing),
 	}
 }
 
-// OfDaemonSet reads a DaemonSet. It has no condition for a rejected pod, but its controller tries to create each pod before it counts.
+// OfDaemonSet reads a DaemonSet. It has no condition for a rejected pod. Its controller creates the pods in rounds and counts them from
+// a cache, so a pod can be missing for a while without any fault.
 func OfDaemonSet(d *appsv1.DaemonSet) Owner {
 	s := d.Status
 	o := newOwner("DaemonSet", d.ObjectMeta, d.Spec.Template, s.DesiredNumberScheduled, s.CurrentNumberScheduled)
 	o.IsUpdating = s.ObservedGeneration < d.Generation || s.UpdatedNumberScheduled < s.DesiredNumberScheduled
-	o.isStuck = true
+	o.waitsForNothing = true
 	return o
 }
 
@@ -98,7 +101,7 @@ func OfStatefulSet(set *appsv1.StatefulSet) Owner {
 	desired := ptr.Deref(set.Spec.Replicas, 1)
 	o := newOwner("StatefulSet", set.ObjectMeta, set.Spec.Template, desired, s.Replicas)
 	o.IsUpdating = s.ObservedGeneration < set.Generation || s.UpdatedReplicas < desired
-	o.isStuck = s.ObservedGeneration > 0 && s.AvailableReplicas == s.Replicas
+	o.waitsForNothing = s.ObservedGeneration > 0 && s.AvailableReplicas == s.Replicas
 	return o
 }
 
@@ -107,7 +110,7 @@ func OfJob(j *batchv1.Job) Owner {
 	o := newOwner("Job", j.ObjectMeta, j.Spec.Template, 1, j.Status.Active+j.Status.Succeeded)
 	ended := ptr.Deref(j.Status.UncountedTerminatedPods, batchv1.UncountedTerminatedPods{}) // A pod passes through here to the counters.
 	o.existing += len(ended.Succeeded)
-	o.isStuck = j.Status.StartTime != nil && j.Status.Failed == 0 && len(ended.Failed) == 0 // After a pod has failed, the Job pauses.
+	o.waitsForNothing = j.Status.StartTime != nil && j.Status.Failed == 0 && len(ended.Failed) == 0 // After a pod has failed, the Job pauses.
 	for _, c := range j.Status.Conditions {
 		switch {
 		case c.Status != corev1.ConditionTrue:
@@ -143,7 +146,7 @@ func (o Owner) owns(about corev1.ObjectReference) bool {
 	return about.Kind == o.Kind && about.Name == o.name && (about.UID == "" || about.UID == o.uid)
 }
 
-func (f *Facts) obstacleOfOwner(owner Owner) (Obstacle, bool) {
+func (f *Facts) obstacleOfOwner(now time.Time, owner Owner) (Obstacle, bool) {
 	if !owner.lacksPods() {
 		return Obstacle{}, false
 	}
@@ -153,7 +156,7 @@ func (f *Facts) obstacleOfOwner(owner Owner) (Obstacle, bool) {
 		Observed:    fmt.Sprintf("%s has %d of %d pods", name, owner.existing, owner.Desired),
 		Cause:       finding.Cause{Name: PodNotCreated},
 		Remedy:      "correct what the message names; for a quota or Pod Security, preflight prints the chart value or label to set",
-		IsTentative: !owner.isStuck && owner.failure == "",
+		IsTentative: !owner.waitsForNothing && owner.failure == "",
 		fault:       name,
 	}
 	if owner.existing >= owner.Desired {
@@ -161,7 +164,8 @@ func (f *Facts) obstacleOfOwner(owner Owner) (Obstacle, bool) {
 	}
 	// A condition keeps the message of the first failure, so an Event is more recent.
 	event := newest(slices.Concat(slices.Collect(maps.Values(f.events))...), func(e *corev1.Event) bool {
-		return e.Reason == failedCreate && owner.owns(e.InvolvedObject)
+		isOver := owner.isActive(now) && lastSeen(e).Before(f.lastCreated[owner.App()])
+		return e.Reason == failedCreate && owner.owns(e.InvolvedObject) && !isOver
 	})
 	var said string
 	switch {
@@ -169,7 +173,7 @@ func (f *Facts) obstacleOfOwner(owner Owner) (Obstacle, bool) {
 		said = "reports " + withMessage(event.Reason, event.Message)
 	case owner.failure != "":
 		said = "reports " + owner.failure
-	case o.IsTentative:
+	case o.IsTentative, owner.isActive(now):
 		return Obstacle{}, false
 	case f.EventsError != nil:
 		said = "lacks pods, and its Events could not be read: " + quote(f.EventsError.Error())

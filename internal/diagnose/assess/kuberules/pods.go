@@ -27,8 +27,12 @@ func (f *Facts) AddPod(pod *corev1.Pod, node string) {
 	}
 	if f.live == nil {
 		f.live = map[place]int{}
+		f.lastCreated = map[string]time.Time{}
 	}
 	at := place{pod.Labels[AppLabel], node}
+	if created := pod.CreationTimestamp.Time; created.After(f.lastCreated[at.app]) {
+		f.lastCreated[at.app] = created
+	}
 	if pod.Status.Phase != corev1.PodFailed {
 		f.live[at]++
 	}

@@ -157,7 +157,12 @@ func (d daemons) execIn(ctx context.Context, pod, container, daemon string, q ev
 	if err != nil {
 		return nil, err
 	}
-	return d.api.Exec(ctx, d.namespace, pod, container, "ovn-dhcp-ipam", "ask", "--plugin-type", d.pluginType, daemon, string(question))
+	return d.api.Exec(ctx, d.namespace, pod, container, d.askCommand(daemon, question)...)
+}
+
+// askCommand returns the command that asks a daemon from within its pod.
+func (d daemons) askCommand(daemon string, question []byte) []string {
+	return []string{"ovn-dhcp-ipam", "ask", "--plugin-type", d.pluginType, daemon, string(question)}
 }
 
 // socketList is the value of a flag that names Unix sockets, separated by commas.
@@ -219,6 +224,9 @@ func askLocalDaemon(ctx context.Context, socket, pluginType string, arguments []
 	var q evidence.Question
 	if err := json.Unmarshal([]byte(arguments[1]), &q); err != nil {
 		return fmt.Errorf("question: %w", err)
+	}
+	if q.OnlyDependencies {
+		fmt.Println() // This is for askOutput.
 	}
 	answer, err := tracesocket.Ask(ctx, socket, q)
 	if err != nil {

@@ -5,19 +5,13 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"regexp"
 	"slices"
-	"strings"
-	"sync"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/wire"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/healthrules"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess/kuberules"
@@ -41,6 +35,9 @@ func (l *lister) daemons() *assess.Daemons {
 	if l.health.last == nil {
 		return nil
 	}
+	for _, doubt := range l.health.unreached {
+		l.miss("%s", doubt)
+	}
 	if unread := l.health.last.Unread; unread != "" {
 		l.miss("what shows why a daemon doesn't run: %s", unread)
 	}
@@ -53,8 +50,9 @@ type healthReader struct {
 	namespace string
 	last      *health // nil if it is not known
 	readAt    time.Time
-	// sample is how many daemons of each kind are asked although they seem to work.
-	sample int
+	depth     depth
+	// unreached says which daemons status has tried to ask in vain.
+	unreached []string
 	// about has the nodes whose zones' controllers are asked first.
 	about []string
 	// found is like last, but is also set if the installation has only optional daemons, or none.
@@ -90,8 +88,11 @@ func (r *healthReader) refresh(ctx context.Context) error {
 	case isEmpty:
 		return fmt.Errorf("namespace %s has none, and the cause may be in what could not be read: %s", namespace, h.Unread)
 	}
-	h.ask(ctx, r.api, namespace, r.sample, r.about)
+	h.ask(ctx, r.api, namespace, r.depth, r.about)
 	r.last = h
+	if !r.depth.isForHealth { // That command lists all doubts.
+		r.unreached = h.Unreached()
+	}
 	return nil
 }
 
@@ -142,6 +143,7 @@ func (h *health) add(pod *corev1.Pod) {
 	isReachable := !h.facts.IsUnreachable(pod.Spec.NodeName)
 	p := assess.DaemonPod{Name: pod.Namespace + "/" + pod.Name}
 	p.IsReady = h.facts.IsReady(pod)
+	p.IsStarting = h.facts.IsStarting(time.Now(), pod)
 	if owner := metav1.GetControllerOf(pod); owner != nil {
 		p.Owner = owner.Name
 	}
@@ -166,108 +168,4 @@ func (h *health) add(pod *corev1.Pod) {
 	if node != "" && (h.nodePods[node] == nil || isRunning(pod)) {
 		h.nodePods[node] = pod
 	}
-}
-
-const (
-	// maxSuspects is how many pods of each daemon are asked. More than that probably share their fault, and readiness stands for the rest.
-	maxSuspects = 8
-	// healthSample is how many others of each health asks, in case the API accepts neither a pod's status nor Events.
-	healthSample = 2
-	// dependenciesTimeout limits the wait for all answers.
-	dependenciesTimeout = 8 * time.Second
-	// probeEventLasts is longer than the pause between a kubelet's Events for a probe that keeps failing.
-	probeEventLasts = 10 * time.Minute
-)
-
-// runningDaemon is a daemon that can be asked.
-type runningDaemon struct {
-	pod, container, node, role, pluginType string
-	isFailing                              bool
-	// hasOwnSocket says that a flag has moved or turned off the socket at which the commands ask.
-	hasOwnSocket bool
-}
-
-var pluginTypeFlag = regexp.MustCompile(`-plugin-type[= ](\S+)`)
-
-func runningDaemonOf(pod *corev1.Pod, isFailing bool) runningDaemon {
-	d := runningDaemon{pod: pod.Name, node: pod.Spec.NodeName, role: "controller", pluginType: wire.OVNKubernetes, isFailing: isFailing}
-	own := kubeuser.DaemonContainer(pod)
-	d.container = own.Name
-	d.hasOwnSocket = slices.ContainsFunc(own.Args, func(arg string) bool { return arg == "--socket" || strings.HasPrefix(arg, "--socket=") })
-	if pod.Labels[kubeuser.AppLabel] == kubeuser.NodeApp {
-		d.role = "node"
-	}
-	for _, container := range pod.Spec.Containers {
-		for _, match := range pluginTypeFlag.FindAllStringSubmatch(strings.Join(container.Args, " "), -1) {
-			d.pluginType = match[1]
-		}
-	}
-	return d
-}
-
-// chooseDaemons returns a bounded number of daemons: the unready ones, those whose probe has failed lately, the controllers,
-// beginning with those on some nodes, and a sample of the others.
-func chooseDaemons(all []runningDaemon, hasFailedProbe map[string]bool, sample int, nodes []string) (chosen []runningDaemon) {
-	counts := map[string]int{} // by role
-	fillUp := func(limit int, fits func(runningDaemon) bool) {
-		for _, d := range all {
-			if counts[d.role] < limit && fits(d) && !slices.Contains(chosen, d) {
-				counts[d.role]++
-				chosen = append(chosen, d)
-			}
-		}
-	}
-	fillUp(maxSuspects, func(d runningDaemon) bool { return d.isFailing })
-	fillUp(maxSuspects, func(d runningDaemon) bool { return hasFailedProbe[d.pod] })
-	fillUp(maxSuspects, func(d runningDaemon) bool { return d.role == "controller" && slices.Contains(nodes, d.node) })
-	fillUp(maxSuspects, func(d runningDaemon) bool { return d.role == "controller" })
-	fillUp(sample, func(runningDaemon) bool { return true })
-	return chosen
-}
-
-// ask adds the answers of some daemons. A webhook that rejects our writes of pods rejects the kubelet's too, so a pod can stay ready
-// while its probe fails. The kubelet's Events then show whom to ask, but decide nothing.
-func (h *health) ask(ctx context.Context, api *kubeuser.User, namespace string, sample int, nodes []string) {
-	if len(h.running) == 0 {
-		return
-	}
-	hasFailedProbe, _ := api.PodsWithFailedProbes(ctx, namespace, time.Now().Add(-probeEventLasts)) // A user who may not read Events does without.
-	ctx, cancel := context.WithTimeout(ctx, dependenciesTimeout)
-	defer cancel()
-	chosen := chooseDaemons(h.running, hasFailedProbe, sample, nodes)
-	answers := make([]assess.DaemonAnswer, len(chosen))
-	var asking sync.WaitGroup
-	for i, daemon := range chosen {
-		asking.Go(func() { answers[i] = daemon.ask(ctx, api, namespace) })
-	}
-	asking.Wait()
-	h.Answers = map[string]assess.DaemonAnswer{}
-	for i, daemon := range chosen {
-		h.Answers[namespace+"/"+daemon.pod] = answers[i]
-	}
-}
-
-func (r runningDaemon) ask(ctx context.Context, api *kubeuser.User, namespace string) assess.DaemonAnswer {
-	d := daemons{api: api, namespace: namespace, pluginType: r.pluginType}
-	answer, err := answered[dependenciesAnswer](d.execIn(ctx, r.pod, r.container, r.role, evidence.DependenciesQuestion()))
-	switch {
-	case err == nil:
-		return answer.facts()
-	case r.role == "node": // A central controller works without the Node of its pod.
-		err = d.orMissingNode(ctx, r.node, err)
-	}
-	return assess.DaemonAnswer{Err: err, IsSilent: r.isSilent(err)}
-}
-
-// isSilent reports whether the error of a question is the daemon's failure to answer.
-func (r runningDaemon) isSilent(err error) bool {
-	return !r.hasOwnSocket && (errors.Is(err, context.DeadlineExceeded) || kubeuser.HasRun(err))
-}
-
-// orMissingNode returns the error of an exec on a node, or its cause: the API server finds no kubelet without the Node.
-func (d daemons) orMissingNode(ctx context.Context, node string, err error) error {
-	if err == nil || node == "" || d.usesSockets() || !d.api.IsMissing(ctx, "nodes", node) {
-		return err
-	}
-	return fmt.Errorf("%s: %w", node, assess.ErrNoNode)
 }

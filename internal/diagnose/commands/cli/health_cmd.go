@@ -56,7 +56,8 @@ func newHealthCommand(program string, source *sourceFlags) *cobra.Command {
 		Short: "Summarize the daemons, networks, workloads, policies and grants on one screen",
 		Long: `Summarize the state of the daemons, networks and workloads, without sending test packets.
 To check OVN and Open vSwitch, health needs the permission pods/exec on the daemons' pods.
-The exit status is 0 only if everything could be checked and is healthy, and no rollout is under way.`,
+The exit status is 0 only if each part of the installation has answered and works, and no rollout is under way.
+A mistake in a namespace's own objects is listed, but changes the exit status only with -n.`,
 		Example: examples(program, `
 # Wait until an upgrade is complete and everything works
 $ health --wait --timeout 10m`),
@@ -157,8 +158,11 @@ func collectHealth(ctx context.Context, from cluster, o healthOptions) healthvie
 	c.facts.NADResources = map[string]corev1.ResourceName{}
 	c.facts.NADsCreated = map[string]time.Time{}
 	c.api, _ = from.(*kubeuser.User)
-	l := newLister(ctx, from, statusOptions{daemonNamespace: o.daemonNamespace, sample: healthSample, redacts: o.redacts})
+	l := newLister(ctx, from, statusOptions{daemonNamespace: o.daemonNamespace, depth: depth{isForHealth: true}, redacts: o.redacts})
 	l.ignoresDeletedNADs = true
+	l.invalidSelections = map[types.NamespacedName]error{}
+	c.facts.InvalidSelections = l.invalidSelections
+	c.facts.Namespace = o.namespace
 	if c.api != nil {
 		c.nodes = sync.OnceValues(func() (nodes []*corev1.Node, err error) {
 			err = c.api.EachNode(ctx, "", func(node *corev1.Node) { nodes = append(nodes, node) })
@@ -180,7 +184,7 @@ func collectHealth(ctx context.Context, from cluster, o healthOptions) healthvie
 	}
 	if c.facts.Daemons != nil {
 		c.repeatPreflight(ctx, l.health.namespace)
-		c.checkKeyProtection(ctx, l.health.namespace)
+		c.readAdmission(ctx, l.health.namespace, l.health.last.facts.Owners)
 	}
 	reading.Wait()
 	c.facts.Objects = append(policies, c.facts.Objects...)
@@ -216,12 +220,17 @@ func (c *healthCollector) miss(what string, err error) {
 	if err == nil {
 		return
 	}
-	if apierrors.IsForbidden(err) { // The API server says so only after more text than a line may have room for.
-		err = fmt.Errorf("no permission (%w)", err)
-	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.facts.Unread = append(c.facts.Unread, fmt.Sprintf("%s: %v", what, err))
+	c.facts.Unread = append(c.facts.Unread, fmt.Sprintf("%s: %v", what, withPermissionFirst(err)))
+}
+
+// withPermissionFirst says first that a request was forbidden. The API server says so only after more text than a line has room for.
+func withPermissionFirst(err error) error {
+	if apierrors.IsForbidden(err) {
+		return fmt.Errorf("no permission (%w)", err)
+	}
+	return err
 }
 
 // readPolicies returns the policies. The lister uses the same list for the findings of the attachments.

@@ -218,7 +218,7 @@ func TestHealthOfPodsThatNoWorkloadMisses(t *testing.T) {
 		for _, f := range h.Findings {
 			got = append(got, f.Reason, f.Causes[0].Name)
 		}
-		if strings.Join(got, " ") != test.want || h.Workloads.AtRisk > 0 || (h.State == healthrules.Healthy) != (test.want == "") {
+		if strings.Join(got, " ") != test.want || h.Workloads.AtRisk > 0 || (h.State == healthrules.Unhealthy) != (test.want != "") {
 			t.Errorf("%s: got %+v, want %q", name, h, test.want)
 		}
 	}

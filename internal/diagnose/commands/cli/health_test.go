@@ -155,7 +155,7 @@ func TestFewDaemonsAreAsked(t *testing.T) {
 	for i := range 500 {
 		all = append(all, runningDaemon{pod: strconv.Itoa(i), role: "node"})
 	}
-	if got := chooseDaemons(all, nil, healthSample, nil); len(got) != healthSample {
+	if got := chooseDaemons(all, nil, depth{isForHealth: true}.sample(), nil); len(got) != maxSuspects {
 		t.Errorf("%d healthy daemons are asked", len(got))
 	}
 	if got := chooseDaemons(all, map[string]bool{"300": true}, 0, nil); len(got) != 1 || got[0].pod != "300" {
@@ -164,7 +164,7 @@ func TestFewDaemonsAreAsked(t *testing.T) {
 	for i := 100; i < len(all); i++ {
 		all[i].isFailing = true
 	}
-	if got := chooseDaemons(all, nil, healthSample, nil); len(got) != maxSuspects || !got[0].isFailing {
+	if got := chooseDaemons(all, nil, 2, nil); len(got) != maxSuspects || !got[0].isFailing {
 		t.Errorf("got %v, want %d unready pods", got, maxSuspects)
 	}
 	for i := range all {
@@ -175,10 +175,10 @@ func TestFewDaemonsAreAsked(t *testing.T) {
 	}
 }
 
-func TestControllerWithAnotherSocketIsNotSilent(t *testing.T) {
-	for args, want := range map[string]bool{"controller": true, "controller --socket=": false, "controller --socket /run/other.sock": false} {
+func TestControllerWithAnotherSocketIsRecognized(t *testing.T) {
+	for args, want := range map[string]bool{"controller": false, "controller --socket=": true, "controller --socket /run/other.sock": true} {
 		pod := &corev1.Pod{Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "controller", Args: strings.Fields(args)}}}}
-		if got := runningDaemonOf(pod, false).isSilent(context.DeadlineExceeded); got != want {
+		if got := runningDaemonOf(pod, false).hasOwnSocket; got != want {
 			t.Errorf("%s: got %v, want %v", args, got, want)
 		}
 	}

@@ -306,7 +306,7 @@ func (d daemons) nodesFor(ctx context.Context, network *netcheck.Network, flags 
 		}
 		return nil, fmt.Errorf("%s is a network of OVN-Kubernetes; for ovn-dhcp-ipam to serve it, change the NAD's type to %q", network.Source, installation.BesidePluginType)
 	}
-	h.ask(ctx, d.api, d.namespace, 0, nil)
+	h.ask(ctx, d.api, d.namespace, depth{}, nil)
 	network.Daemons = h.Daemons
 	misplaced := preflight.MisplacedPlugins(ctx, d.api.RESTConfig(), d.namespace, slices.Collect(maps.Values(h.nodePods)))
 	nodes, err := d.selectNodes(ctx, flags, slices.Sorted(maps.Keys(h.nodePods)))

@@ -39,6 +39,7 @@ func objectHandler(t *testing.T, texts ...string) http.HandlerFunc {
 		"pods": "Pod", "nodes": "Node", "events": "Event", "daemonsets": "DaemonSet", "deployments": "Deployment",
 		"network-attachment-definitions": "NetworkAttachmentDefinition", "multi-networkpolicies": policyKind,
 		"networkqoses": "NetworkQoS", "clusteruserdefinednetworks": "ClusterUserDefinedNetwork", "virtualmachines": "VirtualMachine",
+		"validatingadmissionpolicies": "ValidatingAdmissionPolicy", "validatingadmissionpolicybindings": "ValidatingAdmissionPolicyBinding",
 	}
 	objects := make([]unstructured.Unstructured, len(texts))
 	for i, text := range texts {
@@ -67,7 +68,10 @@ func objectHandler(t *testing.T, texts ...string) http.HandlerFunc {
 		}
 		switch {
 		case at == len(parts)-1:
-			version := map[bool]string{true: "apps/v1", false: "v1"}[parts[2] == "apps"]
+			version := "v1"
+			if group := parts[2]; group == "apps" || group == "admissionregistration.k8s.io" {
+				version = group + "/v1"
+			}
 			_ = json.NewEncoder(w).Encode(map[string]any{"apiVersion": version, "kind": kind + "List", "items": items})
 		case len(items) == 0:
 			w.WriteHeader(http.StatusNotFound)
@@ -145,7 +149,6 @@ type: Warning, source: {component: ovn-dhcp-ipam-controller}, reason: %s, messag
 		"same switch":                {[]string{localnetNAD("a", "x-y", 2), localnetNAD("b", "x.y", 3)}, health, "NameCollision (network default/b)"},
 		"same ports":                 {[]string{localnetNAD("x-y", "a", 2), localnetNAD("x.y", "b", 3)}, health, "NameCollision (network default/x.y)"},
 		"same router address":        {[]string{one, layer2NAD("two", "10.2.0.0/24", "192.0.2.5", "node1")}, health, "ConflictingNetworkConfig (network default/two)"},
-		"gateway without a Node":     {[]string{layer2NAD("one", "10.1.0.0/24", "192.0.2.5", "gone")}, health, "State: unknown"},
 		"invalid ranges":             {[]string{network}, health, "InvalidGrant (grant c)"},
 		"invalid QoS":                {[]string{qos}, health, "InvalidNetworkQoS (policy default/q)"},
 		"repaired policy":            {[]string{policy("lan", open), warning("p", "InvalidPolicy")}, health, healthy},

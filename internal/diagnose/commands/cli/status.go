@@ -18,6 +18,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/observer"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/podend"
@@ -41,7 +42,7 @@ type statusOptions struct {
 	node, network   string
 	troubled, watch bool
 	daemonNamespace string
-	sample          int // as in healthReader
+	depth           depth
 	// selects reports whether a pod is listed. nil stands for all.
 	selects func(*corev1.Pod) bool
 	// address limits the list to the attachments that have or use it, unless it is nil. holders are those that do now.
@@ -142,6 +143,8 @@ type lister struct {
 	siteViews func() siterules.Views
 	address   *lookup.Address // as in statusOptions
 	redacts   bool            // as in statusOptions
+	// invalidSelections collects the pods whose networks can't be read. If it is nil, they count as unread.
+	invalidSelections map[types.NamespacedName]error
 	// ignoresDeletedNADs keeps a NAD that a running pod selects, and that no longer exists, from counting as unread.
 	ignoresDeletedNADs bool
 	// explained has the findings for causesInKubernetes, by node and reason.
@@ -156,7 +159,7 @@ type lister struct {
 func newLister(ctx context.Context, from cluster, o statusOptions) *lister {
 	l := &lister{ctx: ctx, from: from, watching: o.watch, selects: o.selects, address: o.address, redacts: o.redacts, local: newLocalDaemons(from)}
 	if api, ok := from.(*kubeuser.User); ok {
-		l.health = &healthReader{api: api, namespace: o.daemonNamespace, sample: o.sample}
+		l.health = &healthReader{api: api, namespace: o.daemonNamespace, depth: o.depth}
 	}
 	return l
 }
@@ -279,7 +282,7 @@ func (l *lister) attachments(pod *corev1.Pod, wanted func(status.Attachment) boo
 		return nil
 	}
 	if _, err := podnet.ParseSelections(pod.Annotations[podnet.SelectionAnnotation], pod.Namespace); err != nil && podnet.Live(pod) {
-		l.miss("the networks of pod %s/%s: %v", pod.Namespace, pod.Name, err)
+		l.missSelection(pod, err)
 	}
 	found := l.attachmentsOf(pod, l.problems)
 	if len(found) == 0 {
@@ -309,6 +312,14 @@ func (l *lister) attachments(pod *corev1.Pod, wanted func(status.Attachment) boo
 		}
 	}
 	return slices.DeleteFunc(l.withAddress(pod, found), func(a status.Attachment) bool { return !wanted(a) })
+}
+
+func (l *lister) missSelection(pod *corev1.Pod, err error) {
+	if l.invalidSelections == nil {
+		l.miss("the networks of pod %s/%s: %v", pod.Namespace, pod.Name, err)
+		return
+	}
+	l.invalidSelections[types.NamespacedName{Namespace: pod.Namespace, Name: pod.Name}] = err
 }
 
 // isOurs reports whether our daemons make an attachment, and not OVN-Kubernetes.

@@ -30,7 +30,7 @@ func (h *health) addOptional(pod *corev1.Pod, state assess.DaemonPod) {
 		return
 	}
 	h.running = append(h.running, runningDaemon{pod: pod.Name, node: pod.Spec.NodeName, role: role, isFailing: true})
-	h.Optional = append(h.Optional, assess.OptionalPod{App: app, Name: state.Name})
+	h.Optional = append(h.Optional, assess.OptionalPod{App: app, DaemonPod: state})
 }
 
 // dependenciesAnswer is what any daemon answers to evidence.DependenciesQuestion.
@@ -39,10 +39,13 @@ type dependenciesAnswer struct {
 	Unchecked        []dependency.Unchecked
 	Leads, IsStandby bool
 	Behind           string
+	ObjectProblems   []evidence.ObjectProblem
 }
 
 func (a dependenciesAnswer) facts() assess.DaemonAnswer {
-	return assess.DaemonAnswer{Dependencies: a.Dependencies, Unchecked: a.Unchecked, Leads: a.Leads, IsStandby: a.IsStandby, Behind: a.Behind}
+	return assess.DaemonAnswer{
+		Dependencies: a.Dependencies, Unchecked: a.Unchecked, Leads: a.Leads, IsStandby: a.IsStandby, Behind: a.Behind, NADProblems: a.ObjectProblems,
+	}
 }
 
 // answerOrCause asks a daemon. One that is starting, or can't be elected, answers only the question for its dependencies.

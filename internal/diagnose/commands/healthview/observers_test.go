@@ -41,8 +41,8 @@ func TestLineOfDisabledObservers(t *testing.T) {
 		text := Screen{Health: h, Width: 80}.Text()
 		_, rest, _ := strings.Cut(text, "Observers:  turned off: ")
 		got, _, _ := strings.Cut(rest, "(chart value node.disabledObservers)\n")
-		if strings.TrimSpace(got) != test.want || h.State != healthrules.Healthy {
-			t.Errorf("%s: want it healthy, with %q:\n%s", name, test.want, text)
+		if strings.TrimSpace(got) != test.want || (h.State == healthrules.Healthy) != (test.pods != nil) {
+			t.Errorf("%s: want it healthy if the daemons have pods, with %q:\n%s", name, test.want, text)
 		}
 	}
 }

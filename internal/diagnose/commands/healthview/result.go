@@ -27,7 +27,8 @@ func (r Result) Conclusion() string {
 	var why []string
 	switch r.State {
 	case healthrules.Unhealthy:
-		why = append(why, plaintext.FirstFew(reasonsOf(groupFindings(r.Health)), 1))
+		faults, _ := r.Apart()
+		why = append(why, plaintext.FirstFew(reasonsOf(groupFindings(faults)), 1))
 	case healthrules.NotReady:
 		why = append(why, plaintext.FirstFew(r.Pending, 1))
 	}

@@ -123,6 +123,9 @@ func (s Screen) summary() []part {
 	if s.State == healthrules.Healthy && (s.IsPartlyChecked() || len(s.Unchecked) > 0) {
 		state += " as far as it was checked; an outage can go unnoticed"
 	}
+	if s.Mistakes > 0 && s.State != healthrules.Unhealthy {
+		state += "; the mistakes above fail only health -n " + plaintext.FirstFew(s.NamespacesWithMistakes, 1)
+	}
 	line := func(r rank, name, text string) part {
 		return part{rank: r, name: name, lines: s.wrapped([]string{text})}
 	}
@@ -286,7 +289,8 @@ func (s Screen) listed(label string, items []string) (lines []string) {
 
 // findings returns a part for each fault, as trace prints it. With Full, each of its cases has its own.
 func (s Screen) findings() (parts []part) {
-	groups := groupFindings(s.Health)
+	faults, mistakes := s.Apart()
+	groups := append(groupFindings(faults), groupFindings(mistakes)...)
 	if s.Full {
 		var cases []group
 		for _, g := range groups {

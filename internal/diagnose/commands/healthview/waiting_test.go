@@ -41,7 +41,7 @@ func TestWaitingDaemonsShowTheCauseFirst(t *testing.T) {
 		}
 		h := healthrules.OfCluster(healthrules.Cluster{Daemons: &assess.Daemons{
 			Nodes: map[string][]assess.DaemonPod{"node1": pod(node)}, Controllers: map[string][]assess.DaemonPod{"": pod(controller)},
-			Optional: []assess.OptionalPod{{App: "ovn-dhcp-ipam-services", Name: services}}, Answers: test.answers,
+			Optional: []assess.OptionalPod{{App: "ovn-dhcp-ipam-services", DaemonPod: assess.DaemonPod{Name: services}}}, Answers: test.answers,
 		}})
 		text := Screen{Health: h, Width: 80}.Text()
 		if !strings.HasPrefix(text, test.first) || !strings.Contains(strings.Join(strings.Fields(text), " "), test.says) {

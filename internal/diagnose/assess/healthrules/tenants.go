@@ -1,0 +1,82 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package healthrules
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// No tenant may stop the upgrade of a cluster with a typo. So a mistake in a namespace's own objects is listed, but it changes only the
+// state of that namespace. A broken upgrade also shows as failing pods, so the reason decides, and not the subject.
+
+// setMistakesApart moves the tenants' mistakes behind the other findings, and returns those others.
+func (h *Health) setMistakesApart(c Cluster) (faults []finding.Finding) {
+	if c.Namespace != "" {
+		return h.Findings
+	}
+	working := c.workingNADs()
+	namespaces := sets.New[string]()
+	var mistakes []finding.Finding
+	for _, f := range h.Findings {
+		if !isTenantsMistake(f, working) {
+			faults = append(faults, f)
+			continue
+		}
+		mistakes = append(mistakes, f)
+		namespaces.Insert(c.namespacesThatShow(f)...)
+	}
+	h.Findings = append(append(h.Findings[:0], faults...), mistakes...)
+	h.Mistakes = len(mistakes)
+	h.NamespacesWithMistakes = sets.List(namespaces)
+	return faults
+}
+
+// Apart returns one copy with only the findings that decide the state, and one with only the tenants' mistakes.
+func (h Health) Apart() (faults, mistakes Health) {
+	faults, mistakes = h, h
+	first := len(h.Findings) - h.Mistakes
+	faults.Findings, mistakes.Findings = h.Findings[:first], h.Findings[first:]
+	return faults, mistakes
+}
+
+// isTenantsMistake reports whether a fault is in what a namespace's users have written. working has the NADs on which a workload works.
+// Such a NAD has been accepted, so its rejection may be the fault of a new version.
+func isTenantsMistake(f finding.Finding, working sets.Set[string]) bool {
+	isInput := finding.RowOf(f.Reason).Has(finding.TenantInput) ||
+		slices.ContainsFunc(f.Remedies, func(r finding.Remedy) bool { return r.Name == finding.CorrectRequest })
+	isOfWorkingNAD := f.Subject.Kind == finding.Network && working.Has(podnet.NADName(f.Subject.Network))
+	return isInput && f.Subject.Namespace != "" && !isOfWorkingNAD
+}
+
+// invalidSelections returns a finding for each pod whose networks are unknown, in the order of their names.
+func (c Cluster) invalidSelections() (faults []finding.Finding) {
+	byName := func(a, b types.NamespacedName) int { return cmp.Compare(a.String(), b.String()) }
+	for _, pod := range slices.SortedFunc(maps.Keys(c.InvalidSelections), byName) {
+		faults = append(faults, assess.RiskOf(ListedAttachment{Pod: pod}.subject(), podevent.InvalidNetworkSelection, c.InvalidSelections[pod].Error()))
+	}
+	return faults
+}
+
+// namespacesThatShow returns the namespaces whose own health has a mistake. A pod can select a NAD in a namespace that doesn't exist.
+func (c Cluster) namespacesThatShow(f finding.Finding) (namespaces []string) {
+	if f.Subject.Kind != finding.Network || c.NADs[f.Subject.Network].Ours {
+		return []string{f.Subject.Namespace}
+	}
+	for _, a := range c.Attachments {
+		if a.NAD == f.Subject.Network {
+			namespaces = append(namespaces, a.Pod.Namespace)
+		}
+	}
+	return namespaces
+}
