@@ -41,6 +41,7 @@ var (
 var (
 	SecondServer = Candidate{"second-server", "a second DHCP server, such as a home router, answers on the VLAN", "look up the wrong server's MAC address in the switches' tables, disconnect it or turn on DHCP snooping, and restart the workloads that have its leases; if both servers are intended, let them name the same gateway, or route between their subnets"}
 	ServerDown   = Candidate{"server-down", "the DHCP server or its relay is down, or doesn't serve this VLAN", "check that the DHCP server is running, and that its relay serves this network"}
+	OtherAddress = Candidate{Name: "other-address", Text: "the DHCP server has another address for this client, as after a change of a reservation or pool, or after its expired address went to another client"}
 	NoAddress    = Candidate{"no-address", "the DHCP server serves only known MAC addresses, its pool is full, or a reserved address is still leased to a former client", "register the MAC address with the server, or enlarge its pool"}
 )
 
@@ -57,6 +58,9 @@ var (
 	nodeCauses          = append([]Candidate{UplinkMTU, BridgeVLAN, BridgeFlow, Stalled}, missingUplinkCauses...)
 	switchPortCauses    = []Candidate{SwitchPort, MACFilter, Reflection}
 )
+
+// runningServerCauses show that the DHCP server answers, so a silent gateway is not in the way to it.
+var runningServerCauses = []Candidate{NoAddress, OtherAddress}
 
 func (c Cause) isAmong(candidates []Candidate) bool {
 	return slices.ContainsFunc(candidates, func(other Candidate) bool { return other.Name == c.Name })

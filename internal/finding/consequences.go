@@ -3,41 +3,84 @@
 
 package finding
 
-import "slices"
+import (
+	"slices"
 
-// parts is a set of the things that a workload depends on.
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/dependency"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+)
+
+// parts is a set of the things that a workload depends on. The table of reasons says which of them a fault breaks, and from
+// which it can follow.
 type parts uint
 
 const (
-	theADD     parts = 1 << iota
-	theUpdates       // of OVN, which a port that works can do without
-	thePort          // the logical port and its binding
-	theRow           // of the logical port, without which OVN doesn't install the Open vSwitch port
+	anyPart       parts = 1 << iota // marks a symptom that almost every fault can have
+	theNodeObject                   // without which no pod on the node can be asked, and the node's zone is empty
+	theDaemon                       // of the node, which also installs the CNI plugin
+	theADD                          // of the CNI plugin
+	theEntry                        // in the pod's annotation, which tells OVN the addresses to allow
+	theUpdates                      // of OVN, which a port that works can do without
+	thePort                         // the logical port and its binding
+	theRow                          // of the logical port, without which OVN doesn't install the Open vSwitch port
 	theInterface
 	theUplink
-	theWay // from the node to the gateway and the DHCP server
+	theVLAN
+	theGateway
 	theServer
 	theAddress
 	theIdentity // that no other workload is taken for this one
 
 	onTheNode = thePort | theInterface | theUplink
-	anyPart   = ^parts(0)
+	theWay    = theVLAN | theGateway       // from the node to the DHCP server
+	everyPart = ^(anyPart | theNodeObject) // what a node takes with it when it goes down
 )
+
+// row returns the row of a finding's reason, adjusted to what else the finding says.
+func (f Finding) row() Row {
+	row := RowOf(f.Reason)
+	switch {
+	case f.Reason == podevent.NodeDaemonNotReady && f.Dependency == string(dependency.StateDirectory),
+		f.Reason == podevent.NodeNotReady && f.Impact != Outage: // The daemon still serves the running workloads.
+		row.breaks = anyPart
+	case f.Reason == podevent.NodeDaemonNotReady && f.Dependency == string(dependency.Node):
+		row.breaks = theNodeObject | theEntry | thePort
+	case f.Reason == podevent.NodeDaemonNotReady && f.Dependency != "": // The daemon runs, but can't keep the entries up to date.
+		row.breaks = theEntry | thePort
+	case row.Place == PlaceAddress, row.Place == PlaceDrops:
+		row.followsFrom |= theEntry
+	case len(f.Causes) > 0 && f.Causes[0].isAmong(runningServerCauses):
+		row.followsFrom &^= theGateway
+	}
+	return row
+}
 
 // Explains reports whether a fault with this reason can cause one with another.
 func (r Row) Explains(effect Row) bool {
-	return r.Reason != effect.Reason && r.breaks&effect.followsFrom != 0
+	return r.Reason != effect.Reason && r.breaks != 0 && (r.breaks|anyPart)&effect.followsFrom != 0
 }
 
-// Origin returns the finding from which f follows, among others about the same attachment or node. It is the only rule for
-// that. A finding explains nothing that is worse than itself, so leaving consequences out never hides an outage.
+// Origin returns the finding from which f follows, among others about the same attachment or node. A finding explains nothing
+// that is worse than itself, so leaving consequences out never hides an outage.
 func (f Finding) Origin(others []Finding) (origin Finding, isConsequence bool) {
 	for _, other := range others {
-		if other.isAsBadAs(f) && RowOf(other.Reason).Explains(RowOf(f.Reason)) {
+		if other.isAsBadAs(f) && (other.row().Explains(f.row()) || f.repeats(other)) {
 			return other, true
 		}
 	}
 	return Finding{}, false
+}
+
+// IsEvidenceOf reports whether f follows from the fault of a daemon or of one of its dependencies, and so shows what harm that
+// fault does. It is Origin without regard to impacts, and without the symptoms that fit any fault.
+func (f Finding) IsEvidenceOf(fault Finding) bool {
+	return fault.row().breaks&f.row().followsFrom&^anyPart != 0 || f.repeats(fault)
+}
+
+// repeats reports whether f is a workload's report of the same fault of its segment or node.
+func (f Finding) repeats(other Finding) bool {
+	isWider := other.Subject.Kind != Workload && (other.Subject.Kind != Segment || other.Subject.Network == f.Subject.Network)
+	return f.Reason == other.Reason && f.Subject.Kind == Workload && isWider
 }
 
 func (f Finding) isAsBadAs(other Finding) bool {

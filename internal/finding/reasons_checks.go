@@ -31,7 +31,7 @@ var checkFindings = []Row{{
 	Meaning: "A VM's lease has expired while the DHCP server doesn't answer. The VM may use its expired address for as long as the DHCP server is silent.",
 	Remedy:  "Check the DHCP server and the path to it.",
 }, {
-	Reason: podevent.NoGatewayNode, Subject: Network, Impact: Outage, Place: PlaceGatewayNode, Rechecked: ByController, breaks: theUplink,
+	Reason: podevent.NoGatewayNode, Subject: Network, Impact: Outage, Place: PlaceGatewayNode, Rechecked: ByController, breaks: theUplink, followsFrom: theUpdates,
 	Meaning: "A layer2 or layer3 network is cut off from the physical network, because none of its gateway nodes works.",
 	Remedy:  "Check ovn-controller and `ovn-bridge-mappings` on the gateway nodes, or list other nodes in the NAD's `ipam.relay.nodes`.",
 }, {
@@ -40,12 +40,12 @@ var checkFindings = []Row{{
 	Remedy:      "Create the NAD, or correct its name in the pod's annotation `k8s.v1.cni.cncf.io/networks`.",
 	GuestRemedy: "Create the NAD, or correct `networkName` in the VM.",
 }, {
-	Reason: podevent.NodeDaemonNotReady, Subject: Node, Impact: AtRisk, Place: PlaceDaemon, Rechecked: ByNode, breaks: theADD,
+	Reason: podevent.NodeDaemonNotReady, Subject: Node, Impact: AtRisk, Place: PlaceDaemon, Rechecked: ByNode, breaks: theDaemon | theADD,
 	Meaning: "The node daemon on the pod's node is missing or [not ready](../operations/monitoring.md#ovndhcpdependencyfailing).",
 	Remedy:  "Read the log and the Events of the daemon's pod. If the node has no daemon pod, check the DaemonSet's nodeSelector and tolerations.",
 }, {
 	Reason: podevent.ControllerNotReady, Subject: Node, Impact: AtRisk,
-	Place: PlaceController, Rechecked: ByController, Traits: BlocksStarts, breaks: theUpdates,
+	Place: PlaceController, Rechecked: ByController, Traits: BlocksStarts, breaks: theUpdates, followsFrom: theNodeObject,
 	Meaning: "The controller is down or not ready, so changes may not reach OVN.",
 	Remedy:  "Read the log and the Events of the controller's pod.",
 }, {
@@ -53,7 +53,7 @@ var checkFindings = []Row{{
 	Meaning: "An optional daemon of ovn-dhcp-ipam, such as `ovn-dhcp-ipam-services`, is down or not ready.",
 	Remedy:  "Read the log and the Events of [that daemon's pod](../operations/troubleshooting.md#the-daemons-dont-start).",
 }, {
-	Reason: podevent.NodeNotReady, Subject: Node, Impact: Outage, Place: PlaceDaemon, Rechecked: ByNode, breaks: anyPart,
+	Reason: podevent.NodeNotReady, Subject: Node, Impact: Outage, Place: PlaceDaemon, Rechecked: ByNode, breaks: everyPart,
 	Meaning: "The Node is not ready, so its workloads are down, or their state is unknown.",
 	Remedy:  "Check the node's power, its network and its kubelet.",
 }, {
@@ -93,11 +93,11 @@ var checkFindings = []Row{{
 	Meaning: "A VM's NIC, such as a hot-plugged one, won't work until the VM has migrated.",
 	Remedy:  "Wait for the migration. If KubeVirt doesn't migrate the VM after you hot-plug a NIC, run `virtctl migrate`.",
 }, {
-	Reason: podevent.OpenVSwitchUnavailable, Subject: Node, Impact: AtRisk, breaks: theUpdates,
+	Reason: podevent.OpenVSwitchUnavailable, Subject: Node, Impact: AtRisk, breaks: thePort | theRow | theInterface,
 	Meaning: "The node daemon can't use Open vSwitch.",
 	Remedy:  "Check that ovsdb-server and ovs-vswitchd are running on the node, and read their logs.",
 }, {
-	Reason: podevent.OVNControllerUnavailable, Subject: Node, Impact: AtRisk, breaks: theADD | theUpdates,
+	Reason: podevent.OVNControllerUnavailable, Subject: Node, Impact: AtRisk, breaks: theADD | thePort | theRow,
 	Meaning: "New pods can't start on the node, because its ovn-controller is stopped, disconnected or misconfigured.",
 	Remedy:  "Check the node's ovn-controller and its log, and `ovn-remote` and `system-id` in Open vSwitch's `external_ids`.",
 }, {
@@ -113,7 +113,7 @@ var checkFindings = []Row{{
 	Meaning: "The controller can't reach OVN's southbound database.",
 	Remedy:  "Check the southbound database's ovsdb-server, and the controller's `--sb`.",
 }, {
-	Reason: podevent.PluginNotInstalled, Subject: Node, Impact: AtRisk, breaks: theADD,
+	Reason: podevent.PluginNotInstalled, Subject: Node, Impact: AtRisk, breaks: theADD, followsFrom: theDaemon,
 	Meaning: "The container runtime can't find the CNI plugin on the node.",
 	Remedy:  "Set the chart value `paths.cniBin` to the runtime's plugin directory. If it is right, restart the node daemon's pod, which installs the plugin.",
 }, {
@@ -174,7 +174,7 @@ var checkFindings = []Row{{
 	Meaning: "The pod has no route to its own IPv4 subnet.",
 	Remedy:  "Restore the pod's route to its subnet, or recreate the pod.",
 }, {
-	Reason: podevent.CNICheckFails, Subject: Workload, Impact: AtRisk, followsFrom: anyPart,
+	Reason: podevent.CNICheckFails, Subject: Workload, Impact: AtRisk, followsFrom: anyPart | theUpdates | thePort,
 	Meaning: "The pod's interface, routes or Open vSwitch port have changed since the pod started.",
 	Remedy:  "Read the node daemon's log. If the error persists, recreate the pod.",
 }, {

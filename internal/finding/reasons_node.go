@@ -45,7 +45,7 @@ var nodeEvents = []Row{{
 	Remedy:  "Raise the MTU of the node's uplink, switch ports and gateway, or lower the network's `mtu`.",
 }, {
 	Reason: podevent.GatewaySilent, Subject: Segment, Impact: Outage, Event: "Warning", On: "Node",
-	Place: PlaceGateway, Rechecked: ByProbes, Traits: Measured, breaks: theWay, followsFrom: onTheNode,
+	Place: PlaceGateway, Rechecked: ByProbes, Traits: Measured, breaks: theGateway, followsFrom: onTheNode,
 	Meaning: "The subnet's gateway doesn't answer the node, although other hosts on the VLAN do.",
 	Remedy:  "Check the gateway, and its address in the DHCP scope.",
 }, {
@@ -155,7 +155,7 @@ var nodeEvents = []Row{{
 
 var kubeletEvents = []Row{{
 	Reason: podevent.FailedCreatePodSandBox, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
-	Place: PlaceCall, Rechecked: ByNode, Traits: LacksAddress, breaks: theADD, followsFrom: anyPart,
+	Place: PlaceCall, Rechecked: ByNode, Traits: LacksAddress, breaks: theADD, followsFrom: anyPart | theDaemon,
 	Meaning: "The kubelet could not start the pod, for example because a CNI plugin has failed.",
 	Remedy:  "Correct what the error names; the kubelet tries again by itself. The [list of CNI errors](errors.md) gives a remedy for each error.",
 }}

@@ -64,6 +64,33 @@ func TestWithoutConsequences(t *testing.T) {
 	}
 }
 
+func TestIsEvidenceOf(t *testing.T) {
+	// A fault is written as reason@dependency.
+	for _, test := range []struct {
+		fault, effect string
+		want          bool
+	}{
+		{"NorthdUnavailable@ovn-northd", "PortOutOfDate", true},
+		{"NorthdUnavailable@ovn-northd", "MACAddressInUse", false},
+		{"NorthdUnavailable@ovn-northd", "NotAttached", false},
+		{"OpenVSwitchUnavailable@", "SiteUnreachable", true},
+		{"OVNControllerUnavailable@chassis", "PortNotBound", true},
+		{"OVNControllerUnavailable@chassis", "NetworkUnusable", false},
+		{"NodeDaemonNotReady@", "FailedCreatePodSandBox", true},
+		{"NodeDaemonNotReady@", "PortSecurityDropped", false},
+		{"NodeDaemonNotReady@api-write", "PortSecurityDropped", true},
+		{"NodeDaemonNotReady@state-directory", "DHCPLeaseLost", false},
+		{"NodeDaemonNotReady@state-directory", "NodeDaemonNotReady", true},
+		{"NodeNotReady@", "DHCPRenewalUnanswered", false}, // As a mere risk, this says that the node's daemon answers.
+	} {
+		reason, dependency, _ := strings.Cut(test.fault, "@")
+		fault := Finding{Subject: Subject{Kind: Node}, Reason: reason, Impact: AtRisk, Dependency: dependency}
+		if got := (Finding{Subject: Subject{Kind: Workload}, Reason: test.effect, Impact: Outage}).IsEvidenceOf(fault); got != test.want {
+			t.Errorf("%s follows from %s: %t, want %t", test.effect, test.fault, got, test.want)
+		}
+	}
+}
+
 func TestNoRemedyOnlyRefersElsewhere(t *testing.T) {
 	refersElsewhere := regexp.MustCompile(`^(see|look up|follow the message|run trace)\b`)
 	for reason, row := range Rows() {

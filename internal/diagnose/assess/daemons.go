@@ -261,19 +261,8 @@ func (d *Daemons) nodeOrAll(node string) string {
 // isNodeReport reports whether a fault is something that the node daemon must keep observing.
 func isNodeReport(f finding.Finding) bool {
 	row := finding.RowOf(f.Reason)
-	isObserved := row.Rechecked == finding.ByNode || slices.Contains(placesAtSite, row.Place)
+	isObserved := row.Rechecked == finding.ByNode || row.Has(finding.Measured) || row.Place == finding.PlaceLease
 	return IsFault(f) && isObserved && row.Place != finding.PlaceCall && row.Place != finding.PlaceDaemon
-}
-
-// isControllerReport is isNodeReport for the controller. Its rejections of ports and addresses stay in force without it.
-func isControllerReport(f finding.Finding) bool {
-	row := finding.RowOf(f.Reason)
-	return row.Rechecked == finding.ByController && row.Subject == finding.Network || f.Reason == podevent.PortNotBound || f.Reason == podevent.PortOutOfDate
-}
-
-// outlastsDaemon reports whether an outage is certain to go on while its entry can't change, whatever has begun it.
-func outlastsDaemon(f finding.Finding) bool {
-	return f.Impact == finding.Outage && f.Reason == podevent.DHCPLeaseLost
 }
 
 // isStale reports whether what the daemon last wrote may be out of date.
@@ -283,29 +272,14 @@ func (p daemonProblem) isStale() bool {
 
 // obscures reports whether a recorded finding may be out of date, or a mere consequence of the problem.
 func (p daemonProblem) obscures(f finding.Finding) bool {
-	if f.Reason == p.Reason { // An ADD has failed because of the same problem.
-		return true
-	}
-	if p.isOfController {
-		return isControllerReport(f)
-	}
-	if IsNodeDown(p.Finding) && f.Reason == podevent.PortNotBound {
-		return true
-	}
-	if kuberules.Explains(p.Finding) && p.isStale() && f.Reason == podevent.FailedCreatePodSandBox { // It only misses the plugin or its daemon.
-		return true
-	}
-	place := finding.RowOf(f.Reason).Place
-	if f.Reason == podevent.InterfaceBroken { // An entry also has this reason for a port that OVN has not installed.
-		place = finding.PlaceBinding
-	}
-	return p.isStale() && isNodeReport(f) || IsFault(f) && disturbs(p.failed, place)
+	return IsFault(f) && f.IsEvidenceOf(p.Finding) || !p.isOfController && p.isStale() && isNodeReport(f)
 }
 
-// showsOutage reports whether the problem takes the place of an outage that is known to last.
+// showsOutage reports whether the problem takes the place of an outage that is known to last. A stale daemon's report may be
+// out of date, but a lost lease can't return without the node daemon, nor a port be updated without the controller.
 func (p daemonProblem) showsOutage(f finding.Finding) bool {
-	isSeenByNode := p.isOfController && f.Reason == podevent.PortOutOfDate
-	return p.obscures(f) && (outlastsDaemon(f) || f.Impact == finding.Outage && (isSeenByNode || !p.isStale()))
+	isCurrent := !p.isStale() || f.Reason == podevent.DHCPLeaseLost || p.isOfController && f.Reason == podevent.PortOutOfDate
+	return f.Impact == finding.Outage && isCurrent && p.obscures(f)
 }
 
 // Trusted returns those recorded findings of an attachment that can be believed, given its node's daemons. d may be nil.

@@ -29,41 +29,28 @@ func (e WaitingError) Error() string { return e.Err.Error() }
 
 func (e WaitingError) Unwrap() error { return e.Err }
 
-// These are groups of places at which a daemon's fault can look like somebody else's.
-var (
-	placesInOVN  = []string{finding.PlacePort, finding.PlaceBinding, finding.PlaceSecurity, finding.PlaceGatewayNode, finding.PlaceCheck}
-	placesAtSite = []string{finding.PlaceGateway, finding.PlaceMTU, finding.PlaceHop, finding.PlaceRouter, finding.PlaceServer, finding.PlaceLease}
-	placesOnPath = slices.Concat(placesInOVN, placesAtSite)
-	// The port follows the entry, so an outdated entry makes OVN drop a workload's new address.
-	placesOfEntry = slices.Concat(placesOnPath, []string{finding.PlaceAddress, finding.PlaceDrops})
-	placesOfNode  = slices.Concat(placesOfEntry, []string{finding.PlaceNetwork, finding.PlaceController})
-)
-
-// A dependencyRule says what follows from the failure of a dependency.
+// A dependencyRule says how the commands show the failure of a dependency.
 type dependencyRule struct {
 	name dependency.Name
 	// place is that in a trace. Without one, the daemon's own applies.
-	place string
-	// disturbs are the places at which a fault may be only a consequence.
-	disturbs []string
-	remedy   string
+	place  string
+	remedy string
 }
 
 // dependencyRules has causes before their consequences, also across the two daemons.
 var dependencyRules = []dependencyRule{
-	{dependency.APIRead, "", placesOfEntry, "restore the daemon's access to the Kubernetes API; for a proxy, preflight prints the chart value to set"},
-	{dependency.Node, "", placesOfNode, "if the Node was deleted, restart its kubelet to register it again; otherwise correct the daemon's --node-name or --zone"},
-	{dependency.APIWrite, "", placesOfEntry, "correct what keeps the Kubernetes API from accepting the write"},
-	{dependency.Northbound, finding.PlaceNorthbound, placesInOVN, "check the database's ovsdb-server, and the controller's --nb"},
-	{dependency.Southbound, finding.PlaceSouthbound, placesInOVN, "check the database's ovsdb-server, and the controller's --sb"},
-	{dependency.Northd, "", placesInOVN, "check ovn-northd and its log"},
-	{dependency.OVSDatabase, finding.PlaceVSwitch, placesOnPath, "check the node's ovsdb-server and its log"},
-	{dependency.VSwitchd, finding.PlaceVSwitch, placesOnPath, "check the node's ovs-vswitchd and its log"},
-	{dependency.OVNController, "", placesOnPath,
-		"check the node's ovn-controller and its log, and that the node reaches the database in external_ids:ovn-remote of Open vSwitch"},
-	{dependency.Chassis, "", placesOnPath, "check the node's external_ids in Open vSwitch, and ovn-controller's log"},
-	{dependency.StateDirectory, "", nil, "make the daemon's --state-dir writable, or free space on its disk"},
-	{dependency.AnnotationKey, "", placesOfEntry, "get the controller running, which records the key"},
+	{dependency.APIRead, "", "restore the daemon's access to the Kubernetes API; for a proxy, preflight prints the chart value to set"},
+	{dependency.Node, "", "if the Node was deleted, restart its kubelet to register it again; otherwise correct the daemon's --node-name or --zone"},
+	{dependency.APIWrite, "", "correct what keeps the Kubernetes API from accepting the write"},
+	{dependency.Northbound, finding.PlaceNorthbound, "check the database's ovsdb-server, and the controller's --nb"},
+	{dependency.Southbound, finding.PlaceSouthbound, "check the database's ovsdb-server, and the controller's --sb"},
+	{dependency.Northd, "", "check ovn-northd and its log"},
+	{dependency.OVSDatabase, finding.PlaceVSwitch, "check the node's ovsdb-server and its log"},
+	{dependency.VSwitchd, finding.PlaceVSwitch, "check the node's ovs-vswitchd and its log"},
+	{dependency.OVNController, "", "check the node's ovn-controller and its log, and that the node reaches the database in external_ids:ovn-remote of Open vSwitch"},
+	{dependency.Chassis, "", "check the node's external_ids in Open vSwitch, and ovn-controller's log"},
+	{dependency.StateDirectory, "", "make the daemon's --state-dir writable, or free space on its disk"},
+	{dependency.AnnotationKey, "", "get the controller running, which records the key"},
 }
 
 // ruleOf returns the rule of a dependency, and its position. One that this version doesn't know comes last.
@@ -136,14 +123,6 @@ func (d *Daemons) OptionalRisks() (risks []finding.Finding) {
 // ComesLast reports whether a finding is about a daemon that only waits for the controller, whose own fault is the cause.
 func ComesLast(f finding.Finding) bool { return f.Dependency == string(dependency.AnnotationKey) }
 
-// disturbs reports whether a fault at a place may follow from one of some failed dependencies.
-func disturbs(failed dependency.States, place string) bool {
-	return slices.ContainsFunc(failed, func(s dependency.State) bool {
-		rule, _ := ruleOf(s.Name)
-		return slices.Contains(rule.disturbs, place)
-	})
-}
-
 // dependenciesAfter returns what the error of a question shows about a daemon's dependencies.
 func dependenciesAfter(err error) dependency.States {
 	if waiting, ok := errors.AsType[WaitingError](err); ok {
@@ -181,12 +160,15 @@ type tracedDaemon struct {
 	dependencies  dependency.States
 }
 
+func nodeDaemonWith(all dependency.States) tracedDaemon {
+	return tracedDaemon{finding.PlaceDaemon, podevent.NodeDaemonNotReady, all}
+}
+
 func (a *attachment) nodeDaemon() tracedDaemon {
-	d := tracedDaemon{finding.PlaceDaemon, podevent.NodeDaemonNotReady, dependenciesAfter(a.NodeError)}
 	if answer := a.daemonAnswer(); answer != nil && answer.Name == a.node {
-		d.dependencies = answer.Dependencies
+		return nodeDaemonWith(answer.Dependencies)
 	}
-	return d
+	return nodeDaemonWith(dependenciesAfter(a.NodeError))
 }
 
 func (a *attachment) controller() tracedDaemon {
@@ -207,12 +189,21 @@ func (d tracedDaemon) failure(failed dependency.States) Result {
 // suspects returns the failing dependencies. An error that is too new for that counts if it can explain a finding.
 func (d tracedDaemon) suspects(results Results) dependency.States {
 	return slices.DeleteFunc(slices.Clone(d.dependencies), func(s dependency.State) bool {
-		mayFollow := func(r Result) bool { return r.mayBeDisturbed() && disturbs(dependency.States{s}, r.Place) }
+		mayFollow := func(r Result) bool { return r.isEvidenceOf(d.failure(dependency.States{s})) }
 		return !s.Failing && (s.Since.IsZero() || !slices.ContainsFunc(results, mayFollow))
 	})
 }
 
-func (r Result) mayBeDisturbed() bool { return r.isFinding() && r.Dependency == "" }
+// mayCause reports whether a fault with some reason can follow from one of the daemon's failing dependencies.
+func (d tracedDaemon) mayCause(reason string) bool {
+	failed := d.dependencies.Failing()
+	return len(failed) > 0 && finding.Finding{Reason: reason}.IsEvidenceOf(d.failure(failed).Finding)
+}
+
+func (r Result) isEvidenceOf(failure Result) bool {
+	needsDaemons := r.Place != finding.PlacePod && !r.isAboutObject()
+	return r.isFinding() && r.Dependency == "" && needsDaemons && r.IsEvidenceOf(failure.Finding)
+}
 
 // attributeToDaemons returns a trace in which the daemons' own faults take the place of their consequences.
 func (a *attachment) attributeToDaemons(results Results) Results {
@@ -228,16 +219,11 @@ func (a *attachment) attributeToDaemons(results Results) Results {
 		failure := a.complete(Results{d.failure(failed)})[0]
 		own := results.at(failure.Place)
 		*own = own.explainedBy(failure)
-		results.attributeTo(own, func(r Result) bool { return disturbs(failed, r.Place) })
+		results.attributeTo(own)
 	}
-	if vswitch := results.at(finding.PlaceVSwitch); vswitch.hasFailed() { // The trace may be the first to notice a stall.
-		results.attributeTo(vswitch, func(r Result) bool { return slices.Contains(placesAtSite, r.Place) })
-	}
+	results.attributeTo(results.at(finding.PlaceVSwitch)) // The trace may be the first to notice a stall.
 	if a.daemonAnswer() == nil && results.at(finding.PlaceDaemon).hasFailed() {
 		results.withoutNodeReports(a.hasGuest())
-	}
-	if daemon := results.at(finding.PlaceDaemon); a.daemonAnswer() == nil && kuberules.Explains(daemon.Finding) {
-		results.attributeTo(daemon, func(r Result) bool { return r.Reason == podevent.PluginNotInstalled }) // The daemon's pod installs it.
 	}
 	if failed := faultsDelayingPolicies(a.nodeDaemon().dependencies, a.controller().dependencies); len(failed) > 0 {
 		results.at(placePolicies).setUnknown("they may not be in force while " + string(failed[0].Name) + " fails")
@@ -266,9 +252,9 @@ func (r Result) explainedBy(failure Result) Result {
 }
 
 // attributeTo makes the findings unknown that may follow from a failure. That is an outage if one of them is.
-func (all Results) attributeTo(failure *Result, mayFollow func(Result) bool) {
+func (all Results) attributeTo(failure *Result) {
 	for i, r := range all {
-		if !r.mayBeDisturbed() || !mayFollow(r) {
+		if !failure.hasFailed() || !r.isEvidenceOf(*failure) {
 			continue
 		}
 		if r.Impact == finding.Outage {
@@ -282,13 +268,13 @@ func (all Results) attributeTo(failure *Result, mayFollow func(Result) bool) {
 // it may hide an outage, since a mere risk would read as if the traffic passed.
 func (all Results) withoutNodeReports(hasGuest bool) {
 	daemon := all.at(finding.PlaceDaemon)
-	all.attributeTo(daemon, func(r Result) bool { return outlastsDaemon(r.Finding) })
+	all.attributeTo(daemon)
 	why := ""
 	if hasGuest {
 		why = ": without the daemon, OVN may drop the packets of a guest that has taken another address"
 	}
 	for i, r := range all {
-		if !r.mayBeDisturbed() || !isNodeReport(r.Finding) {
+		if !r.isFinding() || r.Dependency != "" || !isNodeReport(r.Finding) {
 			continue
 		}
 		if r.Impact == finding.Outage {

@@ -97,7 +97,7 @@ func TestWhatAFailingDaemonHasRecorded(t *testing.T) {
 		e := healthy()
 		node := e.Subject.Spec.NodeName
 		d := &Daemons{Nodes: map[string][]DaemonPod{node: {{Name: "d", IsFailing: true}}}, Answers: map[string]DaemonAnswer{"d": {Dependencies: test.answer}}}
-		recorded := []finding.Finding{{Reason: test.recorded, Impact: finding.Outage}}
+		recorded := []finding.Finding{{Subject: finding.Subject{Kind: finding.Workload}, Reason: test.recorded, Impact: finding.Outage}}
 		got := impactsOf(append(OfRelatedObjects(e.Subject, e.NADKey, RelatedObjects{Daemons: d}, recorded), d.Trusted(node, recorded)...))
 		if got != test.want {
 			t.Errorf("%s with %v: got %q, want %q", test.recorded, test.answer, got, test.want)

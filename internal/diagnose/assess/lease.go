@@ -296,15 +296,13 @@ func (a *attachment) ipv6Lease() Result {
 
 // withLeaseCause adds the cause of unanswered requests, as far as one entry or a trace's survey shows it.
 func (a *attachment) withLeaseCause(f finding.Finding, p entryproblem.Problem) finding.Finding {
-	origin, isConsequence := a.originOf(f)
-	isBypassed := origin.Reason == podevent.GatewaySilent && p.DHCP.ServerTest == entryproblem.ServerAnswers
-	if isConsequence && !isRefusedByOwnServer(p) && !isBypassed {
+	why := Result{Finding: finding.Finding{Reason: f.Reason, Impact: f.Impact}}.causedBy(a.leaseCauses(p)...)
+	if origin, isConsequence := a.originOf(why.Finding); isConsequence && !isRefusedByOwnServer(p) {
 		f.Observations = append(f.Observations, finding.Observation{Text: "that follows from " + origin.Reason})
 		f.Causes = origin.Causes
 		f.Remedies = origin.Remedies
 		return f
 	}
-	why := Result{}.causedBy(a.leaseCauses(p)...)
 	if a.surveyConfirms(p) {
 		why = a.judgeServersFor(dhcpClient{need: needsLease, macText: a.macText(), isVM: a.hasGuest(), wasServed: true, isAskedFor: true})
 		f.Observations = append(f.Observations, why.Observations[0]) // The finding has the client's history already.
@@ -410,7 +408,7 @@ func (a *attachment) endingCause(p entryproblem.Problem) finding.Candidate {
 	if offered := p.DHCP.Refusal.Offered; offered.IsValid() {
 		remedy := fmt.Sprintf("to move the guest to %s, restart its DHCP client or change its static configuration; otherwise %s, "+
 			"and delete any declined lease of that address there", offered, reserve)
-		return finding.Candidate{Name: "other-address", Text: "the DHCP server has another address for this client, as after a change of a reservation or pool, or after its expired address went to another client", Remedy: remedy}
+		return finding.Candidate{Name: finding.OtherAddress.Name, Text: finding.OtherAddress.Text, Remedy: remedy}
 	}
 	remedy := reserve + "; if it is reserved, " + a.checkServerLog(p)
 	return finding.Candidate{Name: finding.NoAddress.Name, Text: "the DHCP server no longer serves this client, or doesn't get its requests", Remedy: remedy}

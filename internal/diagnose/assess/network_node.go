@@ -82,7 +82,7 @@ func (n networkNode) checkColumns() (checks []NetworkCheck) {
 	var earlier Results
 	for _, column := range n.network.columns() {
 		c := n.pod.placed(column.Place, column.run(n))
-		c.IsConsequence = c.isFinding() && c.Place != finding.PlaceTunnel && c.followsFrom(earlier) // The tunnels have their own device.
+		c.IsConsequence = c.isFinding() && earlier.cover(c.Result)
 		if c.Place == finding.PlaceUnicast && c.Verdict == Unknown && n.knowsNoPeer() && slices.ContainsFunc(checks, coversMissingPeer) {
 			c.Verdict = Skipped
 		}

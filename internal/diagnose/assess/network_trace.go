@@ -12,6 +12,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/observer"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/uplink"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/dependency"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
@@ -318,7 +319,7 @@ func compareNodes(now time.Time, network *NetworkFacts, nodes []CheckedNode) *co
 	c.whole.conf = network.Conf
 	c.whole.daemons = &network.Daemons
 	for _, node := range nodes {
-		if node.Answer == nil || node.Answer.IsTraceOff() || disturbs(node.Answer.Dependencies.Failing(), finding.PlaceGateway) {
+		if node.Answer == nil || node.Answer.IsTraceOff() || nodeDaemonWith(node.Answer.Dependencies).mayCause(podevent.SiteUnreachable) {
 			continue
 		}
 		c.add(node.Answer, !c.lacksNodePort(node.Name))
@@ -349,11 +350,10 @@ func (c *comparedNetwork) checkWhole(nodes []CheckedNode) []NetworkCheck {
 	if r, isUnchecked := a.uncheckedSouthbound(); isUnchecked {
 		checks = append(checks, a.placed(finding.PlaceSouthbound, r.showing("")))
 	}
-	failed := a.controller().dependencies.Failing()
-	if c.Controller != nil && len(c.Controller.NADProblems) > 0 && disturbs(failed, finding.PlaceNetwork) {
+	if c.Controller != nil && len(c.Controller.NADProblems) > 0 && len(c.Controller.Dependencies.Only(dependency.Node).Failing()) > 0 {
 		checks[0].setUnknown("the controller can't judge it now")
 	}
-	if !c.isOverlay() || c.Rejected() || disturbs(failed, finding.PlaceGatewayNode) {
+	if !c.isOverlay() || c.Rejected() || a.controller().mayCause(podevent.NoGatewayNode) {
 		return checks
 	}
 	checks = append(checks, a.placed(finding.PlaceGatewayNode, checkGatewayNodes(c.Evidence).showing("")))

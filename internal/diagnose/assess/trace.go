@@ -48,7 +48,7 @@ func Complete(now time.Time, e evidence.Evidence, results Results) Results {
 func (all Results) Findings() []finding.Finding {
 	findings := []finding.Finding{}
 	for i, r := range all {
-		if r.isFinding() && (r.Dependency != "" || !r.followsFrom(all[:i])) {
+		if r.isFinding() && !all[:i].cover(r) {
 			findings = append(findings, r.Finding)
 		}
 	}
@@ -56,27 +56,21 @@ func (all Results) Findings() []finding.Finding {
 	return findings
 }
 
-// followsFrom reports whether a check at an earlier place has found the same outage, its origin, or nothing to check.
-func (r Result) followsFrom(earlier Results) bool {
-	if r.Place == finding.PlaceDrops || r.Place == finding.PlaceAudit || r.isAboutObject() { // These are not on the attachment's way.
+// cover reports whether a further check adds nothing to these: one of them has found its origin, the same outage, or that there
+// is no attachment to check. The checks of drops, tunnels and other objects have subjects of their own.
+func (all Results) cover(r Result) bool {
+	if slices.Contains([]string{finding.PlaceDrops, finding.PlaceAudit, finding.PlaceTunnel}, r.Place) || r.isAboutObject() || r.Dependency != "" {
 		return false
 	}
-	var failures []finding.Finding
-	for _, e := range earlier {
-		if !e.hasFailed() && !e.isUncheckedStart() {
-			continue
-		}
-		if e.Reason == r.Reason && e.Impact == finding.Outage || finding.RowOf(e.Reason).Has(finding.NothingAttached) {
-			return true
-		}
-		failures = append(failures, e.Finding)
-	}
-	_, isConsequence := r.Origin(failures)
-	return isConsequence
+	return all.explain(r.Finding) || slices.ContainsFunc(all, func(e Result) bool {
+		return e.stops() && (e.Reason == r.Reason && e.Impact == finding.Outage || finding.RowOf(e.Reason).Has(finding.NothingAttached))
+	})
 }
 
+func (r Result) stops() bool { return r.hasFailed() || r.isUncheckedStart() }
+
 func (r Result) isFinding() bool {
-	return r.Verdict == Failed || r.Verdict == Warning || r.isUncheckedStart()
+	return r.stops() || r.Verdict == Warning
 }
 
 // complete gives the failures and warnings the reason, impact, subject and times that their checks have left open.
@@ -129,7 +123,7 @@ func (a *attachment) merge(results Results, f finding.Finding) Results {
 func (all Results) explain(f finding.Finding) bool {
 	return slices.ContainsFunc(all, func(r Result) bool {
 		_, isConsequence := f.Origin([]finding.Finding{r.Finding})
-		return r.hasFailed() && isConsequence
+		return r.stops() && isConsequence
 	})
 }
 

@@ -13,33 +13,24 @@ import (
 // origins returns the attachments' findings without consequences. A workload that can't start has measured nothing, so a
 // neighbor's finding that their node is cut off counts for it too. If their bridge is cut off, the neighbor may be on any VLAN.
 func (c Cluster) origins() (origins []finding.Finding) {
-	type place struct{ network, node string }
-	cutOff := map[place][]finding.Finding{}       // by NAD
-	bridgeFaults := map[place][]finding.Finding{} // by physical network
+	type place struct{ nad, physicalNetwork, node string }
+	cutOff := map[place]finding.Finding{}
 	for _, a := range c.Attachments {
-		for _, f := range a.Findings {
-			if f.Subject.Kind != finding.Segment || !assess.CutsOff(f) {
-				continue
+		for _, f := range finding.WithoutConsequences(a.Findings) {
+			if f.Subject.Kind == finding.Segment && assess.CutsOff(f) {
+				cutOff[place{nad: a.NAD, node: a.Node}] = f
 			}
-			cutOff[place{a.NAD, a.Node}] = []finding.Finding{f}
-			bridge := place{c.localnetOf(a.NAD), a.Node}
-			isKnown := slices.ContainsFunc(bridgeFaults[bridge], func(known finding.Finding) bool { return known.Reason == f.Reason })
-			if bridge.network != "" && f.CutsOffBridge() && !isKnown {
-				bridgeFaults[bridge] = append(bridgeFaults[bridge], f)
+			if f.Subject.Kind == finding.Segment && f.CutsOffBridge() && c.localnetOf(a.NAD) != "" {
+				cutOff[place{physicalNetwork: c.localnetOf(a.NAD), node: a.Node}] = f
 			}
 		}
 	}
 	for _, a := range c.Attachments {
-		shared := cutOff[place{a.NAD, a.Node}]
-		own := slices.DeleteFunc(slices.Clone(a.Findings), func(f finding.Finding) bool {
-			return len(shared) > 0 && f.Reason == shared[0].Reason && f.Subject.Kind == finding.Workload
-		})
-		all := slices.DeleteFunc(slices.Concat(own, shared), func(f finding.Finding) bool {
-			_, isConsequence := f.Origin(bridgeFaults[place{c.localnetOf(a.NAD), a.Node}])
-			row := finding.RowOf(f.Reason)
-			return isConsequence && (row.Subject == finding.Segment || row.Place == finding.PlaceLease)
-		})
-		origins = append(origins, finding.WithoutConsequences(all)...)
+		shared := []finding.Finding{cutOff[place{nad: a.NAD, node: a.Node}], cutOff[place{physicalNetwork: c.localnetOf(a.NAD), node: a.Node}]}
+		origins = append(origins, slices.DeleteFunc(finding.WithoutConsequences(a.Findings), func(f finding.Finding) bool {
+			_, isConsequence := f.Origin(shared)
+			return isConsequence
+		})...)
 	}
 	return origins
 }
