@@ -252,22 +252,25 @@ func TestLeaseFromSecondServer(t *testing.T) {
 		// hasOutsiders says that the node has heard the site's server answer several more clients.
 		hasOutsiders bool
 		want         finding.Kind
+		isAdvice     bool
 	}{
-		"first workload":                       {router: foreign, want: finding.Segment},
-		"first workload, site's subnet":        {router: sites, want: finding.Segment},
-		"first workload, relay":                {router: sites, prepare: behindRelay, want: finding.Workload},
-		"separate gateway":                     {router: foreign, gateway: "192.168.1.254", want: finding.Segment},
-		"separate gateway, neighbor":           {router: foreign, gateway: "192.168.1.254", hasNeighbor: true, want: finding.Workload},
-		"separate gateway, site's subnet":      {router: sites, gateway: "10.1.9.254", hasNeighbor: true, want: finding.Workload},
-		"two routers":                          {router: foreign, prepare: onGateway, want: finding.Segment},
-		"two routers share a subnet":           {router: sites, prepare: onGateway},
-		"two routers, neighbor":                {router: foreign, prepare: onGateway, hasNeighbor: true, want: finding.Workload},
-		"two routers, site's subnet, neighbor": {router: sites, prepare: onGateway, hasNeighbor: true},
-		"two routers, site's subnet, newcomer": {router: sites, prepare: onGateway, hasNeighbor: true, hasOutsiders: true, want: finding.Workload},
-		"two routers, older neighbor":          {router: foreign, prepare: onGateway, hasNeighbor: true, restarts: true, want: finding.Workload},
-		"faster site behind a relay":           {router: foreign, prepare: behindRelay, isSiteFaster: true},
-		"faster site on the gateway":           {router: foreign, prepare: onGateway, hasNeighbor: true, isSiteFaster: true},
-		"server that is switched off":          {router: foreign, prepare: func(s *simulation) { s.DHCP.SetPaused(true) }},
+		"first workload":                                  {router: foreign, want: finding.Segment},
+		"first workload, site's subnet":                   {router: sites, want: finding.Segment},
+		"first workload, relay":                           {router: sites, prepare: behindRelay, want: finding.Workload},
+		"separate gateway":                                {router: foreign, gateway: "192.168.1.254", want: finding.Segment},
+		"separate gateway, neighbor":                      {router: foreign, gateway: "192.168.1.254", hasNeighbor: true, want: finding.Workload},
+		"separate gateway, site's subnet":                 {router: sites, gateway: "10.1.9.254", hasNeighbor: true},
+		"separate gateway, site's subnet, first workload": {router: sites, gateway: "10.1.9.254"},
+		"separate gateway, site's subnet, newcomer":       {router: sites, gateway: "10.1.9.254", hasNeighbor: true, hasOutsiders: true, want: finding.Workload, isAdvice: true},
+		"two routers":                                     {router: foreign, prepare: onGateway, want: finding.Segment},
+		"two routers share a subnet":                      {router: sites, prepare: onGateway},
+		"two routers, neighbor":                           {router: foreign, prepare: onGateway, hasNeighbor: true, want: finding.Workload},
+		"two routers, site's subnet, neighbor":            {router: sites, prepare: onGateway, hasNeighbor: true},
+		"two routers, site's subnet, newcomer":            {router: sites, prepare: onGateway, hasNeighbor: true, hasOutsiders: true, want: finding.Workload},
+		"two routers, older neighbor":                     {router: foreign, prepare: onGateway, hasNeighbor: true, restarts: true, want: finding.Workload},
+		"faster site behind a relay":                      {router: foreign, prepare: behindRelay, isSiteFaster: true},
+		"faster site on the gateway":                      {router: foreign, prepare: onGateway, hasNeighbor: true, isSiteFaster: true},
+		"server that is switched off":                     {router: foreign, prepare: func(s *simulation) { s.DHCP.SetPaused(true) }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, 1, simnet.Noise{}, func(s *simulation) {
@@ -307,6 +310,9 @@ func TestLeaseFromSecondServer(t *testing.T) {
 				found := s.serverFindingIn(s.podOf(w))
 				if text := found.Message(); !strings.Contains(text, router.Addr().String()+" (MAC address "+router.MAC.String()) {
 					s.t.Errorf("the finding doesn't name the server: %s", text)
+				}
+				if (found.Impact == finding.Advice) != test.isAdvice {
+					s.t.Errorf("the finding has the impact %s", found.Impact)
 				}
 				s.checkFindingLasts(w, found)
 				router.SetPaused(true)
@@ -350,6 +356,59 @@ func TestUnpluggedSecondServerIsAnOutage(t *testing.T) {
 		s.within(2*time.Minute, "the outage", hasOutage)
 		router.SetPaused(false)
 		s.within(time.Minute, "the end of the outage", func() bool { return s.blame(w) == finding.Workload && !hasOutage() })
+	})
+}
+
+// TestDeadGatewayOfSecondServer has a guest take the lease of a server whose gateway doesn't exist. In the opposite case, the guest
+// has the lease of the site's older server, whose gateway fails.
+func TestDeadGatewayOfSecondServer(t *testing.T) {
+	faultsOf := func(s *simulation, w *simWorkload) (text string) {
+		for _, f := range assess.Recorded(assess.RecordOf(s.podOf(w), simNADKey, s.entryOf(w))) {
+			if assess.IsFault(f) {
+				text += f.Message() + "\n"
+			}
+		}
+		return text
+	}
+	for name, test := range map[string]struct {
+		server, gateway string
+		hasNeighbor     bool
+	}{
+		"first workload":                {server: "192.168.1.1/24", gateway: "192.168.1.254"},
+		"neighbor":                      {server: "192.168.1.1/24", gateway: "192.168.1.254", hasNeighbor: true},
+		"site's subnet, first workload": {server: "10.1.9.1/16", gateway: "10.1.9.254"},
+		"site's subnet, neighbor":       {server: "10.1.9.1/16", gateway: "10.1.9.254", hasNeighbor: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, 1, simnet.Noise{}, func(s *simulation) {
+				if test.hasNeighbor {
+					s.beginAdd()
+					defer s.checkNeverBlamed(s.addGuest())
+				}
+				server := s.addOpenServer(netip.MustParsePrefix(test.server), netip.MustParseAddr(test.gateway))
+				s.DHCP.DelayOffers(pingTime)
+				w := s.addGuestOf(server)
+				time.Sleep(3 * time.Minute)
+				text := faultsOf(s, w)
+				if !strings.Contains(text, server.Addr().String()+" (MAC address") || !strings.Contains(text, s.DHCP.Addr().String()+" (MAC address") {
+					s.t.Errorf("the findings don't name both servers: %s", text)
+				}
+			})
+		})
+	}
+	t.Run("the site's gateway", func(t *testing.T) {
+		simulate(t, 1, simnet.Noise{}, func(s *simulation) {
+			s.beginAdd()
+			s.addGuest()
+			router := s.addRouter("192.168.1.1/24")
+			router.DelayOffers(pingTime)
+			w := s.addGuestOf(router)
+			s.Gateway.SetPaused(true)
+			time.Sleep(3 * time.Minute)
+			if text := faultsOf(s, w); !strings.Contains(text, finding.GatewayDown.Text) || strings.Contains(text, finding.SecondServer.Text) {
+				s.t.Errorf("want the gateway as the cause, and not the second server: %s", text)
+			}
+		})
 	})
 }
 

@@ -44,7 +44,7 @@ func checkServers(a *attachment) Result {
 // differingServers returns the result for a node's problem with two DHCP servers. It fails if a lease seems to be the wrong one's.
 func (a *attachment) differingServers(p entryproblem.Problem) Result {
 	r := resultOf(a.problemFinding(p))
-	if p.IsOwn {
+	if p.IsOwn && !p.Advisory {
 		r.Verdict = Failed
 	}
 	return r

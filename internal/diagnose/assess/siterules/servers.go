@@ -14,8 +14,9 @@ import (
 )
 
 // Healthy sites have several DHCP servers too. The servers of a failover pair or a split scope name the same gateway. The subnets of
-// a superscope or a renumbering are served by one device, or routed to each other, or one of them is isolated. Any other difference
-// is a risk. It is never an outage, because it doesn't show that a workload loses traffic.
+// a superscope or a renumbering are served by one device, or routed to each other, or one of them is isolated. Two servers
+// in one subnet may each name a router of their own. Any other difference is a risk. It is never an outage, because it doesn't show
+// that a workload loses traffic.
 
 // Seniority says whether a DHCP server has answered on a VLAN before another one did.
 type Seniority int
@@ -69,12 +70,14 @@ func isRelayed(s evidence.Server) bool {
 }
 
 // RivalryProblem returns the risk of a workload whose lease may be from the wrong server, or the zero value. It is the workload's own
-// only if something shows that the other server is the site's. Otherwise it is the segment's, and alike for the leases of both.
+// only if something shows that the other server is the site's. Otherwise it is the segment's, and alike for the leases of both. It is
+// mere advice if both servers name separate routers that answer in the same subnet.
 func RivalryProblem(r Rivalry) entryproblem.Problem {
 	if r.AreRouted || !Contradict(r.Lease, r.Other) || !r.mayHarm() || r.favors(r.Lease, r.Other, Earlier) {
 		return entryproblem.Problem{}
 	}
 	j := Judgement{Reason: podevent.DHCPServersDiffer, Causes: []finding.Candidate{finding.SecondServer}}
+	j.IsAdvisory = r.Lease.Offer.Overlaps(r.Other.Offer) && !r.LacksGateway && !isOwnGateway(r.Lease) && !isOwnGateway(r.Other)
 	switch {
 	case r.favors(r.Other, r.Lease, Later):
 		j.IsOwn = true
@@ -89,7 +92,7 @@ func RivalryProblem(r Rivalry) entryproblem.Problem {
 	}
 	p := j.Problem()
 	p.Server = r.Lease.Address
-	p.AtRisk = true // Older commands take this reason for an outage.
+	p.AtRisk = !j.IsAdvisory // Older commands take this reason for an outage.
 	return p
 }
 
@@ -102,12 +105,12 @@ func (r Rivalry) mayHarm() bool {
 		return true
 	case !r.OtherGatewayAnswers:
 		return false
-	case r.LacksGateway: // The site itself may have an isolated subnet.
-		return isNewcomer && !isRelayed(r.Lease)
+	case r.LacksGateway: // The site itself may have an isolated subnet, whose leases name no gateway.
+		return (isNewcomer || r.Lease.Gateway.IsValid()) && !isRelayed(r.Lease)
 	case isNewcomer:
 		return true
-	case shareSubnet: // Two routers may each serve half of it, and name themselves.
-		return !isOwnGateway(r.Lease) || !isOwnGateway(r.Other)
+	case shareSubnet: // Two routers may each serve half of it. One that names itself beside a separate server looks like a home router.
+		return isOwnGateway(r.Lease) != isOwnGateway(r.Other)
 	}
 	return !r.IsRouteUntested
 }
@@ -126,11 +129,16 @@ func (r Rivalry) favors(a, b evidence.Server, ifFirst Seniority) bool {
 
 // givenWrongLease returns the judgement on a silent gateway for a workload with a result of RivalryProblem, which may be zero.
 func (j Judgement) givenWrongLease(server entryproblem.Problem) Judgement {
-	if !server.IsOwn || !j.MayBe(finding.GatewayDown) {
+	if server.Reason == "" || !j.MayBe(finding.GatewayDown) && !j.MayBe(finding.WrongRouter) {
 		return j
 	}
 	j.Evidence += "; " + server.Observation
-	j.Causes = append([]finding.Candidate{finding.SecondServer}, j.Causes[:min(len(j.Causes), 2)]...)
+	j.Causes = slices.Clone(j.Causes[:min(len(j.Causes), 2)])
+	if server.IsOwn {
+		j.Causes = slices.Insert(j.Causes, 0, finding.SecondServer)
+	} else { // The lease may be the intended one.
+		j.Causes = append(j.Causes, finding.SecondServer)
+	}
 	return j
 }
 

@@ -29,7 +29,7 @@ func TestSecondServer(t *testing.T) {
 		"anycast relay":                  {second: offerFrom("10.1.0.2", mac, "10.1.0.100/24", "10.1.0.1")},
 		"superscope":                     {second: offerFrom("10.2.0.2", mac, "10.2.0.100/24", "10.2.0.1"), isRouted: true},
 		"separate gateway that answers":  {second: offerFrom("10.2.0.2", mac, "10.2.0.100/24", "10.2.0.1"), wantsLeaseRejected: true},
-		"separate gateway in the subnet": {second: offerFrom("10.1.0.8", mac, "10.1.0.200/24", "10.1.0.9"), wantsLeaseRejected: true},
+		"dead gateway in the subnet":     {second: offerFrom("10.1.0.8", mac, "10.1.0.200/24", "10.1.0.9"), hasDeadGateway: true, wantsLeaseRejected: true},
 		"superscope on one host":         {second: offerFrom("10.2.0.2", site.MAC, "10.2.0.100/24", "10.2.0.2")},
 		"relayed scope without gateway":  {second: offerFrom("10.9.0.2", mac, "10.2.0.100/24", ""), hasDeadGateway: true},
 		"new router that reaches it":     {second: offerFrom("10.2.0.1", mac, "10.2.0.100/24", "10.2.0.1"), isRouted: true, wantsAdvice: true},
@@ -80,6 +80,29 @@ func TestBlameNeedsEvidence(t *testing.T) {
 		test.r.Lease = router
 		test.r.OtherGatewayAnswers = true
 		if p := RivalryProblem(test.r); (p.Reason != "") != test.wantsRisk || p.AtRisk != test.wantsRisk || p.IsOwn != test.wantsBlame {
+			t.Errorf("%s: got %+v", name, p)
+		}
+	}
+}
+
+// TestTwoWorkingRoutersInOneSubnet has two servers that each name another router.
+func TestTwoWorkingRoutersInOneSubnet(t *testing.T) {
+	first := offerFrom("10.1.0.2", "02:00:00:00:00:02", "10.1.0.100/24", "10.1.0.1")
+	second := offerFrom("10.1.0.8", "02:00:00:00:00:08", "10.1.0.200/24", "10.1.0.9")
+	homeRouter := offerFrom("10.1.0.9", "02:00:00:00:00:09", "10.1.0.200/24", "10.1.0.9")
+	for name, test := range map[string]struct {
+		r                      Rivalry
+		wantsAdvice, wantsRisk bool
+	}{
+		"together":         {r: Rivalry{Lease: second}},
+		"one missed offer": {r: Rivalry{Lease: second, Seniority: Later}},
+		"newcomer":         {r: Rivalry{Lease: second, Seniority: Later, IsNewcomer: true}, wantsAdvice: true},
+		"dead router":      {r: Rivalry{Lease: second, LacksGateway: true}, wantsRisk: true},
+		"home router":      {r: Rivalry{Lease: homeRouter}, wantsRisk: true},
+	} {
+		test.r.Other = first
+		test.r.OtherGatewayAnswers = true
+		if p := RivalryProblem(test.r); p.Advisory != test.wantsAdvice || p.AtRisk != test.wantsRisk || (p.Reason != "") != (p.Advisory || p.AtRisk) {
 			t.Errorf("%s: got %+v", name, p)
 		}
 	}

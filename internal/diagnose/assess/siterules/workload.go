@@ -50,7 +50,9 @@ func JudgeWorkload(w WorkloadProbes) (sitereport.Verdict, entryproblem.Problem) 
 		return sitereport.Unreachable, w.Isolation
 	case w.Conflict.Reason != "":
 		return sitereport.Unknown, w.Conflict
-	case w.Server.Reason != "" && !j.IsHarmful(): // The gateway that answers may not lead to the site.
+	case w.Server.Advisory && j.Reason == "":
+		return j.Verdict, w.Server
+	case w.Server.AtRisk && !j.IsHarmful(): // The gateway that answers may not lead to the site.
 		return sitereport.Unknown, w.Server
 	}
 	p := j.givenWrongLease(w.Server).Problem()
