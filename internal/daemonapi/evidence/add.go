@@ -27,7 +27,7 @@ const AddEventInterval = 5 * time.Minute
 type AddFact struct {
 	// Fact.Attachment is the NAD key, or the NAD's name if the ADD has failed before it knew the key.
 	podevent.Fact
-	// Add.Began is when the first of the pod's ADDs was found to fail.
+	// Add.Began is when the first of the pod's ADDs was found to fail for the Event's reason.
 	Add *Add `json:"add,omitempty"`
 }
 

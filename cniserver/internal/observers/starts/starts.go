@@ -6,7 +6,6 @@
 package starts
 
 import (
-	"cmp"
 	"context"
 	"net/netip"
 	"slices"
@@ -66,6 +65,8 @@ func (a Add) pod() types.NamespacedName {
 type failure struct {
 	add   Add
 	facts startrules.FailedStart
+	// reasonSince is when the ADDs began to fail for facts.Reason.
+	reasonSince time.Time
 	// reported is the failure for which Failed has last asked for an Event, at reportedAt.
 	reported   Failure
 	reportedAt time.Time
@@ -90,8 +91,8 @@ func NewTracker(getPod func(ctx context.Context, namespace, name string) (*corev
 	return &Tracker{getPod: getPod, worked: lru.New(maxNetworks), failures: map[types.NamespacedName]failure{}}
 }
 
-// Failed records a failed or waiting ADD. It returns since when the pod has been failing, and whether an Event is due. An ADD
-// that waits knows less than one that has ended, so it doesn't replace that one.
+// Failed records a failed or waiting ADD. It returns since when the pod has been failing for that reason, and whether an Event is
+// due. An ADD that waits knows less than one that has ended, so it doesn't replace that one.
 func (t *Tracker) Failed(add Add, how Failure) (since time.Time, isNews bool) {
 	now := time.Now()
 	t.mu.Lock()
@@ -101,11 +102,14 @@ func (t *Tracker) Failed(add Add, how Failure) (since time.Time, isNews bool) {
 		f = failure{facts: startrules.FailedStart{Subject: add.Subject, Since: now}}
 	}
 	if how.IsWaiting && !f.reportedAt.IsZero() && !f.reported.IsWaiting {
-		return f.facts.Since, false
+		return f.reasonSince, false
 	}
 	f.add = add
 	f.facts.Time = now
-	f.facts.Reason = cmp.Or(how.Finding.Reason, f.facts.Reason)
+	if reason := how.Finding.Reason; reason != "" && reason != f.facts.Reason {
+		f.facts.Reason = reason
+		f.reasonSince = now
+	}
 	f.facts.InvalidRequest = how.InvalidRequest
 	f.facts.LacksLease = how.Exchange != nil && how.Exchange.Mismatch == ""
 	f.facts.IgnoredBy = netip.Addr{}
@@ -118,7 +122,7 @@ func (t *Tracker) Failed(add Add, how Failure) (since time.Time, isNews bool) {
 		f.reportedAt = now
 	}
 	t.failures[add.pod()] = f
-	return f.facts.Since, isNews
+	return f.reasonSince, isNews
 }
 
 // isLike reports whether an Event about another failure would tell a reader the same. The counts and times in errors always differ.

@@ -123,6 +123,9 @@ func TestEventsAreDueForNewsAndAtIntervals(t *testing.T) {
 			{Failure{Finding: noOffer}, evidence.AddEventInterval, true},
 		} {
 			time.Sleep(step.pause)
+			if i == 2 { // The age of the first reason must not carry over.
+				began = time.Now()
+			}
 			since, isNews := tracker.Failed(newAdd("web", "net1", "10"), step.how)
 			if isNews != step.isNews || !since.Equal(began) || i >= 2 && tracker.List()[0].Reason != noOffer.Reason {
 				t.Errorf("step %d: an Event is due: %t, since %v, with %+v", i, isNews, since, tracker.List())
