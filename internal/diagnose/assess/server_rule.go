@@ -241,8 +241,8 @@ func (f serverFacts) explainMissingOffer() (seen string, causes []finding.Candid
 	return fmt.Sprintf("DHCP server %s answers %s, but no offer arrives for %s", server, answered, unserved), []finding.Candidate{f.noAddress(), finding.MACFilter, lostOffer}
 }
 
-// explainSilence narrows down why no server answers. What nodes see now counts for more than history, and that for more than a
-// server on another VLAN, which most sites have.
+// explainSilence narrows down why no server answers. It goes first by what the nodes see now, and then by whether the network has
+// had leases before. A server on another VLAN suggests a wrong vlanID only as a last resort, because most sites have one.
 func (f serverFacts) explainSilence() Result {
 	if _, isRelayed := f.relay(); isRelayed {
 		return f.explainSilentRelay()
