@@ -101,6 +101,14 @@ type Cause struct {
 // UnknownCause is the only cause of a finding if no known one fits. The remedy then says what to look at next.
 var UnknownCause = Cause{Name: "unknown", Text: "cause unknown"}
 
+// LikeliestCause returns a finding's first cause, unless it has none or that is UnknownCause.
+func (f Finding) LikeliestCause() (cause Cause, isKnown bool) {
+	if len(f.Causes) == 0 {
+		return Cause{}, false
+	}
+	return f.Causes[0], f.Causes[0] != UnknownCause
+}
+
 // Remedy is one way to end a finding: changes to apply to the cluster, or else a step for a person.
 type Remedy struct {
 	// Name is for programs. Every remedy with Changes has one, and a test that applies it.

@@ -56,6 +56,8 @@ type group struct {
 	// networks has the names of those of all findings.
 	networks sets.Set[string]
 	findings []finding.Finding
+	// sameCause are the later groups that this one stands for.
+	sameCause []group
 	// repeats counts the earlier groups with the same fault.
 	repeats int
 	// turn counts the earlier groups that, like this one, are only about the workloads of one namespace.
@@ -100,6 +102,24 @@ func (g *group) add(f finding.Finding, network *healthrules.NetworkHealth) {
 	}
 	g.kind = f.Subject.Kind
 	g.findings = slices.Insert(g.findings, 0, f)
+}
+
+// foldByCause lets the first group with some likeliest cause stand for the others on its network. A stopped DHCP server, for
+// example, has one reason for the workloads that can't start, and another for those that can't renew their leases.
+func foldByCause(groups []group) (folded []group) {
+	for _, g := range groups {
+		cause, isKnown := g.findings[0].LikeliestCause()
+		i := slices.IndexFunc(folded, func(first group) bool {
+			its, _ := first.findings[0].LikeliestCause()
+			return first.network == g.network && its.Name == cause.Name
+		})
+		if i < 0 || !isKnown || g.network == nil {
+			folded = append(folded, g)
+			continue
+		}
+		folded[i].sameCause = append(folded[i].sameCause, g)
+	}
+	return folded
 }
 
 // takeTurns keeps one namespace from filling the screen, since its users can write Events with any reason.

@@ -297,6 +297,8 @@ func (s Screen) findings() (parts []part) {
 			cases = append(cases, g.cases()...)
 		}
 		groups = cases
+	} else {
+		groups = foldByCause(groups)
 	}
 	for i, g := range groups {
 		observed, causes, remedies := g.example().Paragraphs(s.Now, s.Width)
@@ -313,49 +315,22 @@ func (s Screen) findings() (parts []part) {
 	return parts
 }
 
-// otherCases returns the paragraphs that name whom else a fault concerns, or "". Unless the screen is brief, they include each
-// remedy that differs from the example's.
-func (s Screen) otherCases(g group) string {
-	if s.isBrief() {
-		return s.alsoParagraph(g.subjects()[1:])
+// otherCases returns the paragraph that names whom else a fault concerns, or "".
+func (s Screen) otherCases(g group) (text string) {
+	var lines []string
+	if others := g.subjects()[1:]; len(others) > 0 {
+		lines = append(lines, plaintext.FirstFew(others, 1))
 	}
-	remedies, alike := s.byRemedies(g)
-	text := s.alsoParagraph(alike[remedies[0]].subjects()[1:])
-	for _, remedy := range remedies[1:] {
-		text += s.alsoParagraph(alike[remedy].subjects()) + remedy
+	for _, other := range g.sameCause {
+		lines = append(lines, other.heading())
 	}
-	return text
-}
-
-// byRemedies divides a group by the printed remedies of its findings, which it also returns in their order.
-func (s Screen) byRemedies(g group) (remedies []string, alike map[string]*group) {
-	alike = map[string]*group{}
-	for _, f := range g.findings {
-		_, _, remedy := f.Paragraphs(s.Now, s.Width)
-		if alike[remedy] == nil {
-			remedies = append(remedies, remedy)
-			alike[remedy] = &group{networks: g.networks}
+	label := "also:"
+	for i, line := range lines {
+		if i == len(lines)-1 {
+			line += " (--full prints each case)"
 		}
-		alike[remedy].findings = append(alike[remedy].findings, f)
-	}
-	return remedies, alike
-}
-
-// alsoParagraph returns the paragraph that names further subjects, or "" if there are none.
-func (s Screen) alsoParagraph(others []string) (text string) {
-	const perParagraph = 3 // Wrap would shorten a long list.
-	const label = "  also:       "
-	if len(others) == 0 {
-		return ""
-	}
-	if s.isBrief() {
-		return plaintext.Wrap(label, plaintext.FirstFew(others, 1)+" (--full prints each case)", s.Width)
-	}
-	others[len(others)-1] += " (--full prints each case)"
-	prefix := label
-	for some := range slices.Chunk(others, perParagraph) {
-		text += plaintext.Wrap(prefix, strings.Join(some, "; "), s.Width)
-		prefix = strings.Repeat(" ", len(label))
+		text += plaintext.Wrap(fmt.Sprintf("  %-12s", label), line, s.Width)
+		label = ""
 	}
 	return text
 }

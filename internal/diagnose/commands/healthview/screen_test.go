@@ -47,7 +47,7 @@ func TestHealthFitsOneScreen(t *testing.T) {
 	}
 	screen.Height = 0
 	piped := screen.Text()
-	for want, count := range map[string]int{"\nshop/vlan": 200, "OUTAGE": 25, "AT RISK": 1, "node node99": 1, "not read: \\x1b": 2, "5000 (25 in outage": 1, "Left out": 0, "\x1b": 0} {
+	for want, count := range map[string]int{"\nshop/vlan": 200, "OUTAGE": 25, "AT RISK": 1, "and 98 more": 1, "not read: \\x1b": 2, "5000 (25 in outage": 1, "Left out": 0, "\x1b": 0} {
 		if got := strings.Count(piped, want); got != count {
 			t.Errorf("a pipe gets %q %d times, want %d", want, got, count)
 		}
@@ -199,19 +199,36 @@ func TestOfferOfNodeWithoutDaemonIsShown(t *testing.T) {
 	}
 }
 
-func TestPipeGetsEachRemedyOfAGroup(t *testing.T) {
-	var h healthrules.Health
-	for i, remedy := range []string{"recreate it", "restart the VM", "recreate it", "restart the VM"} {
-		h.Findings = append(h.Findings, finding.Finding{
-			Subject: finding.Subject{Kind: finding.Workload, Name: fmt.Sprint("p", i)}, Reason: "Stuck", Impact: finding.Outage,
-			Observations: []finding.Observation{{Text: "it waits"}}, Remedies: []finding.Remedy{{Text: remedy}},
-		})
+func TestOneCausePrintsOneRemedy(t *testing.T) {
+	h := healthrules.Health{Networks: []healthrules.NetworkHealth{{Name: "lan", NADs: []string{"a/lan"}}, {Name: "dmz", NADs: []string{"a/dmz"}}}}
+	add := func(nad, reason string, impact finding.Impact, cause finding.Candidate) {
+		pod := fmt.Sprint("p", len(h.Findings))
+		h.Findings = append(h.Findings, finding.WithCauses(finding.Finding{
+			Subject: finding.Subject{Kind: finding.Workload, Name: pod, Network: nad}, Reason: reason, Impact: impact,
+			Observations: []finding.Observation{{Text: "it waits"}},
+		}, cause, finding.Candidate{Name: "other", Remedy: "look for " + pod}))
 	}
-	const want = "what to do: recreate it also: pod p2 (--full prints each case) also: pod p1; pod p3 (--full prints each case) what to do: restart the VM"
-	if text := (Screen{Health: h, Width: 80}).Text(); !strings.Contains(unwrapped(text), want) || strings.Count(text, "OUTAGE") != 1 {
-		t.Errorf("want one block with both remedies:\n%s", text)
+	for range 20 {
+		add("a/lan", "DHCPServerSilent", finding.Outage, finding.ServerDown)
 	}
-	if text := (Screen{Health: h, Width: 80, Height: healthLines}).Text(); strings.Count(text, "what to do:") != 1 {
-		t.Errorf("want only the example's remedy on a terminal:\n%s", text)
+	for range 20 {
+		add("a/lan", "DHCPRenewalUnanswered", finding.AtRisk, finding.ServerDown)
 	}
+	check := func(blocks int) {
+		t.Helper()
+		for _, height := range []int{0, 100} {
+			text := Screen{Health: h, Width: 80, Height: height}.Text()
+			const others = "also: pod p1 and 18 more AT RISK: DHCPRenewalUnanswered (20 cases, such as pod p20) on network lan (--full prints each case)"
+			if strings.Count(text, "what to do:") != blocks || !strings.Contains(unwrapped(text), others) {
+				t.Errorf("at height %d, want %d remedies:\n%s", height, blocks, text)
+			}
+		}
+		if text := (Screen{Health: h, Width: 80, Full: true}).Text(); strings.Count(text, "what to do:") != len(h.Findings) {
+			t.Errorf("--full leaves a case out:\n%s", text)
+		}
+	}
+	check(1)
+	add("a/lan", "DHCPRenewalEnded", finding.AtRisk, finding.NoAddress)
+	add("a/dmz", "DHCPLeaseOverdue", finding.AtRisk, finding.ServerDown)
+	check(3)
 }

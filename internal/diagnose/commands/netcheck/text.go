@@ -121,11 +121,12 @@ func line(format string, args ...any) string {
 	return plaintext.Line(fmt.Sprintf(format, args...)) + "\n"
 }
 
-// problem is the result of a check, and the nodes that have one with the same place, verdict, reason and remedy.
+// problem is the result of a check, and the nodes that have one with the same place, verdict, reason and likeliest cause.
+// Without a known cause, the remedy must be the same.
 type problem struct {
 	assess.NetworkCheck
 	nodes []string
-	// varies says that the nodes' observations differ. NetworkCheck has those of the first.
+	// varies says that the nodes' observations or remedies differ. NetworkCheck has those of the first.
 	varies bool
 }
 
@@ -143,6 +144,9 @@ func (r Report) problems() (all []*problem) {
 				continue
 			}
 			key := [4]string{c.Place, string(c.Verdict), c.Reason, c.Advice()}
+			if cause, isKnown := c.LikeliestCause(); isKnown { // Its remedy may name the node's own relay address.
+				key[3] = cause.Text
+			}
 			if c.TurnedOff != "" {
 				key = [4]string{string(c.TurnedOff)} // One note stands for all the checks of an observer.
 			}
@@ -154,7 +158,7 @@ func (r Report) problems() (all []*problem) {
 			if len(p.nodes) == 0 || p.nodes[len(p.nodes)-1] != node.Name {
 				p.nodes = append(p.nodes, node.Name)
 			}
-			p.varies = p.varies || p.Message() != c.Message()
+			p.varies = p.varies || p.Message() != c.Message() || p.Advice() != c.Advice()
 		}
 	}
 	slices.SortStableFunc(all, func(a, b *problem) int { return assess.CompareVerdicts(a.Verdict, b.Verdict) })
