@@ -16,6 +16,7 @@ type parts uint
 
 const (
 	anyPart       parts = 1 << iota // marks a symptom that almost every fault can have
+	theNAD                          // that a ClusterUserDefinedNetwork should create
 	theNodeObject                   // without which no pod on the node can be asked, and the node's zone is empty
 	theDaemon                       // of the node, which also installs the CNI plugin
 	theADD                          // of the CNI plugin
@@ -32,8 +33,8 @@ const (
 	theIdentity // that no other workload is taken for this one
 
 	onTheNode = thePort | theInterface | theUplink
-	theWay    = theVLAN | theGateway       // from the node to the DHCP server
-	everyPart = ^(anyPart | theNodeObject) // what a node takes with it when it goes down
+	theWay    = theVLAN | theGateway                // from the node to the DHCP server
+	everyPart = ^(anyPart | theNAD | theNodeObject) // what a node takes with it when it goes down
 )
 
 // row returns the row of a finding's reason, adjusted to what else the finding says.

@@ -35,7 +35,7 @@ var checkFindings = []Row{{
 	Meaning: "A layer2 or layer3 network is cut off from the physical network, because none of its gateway nodes works.",
 	Remedy:  "Check ovn-controller and `ovn-bridge-mappings` on the gateway nodes, or list other nodes in the NAD's `ipam.relay.nodes`.",
 }, {
-	Reason: podevent.NetworkNotFound, Subject: Network, Impact: AtRisk, Place: PlaceNetwork, breaks: theUpdates, Traits: TenantInput,
+	Reason: podevent.NetworkNotFound, Subject: Network, Impact: AtRisk, Place: PlaceNetwork, breaks: theUpdates, followsFrom: theNAD, Traits: TenantInput,
 	Meaning:     "The pod asks for a NAD that doesn't exist.",
 	Remedy:      "Create the NAD, or correct its name in the pod's annotation `k8s.v1.cni.cncf.io/networks`.",
 	GuestRemedy: "Create the NAD, or correct `networkName` in the VM.",

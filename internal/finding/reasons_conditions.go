@@ -10,15 +10,15 @@ var networkConditions = []Row{{
 	Meaning: "Every namespace that the network selects has its NAD.",
 	Remedy:  "No action is needed.",
 }, {
-	Reason: podevent.NetworkAttachmentDefinitionDeleted, Status: "False", On: "ClusterUserDefinedNetwork",
+	Reason: podevent.NetworkAttachmentDefinitionDeleted, Status: "False", On: "ClusterUserDefinedNetwork", breaks: theNAD,
 	Meaning: "One of the network's NADs was deleted, and has not been recreated yet.",
 	Remedy:  "When their workloads can stop, delete the pods that still use the NAD. To have a deleted NAD recreated, take its namespace out of the ClusterUserDefinedNetwork's `namespaceSelector`, and then put it back.",
 }, {
-	Reason: podevent.NetworkAttachmentDefinitionSyncError, Status: "False", On: "ClusterUserDefinedNetwork",
+	Reason: podevent.NetworkAttachmentDefinitionSyncError, Status: "False", On: "ClusterUserDefinedNetwork", breaks: theNAD,
 	Meaning: "The controller can't create or update one of the network's NADs.",
 	Remedy:  "Correct what the message names. The usual cause is an unrelated NAD with the same name as the ClusterUserDefinedNetwork.",
 }, {
-	Reason: podevent.NetworkNotServed, Status: "False", On: "ClusterUserDefinedNetwork",
+	Reason: podevent.NetworkNotServed, Status: "False", On: "ClusterUserDefinedNetwork", breaks: theNAD,
 	Meaning: "ovn-dhcp-ipam doesn't support this kind of ClusterUserDefinedNetwork.",
 	Remedy:  "Use the `Localnet` topology with `ipam.mode: DHCP`, or a NAD for a [layer2](../guides/layer2.md) or [layer3](../guides/layer3.md) network. Other networks need OVN-Kubernetes.",
 }}

@@ -14,7 +14,7 @@ var portEvents = []Row{{
 	Reason: podevent.NetworkUnusable, Subject: Network, Impact: AtRisk, Event: "Warning", On: "Pod, MultiNetworkPolicy, NetworkQoS, Service",
 	Place: PlaceNetwork, Rechecked: ByController, breaks: theUpdates, followsFrom: theUpdates, Traits: TenantInput,
 	Meaning: "The object refers to a NAD that is missing or invalid. Running pods keep their interfaces.",
-	Remedy:  "Check the spelling of the NAD's name in the object that has the Event. If the NAD is invalid, `kubectl ovn-dhcp health` says why.",
+	Remedy:  "If the NAD is rejected, correct the setting that the message names. If it doesn't exist, create it, or correct its name in the object that has the Event.",
 }, {
 	Reason: podevent.NoNodeSubnet, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod",
 	Place: PlacePort, Rechecked: ByController, breaks: thePort | theRow,
@@ -22,7 +22,7 @@ var portEvents = []Row{{
 	Remedy:  "[Add or correct the node's subnet](../guides/layer3.md#add-or-remove-a-node) in `ipam.relay.nodeSubnets`, or run the pod on another node.",
 }, {
 	Reason: podevent.NameCollision, Subject: Workload, Impact: Outage, Event: "Warning", On: "Pod, NetworkAttachmentDefinition",
-	Place: PlacePort, Rechecked: ByController, breaks: thePort | theRow, Traits: TenantInput,
+	Place: PlacePort, Rechecked: ByController, breaks: theUpdates | thePort | theRow, Traits: TenantInput,
 	Meaning: "Two networks or two pod interfaces would get the same name in OVN, for example because one is called `a-b` and the other `a.b`.",
 	Remedy:  "Rename the newer of the networks or NADs whose names collide.",
 }, {
@@ -134,6 +134,7 @@ var networkEvents = []Row{{
 	Remedy:  "Correct the [field](configuration.md#network-configuration) named in the message.",
 }, {
 	Reason: podevent.ConflictingNetworkConfig, Subject: Network, Impact: AtRisk, Event: "Warning", On: "NetworkAttachmentDefinition", Traits: TenantInput,
+	breaks:  theUpdates,
 	Meaning: "The NAD conflicts with another NAD or with running pods, for example because two NADs define the same network with different settings.",
 	Remedy:  "If the message is about a node's subnet, correct that subnet in the NAD's `ipam.relay.nodeSubnets`; otherwise give all NADs of the network the same settings, or change the network's `name` in the conflicting NAD.",
 }, {

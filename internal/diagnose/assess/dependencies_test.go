@@ -199,3 +199,15 @@ func TestNewErrorIsNoFailureYet(t *testing.T) {
 		}
 	}
 }
+
+// TestRejectedNADKeepsItsReason checks that trace names the fault as health and the NAD's Event do, and names it once.
+func TestRejectedNADKeepsItsReason(t *testing.T) {
+	for _, reason := range []string{podevent.InvalidNetworkConfig, podevent.ConflictingNetworkConfig, podevent.NameCollision} {
+		e := healthy()
+		e.Controller.NADProblems = map[string]string{reason: "x"}
+		e.Controller.Problems = map[string]string{podevent.NetworkUnusable: "x"}
+		if got := Trace(now, *e, nil).Findings(); impactsOf(got) != "at-risk "+reason || got[0].Subject.Kind != finding.Network {
+			t.Errorf("%s: got %+v", reason, got)
+		}
+	}
+}

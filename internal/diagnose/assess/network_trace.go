@@ -347,6 +347,9 @@ func compareNodes(now time.Time, network *NetworkFacts, nodes []CheckedNode) *co
 func (c *comparedNetwork) checkWhole(nodes []CheckedNode) []NetworkCheck {
 	a := c.whole
 	checks := []NetworkCheck{a.placed(finding.PlaceNetwork, c.withNodeSubnets(checkNetwork(a)).showing("")), a.placed(finding.PlaceController, c.checkController().showing(""))}
+	if c.Rejected() && checks[0].hasFailed() { // No workload can start on it.
+		checks[0].Impact = finding.Outage
+	}
 	if r, isUnchecked := a.uncheckedSouthbound(); isUnchecked {
 		checks = append(checks, a.placed(finding.PlaceSouthbound, r.showing("")))
 	}

@@ -72,8 +72,10 @@ func checkNetwork(a *attachment) Result {
 		return failed(podevent.InvalidNetworkConfig, "NetworkAttachmentDefinition %s is rejected for new attachments: %v", nad, refusal).advise(a.changeNetwork(""))
 	}
 	if c := a.Controller; c != nil && len(c.NADProblems) > 0 {
-		return failed(podevent.InvalidNetworkConfig, "NetworkAttachmentDefinition %s is rejected: %s", nad, list(c.NADProblems)).
-			advise(finding.RowOf(a.worstReason(c.NADProblems)).Step())
+		reason := a.worstReason(c.NADProblems)
+		r := failed(reason, "NetworkAttachmentDefinition %s is rejected: %s", nad, list(c.NADProblems)).advise(finding.RowOf(reason).Step())
+		r.Subject.Kind = finding.Network
+		return r.withImpact(a.impactOf(podevent.InvalidNetworkConfig))
 	}
 	if a.Node != nil && !a.siteAnswers() { // the site may have moved together with the network
 		moved := a.layout.moved(conf, a.Node)

@@ -127,7 +127,7 @@ func OfCluster(c Cluster) Health {
 	h.addNADs(c)
 	h.addObjects(c)
 	h.Findings = append(h.Findings, c.invalidSelections()...)
-	h.Findings = append(h.Findings, c.withUncreatedNetworks(c.origins())...)
+	h.Findings = withoutRejections(append(h.Findings, c.withUncreatedNetworks(c.origins())...))
 	h.Findings = distinctFaults(c.Daemons.WithSharedSubjects(h.Findings))
 	h.shareFaults(c.Kubernetes)
 	h.Networks = c.networks(h.Findings)

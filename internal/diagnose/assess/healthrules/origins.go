@@ -8,6 +8,8 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // origins returns the attachments' findings without consequences. A workload that can't start has measured nothing, so a
@@ -33,6 +35,27 @@ func (c Cluster) origins() (origins []finding.Finding) {
 		})...)
 	}
 	return origins
+}
+
+// withoutRejections leaves out the reports of a NAD's workloads that the NAD is rejected, if an earlier finding says why. That one
+// gets their impact.
+func withoutRejections(findings []finding.Finding) (rest []finding.Finding) {
+	faults := map[string]int{} // the indexes in rest, by NAD
+	for _, f := range findings {
+		nad := podnet.NADName(f.Subject.Network)
+		i, isKnown := faults[nad]
+		switch {
+		case isKnown && f.Reason == podevent.NetworkUnusable && f.Subject.Kind != finding.Policy && f.IsEvidenceOf(rest[i]):
+			if f.Impact == finding.Outage {
+				rest[i].Impact = finding.Outage
+			}
+			continue
+		case !isKnown && f.Subject.Kind == finding.Network && f.Reason != podevent.NetworkUnusable:
+			faults[nad] = len(rest)
+		}
+		rest = append(rest, f)
+	}
+	return rest
 }
 
 // localnetOf returns the physical network that a NAD's workloads reach through their own node's bridge, or "".

@@ -43,3 +43,14 @@ func TestLostUplinkExplainsSilentServerOnOtherVLAN(t *testing.T) {
 		}
 	}
 }
+
+func TestRejectedNADIsOneFinding(t *testing.T) {
+	conflict := nadFinding("a/lan", podevent.ConflictingNetworkConfig, "ipam.relay.server differs")
+	for nad, want := range map[string]int{"a/lan": 1, "a/dmz": 2} {
+		rejection := finding.Finding{Subject: finding.Subject{Kind: finding.Workload, Network: nad}, Reason: podevent.NetworkUnusable, Impact: finding.Outage}
+		got := withoutRejections([]finding.Finding{conflict, rejection})
+		if len(got) != want || got[0].Reason != conflict.Reason || (got[0].Impact == finding.Outage) != (want == 1) {
+			t.Errorf("with a pod on %s: want %d findings, got %+v", nad, want, got)
+		}
+	}
+}

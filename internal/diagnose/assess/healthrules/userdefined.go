@@ -11,7 +11,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -35,7 +34,7 @@ func (c Cluster) withUncreatedNetworks(findings []finding.Finding) []finding.Fin
 		f := o.findingOf(condition.Reason, condition.Message)
 		f.Subject.Network = c.nadOfUserDefined(o.Name)
 		missesNAD := func(other finding.Finding) bool {
-			return other.Reason == podevent.NetworkNotFound && other.Subject.Kind == finding.Network && other.Subject.Name == o.Name
+			return other.IsEvidenceOf(f) && other.Subject.Kind == finding.Network && other.Subject.Name == o.Name
 		}
 		if i := slices.IndexFunc(findings, missesNAD); i >= 0 {
 			f.Impact = findings[i].Impact
