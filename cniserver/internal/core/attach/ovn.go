@@ -57,8 +57,8 @@ func (o *ovnWaiter) explain(ctx context.Context, a *state.Add, err error) error 
 		return err
 	}
 	problems, reason, problemsErr := o.pods.Problems(ctx, a)
-	if len(problems) > 0 {
-		return cnierr.WithReason(reason, fmt.Errorf("%w; %w: %q", err, ErrReportedOnPod, problems))
+	if problems != "" {
+		return cnierr.WithReason(reason, fmt.Errorf("%w; %w: %s", err, ErrReportedOnPod, problems))
 	}
 	return errors.Join(withOVNControllerState(err, dependency.From(ctx).States()), problemsErr)
 }

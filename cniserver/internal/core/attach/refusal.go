@@ -19,6 +19,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // refusal returns the error for a decision to fail.
@@ -102,7 +103,7 @@ func notAllowedError(f newaddress.Facts, ended error) error {
 func portRejectionError(rejection *podapi.Rejection) error {
 	if rejection.Node != "" {
 		// Remedy: [Add or correct the node's subnet](../guides/layer3.md#add-or-remove-a-node), or keep the pod off that node.
-		err := cnierr.WithCode(types.ErrInvalidNetworkConfig, fmt.Errorf("the pod needs a subnet on its node; %w: %q", ErrReportedOnPod, rejection.Text))
+		err := cnierr.WithCode(types.ErrInvalidNetworkConfig, fmt.Errorf("the pod needs a subnet on its node; %w: %s", ErrReportedOnPod, podnet.Printable(rejection.Text)))
 		return cnierr.WithReason(podevent.NoNodeSubnet, err)
 	}
 	code := uint(types.ErrTryAgainLater) // The other pod may end.
@@ -110,10 +111,10 @@ func portRejectionError(rejection *podapi.Rejection) error {
 		code = types.ErrInvalidNetworkConfig
 	}
 	// Remedy: Change or remove `mac` in the pod's annotation `k8s.v1.cni.cncf.io/networks`, or `macAddress` in the VM.
-	err := cnierr.WithCode(code, fmt.Errorf("the pod needs a MAC address of its own; %w: %q", ErrReportedOnPod, rejection.Text))
+	err := cnierr.WithCode(code, fmt.Errorf("the pod needs a MAC address of its own; %w: %s", ErrReportedOnPod, podnet.Printable(rejection.Text)))
 	if rejection.ClientID != "" {
 		// Remedy: Use `fromArg` in the NAD's `ipam.provide` to give each pod its own DHCP client identifier.
-		err = cnierr.WithCode(code, fmt.Errorf("the pod needs a DHCP client identifier of its own; %w: %q", ErrReportedOnPod, rejection.Text))
+		err = cnierr.WithCode(code, fmt.Errorf("the pod needs a DHCP client identifier of its own; %w: %s", ErrReportedOnPod, podnet.Printable(rejection.Text)))
 	}
 	return cnierr.Taken(cnierr.WithReason(podevent.ParseProblem(rejection.Text).Reason, err))
 }

@@ -12,6 +12,8 @@ import (
 	"net"
 	"net/netip"
 	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // maxDeclines is how many times the node declines the same address for one ADD. The first DECLINE may have been lost.
@@ -37,17 +39,17 @@ func (e *Error) Error() string {
 	if e.Reserved {
 		// Remedy: Keep [the nodes' addresses](grants.md#addresses-of-nodes) out of the DHCP server's pool, and out of the pod's
 		// `ips`.
-		return fmt.Sprintf("the pod was given the address of a node: %q", e.Problem)
+		return fmt.Sprintf("the pod was given the address of a node: %s", podnet.Printable(e.Problem))
 	}
 	if e.Host != nil {
 		// Remedy: Remove the address from the DHCP server's pool or reservations, or give the other host another address.
 		return fmt.Sprintf("the leased address %s is in use by the host with MAC address %s", e.Addr, e.Host)
 	}
 	if !e.Server.IsValid() {
-		return fmt.Sprintf("another pod has the address: %q", e.Problem)
+		return fmt.Sprintf("another pod has the address: %s", podnet.Printable(e.Problem))
 	}
 	// Remedy: Look for a wrong DHCP reservation, a second DHCP server, or a server that has lost its leases.
-	return fmt.Sprintf("DHCP server %s has leased an address that another pod has: %q", e.Server, e.Problem)
+	return fmt.Sprintf("DHCP server %s has leased an address that another pod has: %s", e.Server, podnet.Printable(e.Problem))
 }
 
 // Retry calls attach, and calls it again each time it has declined an address. attach gets the conflict

@@ -9,6 +9,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/containernetworking/cni/pkg/types"
@@ -96,23 +97,27 @@ func rejectionAmong(problems []entryproblem.Problem, wanted podevent.Fact) *Reje
 // Problems returns the controller's problems with an ADD's attachment, for an error to quote. If the entry has none, it
 // returns the Events since the ADD began: a controller inside another program may write nothing else, and no entry has a problem of the whole pod.
 // reason is that of the entry's first problem. It is "" for Events, because the pod's owner can write those.
-func (r *Reader) Problems(ctx context.Context, a *state.Add) (texts []string, reason string, err error) {
+func (r *Reader) Problems(ctx context.Context, a *state.Add) (text, reason string, err error) {
 	pod, err := r.PodOf(ctx, a.Attachment)
 	if err != nil {
-		return nil, "", err
+		return "", "", err
 	}
 	problems := r.ProblemsIn(pod, a.NADKey)
+	var texts []string
 	for _, p := range problems {
 		texts = append(texts, textOf(p))
 	}
 	if len(problems) > 0 {
-		return texts, problems[0].Reason, nil
+		return inOneLine(texts), problems[0].Reason, nil
 	}
 	events, err := r.api.readProblems(ctx, a.Namespace, a.Pod, a.Started)
 	// An ignored field is never why an ADD fails.
 	harmless := func(p podevent.Problem) bool { return p.Reason == podevent.NetworkSelectionIgnored }
-	return podevent.Lines(slices.DeleteFunc(events, harmless)), "", err
+	return inOneLine(podevent.Lines(slices.DeleteFunc(events, harmless))), "", err
 }
+
+// inOneLine joins untrusted messages. It adds no quotes, since the messages have their own.
+func inOneLine(texts []string) string { return podnet.Printable(strings.Join(texts, "; ")) }
 
 // StaticRejectionError returns the error of an ADD whose request for static addresses or privileges has this answer.
 func StaticRejectionError(answer *podnet.Static) error {

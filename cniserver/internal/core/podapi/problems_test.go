@@ -6,6 +6,7 @@ package podapi
 import (
 	"context"
 	"net/netip"
+	"strings"
 	"testing"
 	"time"
 
@@ -80,14 +81,14 @@ func TestRejectionOf(t *testing.T) {
 }
 
 func TestOnlyTheEntryGivesAReason(t *testing.T) {
-	events := []corev1.Event{{Reason: podevent.DHCPLeaseLost, Message: "written by the pod's owner"}}
-	for problems, want := range map[string]string{"": "", `{"reason":"MACAddressInUse","message":"in use"}`: podevent.MACAddressInUse} {
+	events := []corev1.Event{{Reason: podevent.DHCPLeaseLost, Message: "the pod's owner says that network\n\"lan\" is in use"}}
+	for problems, want := range map[string]string{"": "", `{"reason":"MACAddressInUse","message":"network \"lan\" is in use"}`: podevent.MACAddressInUse} {
 		pod := cnitest.Launcher("new", 0, `{"ns/lan":{"port_problems":{"problems":[`+problems+`]}}}`)
 		a := &state.Add{}
 		a.Namespace, a.Pod, a.UID, a.NADKey = pod.Namespace, pod.Name, pod.UID, "ns/lan"
-		texts, reason, err := NewReader(podsWithEvents{cnitest.Pods{pod}, events}, podnet.Annotation, "").Problems(t.Context(), a)
-		if err != nil || len(texts) != 1 || reason != want {
-			t.Errorf("got %q, the reason %q and error %v, want one problem and the reason %q", texts, reason, err, want)
+		text, reason, err := NewReader(podsWithEvents{cnitest.Pods{pod}, events}, podnet.Annotation, "").Problems(t.Context(), a)
+		if err != nil || !strings.HasSuffix(text, `network "lan" is in use`) || strings.Contains(text, "; ") || reason != want {
+			t.Errorf("got %q, the reason %q and error %v, want one problem in one line without further quotes, and the reason %q", text, reason, err, want)
 		}
 	}
 }

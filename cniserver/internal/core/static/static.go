@@ -95,8 +95,8 @@ func (s *Steps) timeoutError(ctx context.Context, a *state.Add) error {
 	// Remedy: Check that the controller is running.
 	silence := fmt.Sprintf("the controller has not answered the request for %v within %v", describeRequest(a.Static), s.Timeout)
 	problems, _, err := s.Pods.Problems(ctx, a)
-	if len(problems) > 0 {
-		return fmt.Errorf("%s; it has reported on the pod: %q", silence, problems)
+	if problems != "" {
+		return fmt.Errorf("%s; it has reported on the pod: %s", silence, problems)
 	}
 	return errors.Join(fmt.Errorf("%s: check that it runs, and that it is not older than the node daemon", silence), err)
 }
