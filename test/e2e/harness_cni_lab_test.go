@@ -15,6 +15,7 @@ import (
 	"net/http"
 	"net/netip"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -27,6 +28,7 @@ import (
 	"golang.org/x/sys/unix"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/wire"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
@@ -104,6 +106,31 @@ func (w *world) assertAddGives(node int, call site.Call, want netip.Prefix) {
 	w.t.Helper()
 	if _, got := resultAddresses(w.t, w.callCNI(node, call)); got != want {
 		w.t.Fatalf("the ADD of %s gives %s, want %s", call.ContainerID, got, want)
+	}
+}
+
+// keepAdding repeats an ADD as a container runtime does. The function that it returns waits until the ADD has succeeded.
+func (w *world) keepAdding(node int, call site.Call) (waitForSuccess func()) {
+	ctx := w.t.Context()
+	added := make(chan struct{})
+	var runtime sync.WaitGroup
+	w.t.Cleanup(runtime.Wait)
+	runtime.Go(func() {
+		for ctx.Err() == nil {
+			if _, err := w.CNI(ctx, node, call); err == nil {
+				close(added)
+				return
+			}
+			_ = backoff.Sleep(ctx, time.Second)
+		}
+	})
+	return func() {
+		w.t.Helper()
+		select {
+		case <-added:
+		case <-time.After(waitTimeout):
+			w.t.Fatalf("the ADD of %s doesn't succeed after the repair", call.ContainerID)
+		}
 	}
 }
 

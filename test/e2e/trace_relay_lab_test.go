@@ -12,16 +12,13 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/containernetworking/cni/pkg/types"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -140,31 +137,6 @@ func (w *relayedWorld) newAdd(name string, node int) (*corev1.Pod, site.Call) {
 	pod := w.podWithStaticAddresses("default", name, node, "", "")
 	w.must(w.PutPod(pod))
 	return pod, w.Attach("ADD", pod, w.lan, w.addNetns(fmt.Sprintf("%s-%.8s", name, pod.UID)))
-}
-
-// keepAdding repeats an ADD as a container runtime does. The function that it returns waits until the ADD has succeeded.
-func (w *world) keepAdding(node int, call site.Call) (waitForSuccess func()) {
-	ctx := w.t.Context()
-	added := make(chan struct{})
-	var runtime sync.WaitGroup
-	w.t.Cleanup(runtime.Wait)
-	runtime.Go(func() {
-		for ctx.Err() == nil {
-			if _, err := w.CNI(ctx, node, call); err == nil {
-				close(added)
-				return
-			}
-			_ = backoff.Sleep(ctx, time.Second)
-		}
-	})
-	return func() {
-		w.t.Helper()
-		select {
-		case <-added:
-		case <-time.After(waitTimeout):
-			w.t.Fatalf("the ADD of %s doesn't succeed after the repair", call.ContainerID)
-		}
-	}
 }
 
 // wantedCauses says what the commands must find about a pod that doesn't start.
