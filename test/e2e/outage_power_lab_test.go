@@ -64,7 +64,7 @@ func TestServerIsLateAfterPowerCut(t *testing.T) {
 	setRouterARP("on")
 
 	w.eventually(func() string {
-		if out, _ := w.runProduct("status", "--problems"); strings.Count(out, "DHCPServerSilent: no DHCP server answers") < len(pods) {
+		if out, _ := w.runProduct("status", "--problems"); strings.Count(out, "DHCPServerSilent") != len(pods) {
 			return "status doesn't name the server for each pod:\n" + out
 		}
 		return ""

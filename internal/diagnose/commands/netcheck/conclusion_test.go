@@ -70,3 +70,23 @@ func TestConclusion(t *testing.T) {
 		}
 	}
 }
+
+// TestStoppedServerIsOneFindingOnLayer3 has remedies that differ only in each node's relay address. A missing scope needs a repair
+// for each node, though.
+func TestStoppedServerIsOneFindingOnLayer3(t *testing.T) {
+	const subnets = `"node1": "10.1.1.0/24", "node2": "10.1.2.0/24", "node3": "10.1.3.0/24"`
+	for want, changes := range map[int][]change{
+		1: {everywhere(noServer), everywhere(hasLeases)},
+		2: {on(2, noServer), on(3, noServer)},
+	} {
+		network := newNetwork(t, strings.Replace(layer3Config, `"nod3": "10.1.0.0/24"`, subnets, 1))
+		nodes := healthyNodes(network, 3)
+		nodes[0].Answer.Servers.Servers = []evidence.Server{offer("10.9.0.2", "10.1.1.77/24")}
+		for _, c := range changes {
+			c(network, nodes)
+		}
+		if text := Diagnose(network, nodes).Text(false, 200); strings.Count(text, ": DHCPServerSilent") != want {
+			t.Errorf("want %d findings about a silent server:\n%s", want, text)
+		}
+	}
+}
