@@ -14,11 +14,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"math"
 	"net"
 	"net/http"
 	"os"
+	"path/filepath"
 	"strconv"
+	"syscall"
 	"time"
 
 	"github.com/containernetworking/cni/pkg/types"
@@ -47,16 +50,37 @@ func FindSocket(plugin string) string {
 	return chooseSocket(SocketPath(plugin), SocketPath(OVNKubernetes))
 }
 
-// chooseSocket goes by files that outlast a daemon, so that no other daemon gets its calls while it restarts.
+// chooseSocket goes by files that outlast a daemon, so that no other daemon gets its calls while it restarts. A removed
+// installation leaves the same files, so they stop counting once the daemon of the default type has started after them.
 func chooseSocket(own, shared string) string {
-	exists := func(path string) bool {
-		_, err := os.Lstat(path)
-		return err == nil
-	}
-	if exists(own) || exists(own+plugintype.SocketMark) || !exists(shared+plugintype.SocketMark) {
+	// A daemon writes its mark at each start.
+	sharedMark, err := os.Lstat(shared + plugintype.SocketMark)
+	if err != nil {
 		return own
 	}
-	return shared
+	if !exists(own) && !exists(own+plugintype.SocketMark) {
+		return shared
+	}
+	// The directory changes when a daemon creates its socket, and when it stops and removes it.
+	directory, err := os.Stat(filepath.Dir(own))
+	if err == nil && directory.ModTime().Before(sharedMark.ModTime()) && isAbandoned(own) {
+		return shared
+	}
+	return own
+}
+
+func exists(path string) bool {
+	_, err := os.Lstat(path)
+	return err == nil
+}
+
+// isAbandoned reports whether it is certain that nothing listens on a socket.
+func isAbandoned(socket string) bool {
+	conn, err := net.DialTimeout("unix", socket, time.Second)
+	if err == nil {
+		_ = conn.Close()
+	}
+	return errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, fs.ErrNotExist)
 }
 
 // maxResponse limits the length of an answer, in bytes.
