@@ -23,14 +23,15 @@ func runInstall(ctx context.Context, args []string) error {
 	flags := newFlags("install", "Copy the CNI plugin from this program's directory to the container runtime's plugin directory.\ninstall never overwrites another project's CNI plugin.")
 	flags.addPluginType()
 	flags.addInstallation()
-	var folder, node string
+	var node string
 	flags.set.StringVar(&node, "node-name", os.Getenv("NODE_NAME"), "`name` of this node in Kubernetes, used to check that the node runs OVN as --form says; $NODE_NAME sets the default")
-	flags.set.StringVar(&folder, "cni-bin-dir", "/opt/cni/bin", "`directory` of the container runtime's CNI plugins")
+	folder := flags.addPluginFolder()
 	log, err := flags.parse(args)
 	if err != nil {
 		return err
 	}
-	path := filepath.Join(folder, flags.pluginType)
+	names := pluginNames(flags.pluginType)
+	path := filepath.Join(*folder, names[0])
 	if flags.form != "" {
 		from, err := flags.source(podevent.NodeComponent, log)
 		if err != nil {
@@ -47,27 +48,46 @@ func runInstall(ctx context.Context, args []string) error {
 	if err := installation.CheckPlugin(path); err != nil {
 		return err
 	}
-	self, err := os.Executable()
+	plugin, err := shippedPlugin()
 	if err != nil {
-		return fmt.Errorf("find the CNI plugin: %w", err)
+		return err
 	}
-	plugin := filepath.Join(filepath.Dir(self), plugintype.OVNKubernetes)
 	if err := install(plugin, path); err != nil {
 		return err
 	}
-	if flags.pluginType == plugintype.OVNKubernetes {
-		if err := installSecondName(plugin, folder, log); err != nil {
+	for _, name := range names[1:] {
+		if err := installSecondName(plugin, filepath.Join(*folder, name), log); err != nil {
 			return err
 		}
 	}
-	if err := installation.ReportPluginDirectory(folder, corev1.TerminationMessagePathDefault); err != nil {
+	if err := installation.ReportPluginDirectory(*folder, corev1.TerminationMessagePathDefault); err != nil {
 		log.Warn("can't report whether the directory has other plugins, so health won't notice if it is the wrong one", "err", err)
 	}
 	return nil
 }
 
-func installSecondName(plugin, folder string, log *slog.Logger) error {
-	second := filepath.Join(folder, plugintype.Beside)
+func (c *common) addPluginFolder() *string {
+	return c.set.String("cni-bin-dir", "/opt/cni/bin", "`directory` of the container runtime's CNI plugins")
+}
+
+// pluginNames returns the types that the daemons of a plugin type serve. That type itself comes first.
+func pluginNames(pluginType string) []string {
+	if pluginType == plugintype.OVNKubernetes {
+		return []string{pluginType, plugintype.Beside}
+	}
+	return []string{pluginType}
+}
+
+// shippedPlugin returns the path of the CNI plugin that comes with this program.
+func shippedPlugin() (string, error) {
+	self, err := os.Executable()
+	if err != nil {
+		return "", fmt.Errorf("find the CNI plugin: %w", err)
+	}
+	return filepath.Join(filepath.Dir(self), plugintype.OVNKubernetes), nil
+}
+
+func installSecondName(plugin, second string, log *slog.Logger) error {
 	if installation.CheckPlugin(second) != nil {
 		log.Warn("another program has the plugin's second name, so NADs of that type won't work on this node", "path", second)
 		return nil

@@ -3,8 +3,8 @@
 
 // Command ovn-dhcp-ipam contains the daemons. node runs on each node, and controller beside OVN's
 // databases. standalone is both in one. dhcp replaces the CNI dhcp plugin's daemon. services keeps EndpointSlices.
-// install copies the CNI plugin to its place, and crd installs the CRD of NetworkGrant. appctl-proxy is the node
-// daemon's sidecar. preflight, status, trace, adopted and release are for people, also as "kubectl ovn-dhcp".
+// install copies the CNI plugin to its place, and crd installs the CRD of NetworkGrant. restore-plugin and appctl-proxy are the node
+// daemon's sidecars. preflight, status, trace, adopted and release are for people, also as "kubectl ovn-dhcp".
 package main
 
 import (
@@ -35,6 +35,7 @@ func daemons() []*cobra.Command {
 		daemon("services", "Run the daemon that writes EndpointSlices for Services on DHCP networks", runServices),
 		daemon("crd", "Install the CRD of NetworkGrant, where the controllers lack the right to do so", runCRD),
 		daemon("install", "Install the CNI plugin on this node", runInstall),
+		daemon("restore-plugin", "Install the CNI plugin again whenever it is deleted or damaged", runRestorePlugin),
 		daemon("appctl-proxy", "Let the node daemon read the version and status of ovn-controller", runAppctlProxy),
 		daemon("standalone", "Run the node daemon and the controller without Kubernetes", runStandalone),
 	}

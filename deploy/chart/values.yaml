@@ -139,8 +139,10 @@ node:
   resources: {}
   # The resources of the init container `install`, by default those of the node daemon.
   initResources: {}
-  # The resources of the sidecar `appctl-proxy`, which by default requests 1m CPU and 10Mi memory, and has the node daemon's limits.
+  # The resources of each of the sidecars `appctl-proxy` and `restore-plugin`, which by default request 1m CPU and 10Mi memory, and have the node daemon's limits.
   sidecarResources: {}
+  # Whether the sidecar `restore-plugin` runs, which installs the CNI plugin again if its file is deleted or damaged.
+  restorePlugin: true
   # The DaemonSet's update strategy, by default `{rollingUpdate: {maxUnavailable: 10%}}`. `maxSurge` must be 0.
   updateStrategy: {}
   # The node daemon's node selector, besides `kubernetes.io/os: linux`.

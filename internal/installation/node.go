@@ -5,7 +5,6 @@ package installation
 
 import (
 	"context"
-	"debug/buildinfo"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -16,9 +15,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/dependency"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plugintype"
 )
-
-// pluginPackage is the main package of our CNI plugin. Go records it in the program, so all versions have it.
-const pluginPackage = "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/ovn-k8s-cni-overlay"
 
 // attachmentsDir is the folder of the state directory that has the records of attachments.
 const attachmentsDir = "attachments"
@@ -31,37 +27,19 @@ const firstInstallPatience = 20 * time.Second
 const besideRemedy = `beside OVN-Kubernetes the plugin type is ` + BesidePluginType + `, as in the forms ` +
 	string(Interconnect) + ` and ` + string(Beside) + `: "kubectl ovn-dhcp preflight" prints the command`
 
-// CheckPlugin returns an error if there is a file at path that is not a version of our CNI plugin.
-func CheckPlugin(path string) error {
-	_, err := os.Lstat(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	info, err := buildinfo.ReadFile(path)
-	if err != nil {
-		return fmt.Errorf("%s is not our CNI plugin (%w), and stays as it is; %s", path, err, besideRemedy)
-	}
-	if info.Path != pluginPackage {
-		return fmt.Errorf("%s is not our CNI plugin (it is %s), and stays as it is; %s", path, info.Path, besideRemedy)
-	}
-	return nil
-}
-
 // CheckFormForPlugin is CheckForm before the CNI plugin is installed at path. The node daemon starts only after that, and its
 // leases must not wait for the API. So if a version of our plugin is there, which has passed this check and can be replaced
 // without harm, it is no error that the API doesn't answer. The daemon then checks the form itself.
 func (c *Cluster) CheckFormForPlugin(ctx context.Context, f Form, node, path string) error {
-	isInstalled := exists(path) && CheckPlugin(path) == nil
+	file, err := ReadPluginFile(path)
+	isInstalled := err == nil && file.State(PluginFile{}) == PluginOurs
 	patience := firstInstallPatience
 	if isInstalled {
 		patience = apiPatience
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	err := c.CheckForm(ctx, f, node)
+	err = c.CheckForm(ctx, f, node)
 	switch {
 	case !errors.Is(err, errGaveUp):
 		return err

@@ -116,11 +116,16 @@ func TestForeignPluginStays(t *testing.T) {
 		}
 	}
 	second := filepath.Join(dir, "ovn-dhcp")
-	w.must(os.Truncate(second, 0)) // It is installed, and now stands for another program's file.
+	w.must(os.Truncate(second, 0))
+	if out, err := install(); err != nil || len(out) > 0 {
+		t.Errorf("install over a damaged plugin: %v: %s", err, out)
+	}
+	const script = "#!/bin/sh\n"
+	w.must(os.WriteFile(second, []byte(script), 0o755))
 	if out, err := install(); err != nil || !bytes.Contains(out, []byte("second name")) {
 		t.Errorf("install beside another ovn-dhcp: %v: %s", err, out)
 	}
-	if now, err := os.ReadFile(second); err != nil || len(now) > 0 {
+	if now, err := os.ReadFile(second); err != nil || string(now) != script {
 		t.Errorf("ovn-dhcp was replaced (%v)", err)
 	}
 	plugin := filepath.Join(dir, "ovn-k8s-cni-overlay")

@@ -19,7 +19,7 @@ user has set neither a request nor a limit, because Kubernetes requests the limi
 {{- end }}
 
 {{- /*
-The resources of the node daemon's sidecar, given the values below "node". By default it has the daemon's limits, which a quota
+The resources of each of the node daemon's sidecars, given the values below "node". By default it has the daemon's limits, which a quota
 may demand of every container. It doesn't get the daemon's requests, because the pod would then reserve them twice.
 */}}
 {{- define "ovn-dhcp-ipam.sidecarResources" -}}

@@ -202,6 +202,30 @@ spec:
         - {name: proc, mountPath: /host/proc, readOnly: true}
         - {name: modules, mountPath: /lib/modules, readOnly: true}
         {{- end }}
+      {{- if ne (toString .Values.node.restorePlugin) "false" }}
+      # This container installs the CNI plugin again if its file is deleted or damaged. The node daemon can't write to that directory.
+      - name: restore-plugin
+        {{- include "ovn-dhcp-ipam.image" . | nindent 8 }}
+        args:
+        - restore-plugin
+        - --cni-bin-dir=/host/opt/cni/bin
+        {{- if ne (include "ovn-dhcp-ipam.form" .) "in-place" }}
+        - --plugin-type=ovn-dhcp
+        {{- end }}
+        terminationMessagePolicy: FallbackToLogsOnError
+        {{- with include "ovn-dhcp-ipam.extraEnv" (list . "node") }}
+        env: {{- trim . | nindent 8 }}
+        {{- end }}
+        resources: {{- include "ovn-dhcp-ipam.sidecarResources" .Values.node | nindent 10 }}
+        securityContext:
+          runAsUser: 0
+          readOnlyRootFilesystem: true
+          allowPrivilegeEscalation: false
+          capabilities: {drop: [ALL], add: [DAC_OVERRIDE]}
+          seccompProfile: {type: RuntimeDefault}
+        volumeMounts:
+        - {name: cni-bin, mountPath: /host/opt/cni/bin}
+      {{- end }}
       volumes:
       {{- include "ovn-dhcp-ipam.volumes" $mounts | trim | nindent 6 }}
       - name: state

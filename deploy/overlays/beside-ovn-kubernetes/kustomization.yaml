@@ -12,6 +12,7 @@ patches:
   patch: |-
     - {op: add, path: /spec/template/spec/initContainers/0/args/-, value: --plugin-type=ovn-dhcp}
     - {op: add, path: /spec/template/spec/containers/0/args/-, value: --plugin-type=ovn-dhcp}
+    - {op: add, path: /spec/template/spec/containers/1/args/-, value: --plugin-type=ovn-dhcp}
     - {op: replace, path: /spec/template/spec/initContainers/0/env/0/value, value: beside-ovn-kubernetes}
     - {op: replace, path: /spec/template/spec/containers/0/env/0/value, value: beside-ovn-kubernetes}
     # The node daemon uses port 9413, because OVN-Kubernetes' cluster manager can listen on port 9411 on all addresses of the host.

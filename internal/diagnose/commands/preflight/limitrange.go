@@ -16,17 +16,18 @@ type bounds struct {
 	ratio float64
 }
 
-func (c Constraints) boundsOf(name corev1.ResourceName, value string) bounds {
+// boundsOf returns the bounds of the containers that take their resources from a value, in a pod with so many sidecars.
+func (c Constraints) boundsOf(name corev1.ResourceName, value string, sidecars int) bounds {
 	container := c.boundsOfType(corev1.LimitTypeContainer, name)
 	pod := c.boundsOfType(corev1.LimitTypePod, name)
-	// The node daemon shares its pod's maximum with the sidecar, and reaches the pod's minimum alone.
+	// The node daemon shares its pod's maximum with the sidecars, and reaches the pod's minimum alone.
 	sidecarShare := max(pod.most/4, min(container.least, pod.most))
 	switch value {
 	case sidecarResources:
 		pod.most = sidecarShare
 		pod.least = 0
 	case nodeResources:
-		pod.most -= sidecarShare
+		pod.most = max(pod.most-int64(sidecars)*sidecarShare, 0)
 	}
 	return container.and(pod)
 }

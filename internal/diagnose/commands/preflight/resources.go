@@ -23,7 +23,8 @@ const (
 
 // valueOfContainer names the value that each container takes its resources from.
 var valueOfContainer = map[string]string{
-	"install": nodeResources, "node": nodeResources, "appctl-proxy": sidecarResources, "controller": controllerResources, "crd": controllerResources,
+	"install": nodeResources, "node": nodeResources, "appctl-proxy": sidecarResources, "restore-plugin": sidecarResources,
+	"controller": controllerResources, "crd": controllerResources,
 }
 
 // limitedResources are those that every container must have a limit for, if a quota counts it.
@@ -90,10 +91,12 @@ func (s sizing) choose(alwaysLimit bool) resourceValues {
 func (s sizing) chooseResource(values resourceValues, name corev1.ResourceName, halvings int, alwaysLimit bool) {
 	for _, w := range s.workloads {
 		pod := w.pod()
+		isNoSidecar := func(c *corev1.Container) bool { return valueOfContainer[c.Name] != sidecarResources }
+		sidecars := len(slices.DeleteFunc(containersOf(&pod.Spec), isNoSidecar))
 		for _, container := range containersOf(&pod.Spec) {
 			value := valueOfContainer[container.Name]
 			choice := limitChoices[name][value]
-			b := s.boundsOf(name, value)
+			b := s.boundsOf(name, value, sidecars)
 			usual := amountOf(name, container.Resources.Requests[name])
 			needsLimit := alwaysLimit || b.needsLimit(choice) || s.countsLimit(pod, name)
 			var limit int64

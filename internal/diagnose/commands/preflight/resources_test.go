@@ -30,7 +30,7 @@ func TestResources(t *testing.T) {
 		`quotas: [{spec: {hard: {pods: 6}, ` + scope + `}}]`:                         "",
 		`quotas: [{spec: {hard: {pods: 5}, ` + scope + `}}]`:                         "from 5 to at least 6",
 		`quotas: [{spec: {hard: {pods: 8}}, status: {used: {pods: 2}}}]`:             "from 8 to at least 9",
-		`quotas: [{spec: {hard: {memory: 400Mi}}}]`:                                  "from 400Mi to at least 450Mi",
+		`quotas: [{spec: {hard: {memory: 400Mi}}}]`:                                  "from 400Mi to at least 480Mi",
 		`limitRanges: [{spec: {limits: [{type: Container, default: {cpu: 2}}]}}]`:    "",
 		`limitRanges: [{spec: {limits: [{type: Container, default: {cpu: 5m}}]}}]`:   `node.resources={"limits":{"cpu":"1"},"requests":{"cpu":"10m"}}`,
 		`limitRanges: [{spec: {limits: [{type: Container, min: {cpu: 5m}}]}}]`:       `node.sidecarResources={"requests":{"cpu":"5m"}}`,
