@@ -45,7 +45,7 @@ write_with_namespace() {
 	} >"$file"
 }
 
-for name in serviceaccounts rbac view admission admission-controller admission-kubevirt flowschema node controller; do
+for name in serviceaccounts rbac view admission admission-controller admission-kubevirt admission-namespace flowschema node controller; do
 	write base/$name.yaml form=in-place $name.yaml
 done
 

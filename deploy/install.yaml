@@ -4,8 +4,11 @@ apiVersion: v1
 kind: Namespace
 metadata:
   name: ovn-dhcp-ipam
-  # The namespace must allow privileged pods, because the daemons on the nodes use the host's network.
-  labels: {pod-security.kubernetes.io/enforce: privileged}
+  labels:
+    # The namespace must allow privileged pods, because the daemons on the nodes use the host's network.
+    pod-security.kubernetes.io/enforce: privileged
+    # The admission policy ovn-dhcp-ipam-namespace refuses to delete the namespace while it has this label.
+    ovn-dhcp-ipam/keep: "true"
   # On OpenShift, the cluster's default node selector would otherwise keep the DaemonSets off some nodes.
   annotations: {openshift.io/node-selector: ""}
 ---
@@ -532,6 +535,25 @@ spec:
         - {name: pod-resources, mountPath: /var/lib/kubelet/pod-resources, readOnly: true}
         # The daemon changes the IPv6 settings of interfaces here, because the container's own /proc/sys is read-only.
         - {name: sysctl-net, mountPath: /host/proc/sys/net}
+      # This container installs the CNI plugin again if its file is deleted or damaged. The node daemon can't write to that directory.
+      - name: restore-plugin
+        image: ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:v0.11.0-dev
+        args:
+        - restore-plugin
+        - --cni-bin-dir=/host/opt/cni/bin
+        terminationMessagePolicy: FallbackToLogsOnError
+        resources:
+          requests:
+            cpu: 1m
+            memory: 10Mi
+        securityContext:
+          runAsUser: 0
+          readOnlyRootFilesystem: true
+          allowPrivilegeEscalation: false
+          capabilities: {drop: [ALL], add: [DAC_OVERRIDE]}
+          seccompProfile: {type: RuntimeDefault}
+        volumeMounts:
+        - {name: cni-bin, mountPath: /host/opt/cni/bin}
       volumes:
       - name: run-cni
         hostPath: {path: "/run/cni", type: DirectoryOrCreate}
@@ -977,6 +999,27 @@ spec:
     message: >-
       the label kubevirt.io/migrationJobUID would make the virtual machine's pod count as the target of a migration. Remove it from the template
 ---
+# Source: ovn-dhcp-ipam/templates/admission-namespace.yaml
+# The manifests include the daemons' namespace, so "kubectl delete" would take the Leases with it that reserve the addresses of
+# imported VMs. Only a namespace with the label is kept. Helm needs no label, because it never deletes a release's namespace.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: ovn-dhcp-ipam-namespace
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+    - {apiGroups: [""], apiVersions: [v1], operations: [DELETE], resources: [namespaces]}
+    objectSelector:
+      matchLabels: {kubernetes.io/metadata.name: "ovn-dhcp-ipam", ovn-dhcp-ipam/keep: "true"}
+  validations:
+  - expression: has(oldObject.metadata.deletionTimestamp)
+    reason: Forbidden
+    message: >-
+      the namespace stays, because it holds the installation's settings and any address reservations of imported VMs;
+      to delete those too, first run "kubectl label namespace ovn-dhcp-ipam ovn-dhcp-ipam/keep-" (docs/operations/maintenance.md#removal)
+---
 # Source: ovn-dhcp-ipam/templates/admission.yaml
 # The controller programs OVN from the pod annotation k8s.ovn.org/pod-networks or ovn-dhcp-ipam/pod-networks.
 # RBAC can't restrict who writes a single annotation, so the first three policies in this file do.
@@ -1382,6 +1425,15 @@ metadata:
   name: ovn-dhcp-ipam-vm-instances
 spec:
   policyName: ovn-dhcp-ipam-vm-instances
+  validationActions: [Deny]
+---
+# Source: ovn-dhcp-ipam/templates/admission-namespace.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: ovn-dhcp-ipam-namespace
+spec:
+  policyName: ovn-dhcp-ipam-namespace
   validationActions: [Deny]
 ---
 # Source: ovn-dhcp-ipam/templates/admission.yaml

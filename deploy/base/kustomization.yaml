@@ -9,6 +9,7 @@ resources:
 - admission.yaml
 - admission-controller.yaml
 - admission-kubevirt.yaml
+- admission-namespace.yaml
 - flowschema.yaml
 - node.yaml
 - controller.yaml

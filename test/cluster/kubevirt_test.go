@@ -107,7 +107,7 @@ func (s setting) install(t *testing.T) {
 	if _, err := try("kubectl get cudn lan"); err == nil {
 		shell(t, "kubectl delete cudn lan --timeout 300s")
 		eventually(t, func() string { return northbound(t) })
-		shell(t, "kubectl delete -f deploy/install.yaml")
+		shell(t, releaseNamespace+"kubectl delete -f deploy/install.yaml")
 	}
 	shell(t, "for node in n1 n2; do machine zone $node; done; test/cluster/install.sh interconnect")
 }

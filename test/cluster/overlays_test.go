@@ -17,7 +17,7 @@ func overlay(t *testing.T, name, network string) {
 	t.Helper()
 	logs(t)
 	remove(t)
-	t.Cleanup(func() { shell(t, "kubectl delete --wait -k deploy/overlays/"+name+"; "+removeSockets) })
+	t.Cleanup(func() { shell(t, releaseNamespace+"kubectl delete --wait -k deploy/overlays/"+name) })
 	shell(t, "test/cluster/install.sh "+name)
 	shell(t, "kubectl apply -f - <<'END'\n"+network+"\nEND")
 	t.Cleanup(func() {

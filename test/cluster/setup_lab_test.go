@@ -20,23 +20,23 @@ func installed(t *testing.T) {
 // remove removes the network lan and an installation from the manifest or the chart, as docs/operations/maintenance.md says.
 func remove(t *testing.T) {
 	t.Helper()
-	removal := "kubectl delete -f deploy/install.yaml"
+	removal := releaseNamespace + "kubectl delete -f deploy/install.yaml"
 	if _, err := try("helm status ovn-dhcp-ipam --namespace ovn-dhcp-ipam"); err == nil {
-		removal = "helm uninstall ovn-dhcp-ipam --namespace ovn-dhcp-ipam; kubectl delete namespace ovn-dhcp-ipam"
+		removal = releaseNamespace + "helm uninstall ovn-dhcp-ipam --namespace ovn-dhcp-ipam; kubectl delete namespace ovn-dhcp-ipam"
 	} else if _, err := try("kubectl get -f deploy/install.yaml"); err != nil {
 		return
 	}
 	shell(t, "! kubectl get cudn lan || kubectl delete cudn lan --timeout 300s; kubectl delete net-attach-def lan --ignore-not-found")
 	eventually(t, func() string { return northbound(t) })
-	shell(t, removal+"; "+removeSockets)
+	shell(t, removal)
 	nothingLeft(t)
 	if rows := northbound(t); rows != "" {
 		t.Errorf("in the northbound database stays:\n%s", rows)
 	}
 }
 
-// removeSockets lets a later installation of the default type get the calls of the plugin ovn-dhcp.
-const removeSockets = "for node in n1 n2; do node $node rm -rf /run/ovn-dhcp; done"
+// releaseNamespace allows the deletion of the daemons' namespace.
+const releaseNamespace = "kubectl label namespace ovn-dhcp-ipam ovn-dhcp-ipam/keep-; "
 
 // northbound returns the external_ids of the product's rows in OVN's northbound databases,
 // except those of the address set that names the leader.

@@ -4,8 +4,11 @@ apiVersion: v1
 kind: Namespace
 metadata:
   name: ovn-dhcp-ipam
-  # The namespace must allow privileged pods, because the daemons on the nodes use the host's network.
-  labels: {pod-security.kubernetes.io/enforce: privileged}
+  labels:
+    # The namespace must allow privileged pods, because the daemons on the nodes use the host's network.
+    pod-security.kubernetes.io/enforce: privileged
+    # The admission policy ovn-dhcp-ipam-namespace refuses to delete the namespace while it has this label.
+    ovn-dhcp-ipam/keep: "true"
   # On OpenShift, the cluster's default node selector would otherwise keep the DaemonSets off some nodes.
   annotations: {openshift.io/node-selector: ""}
 ---
@@ -288,6 +291,26 @@ spec:
         - {name: pod-resources, mountPath: /var/lib/kubelet/pod-resources, readOnly: true}
         # The daemon changes the IPv6 settings of interfaces here, because the container's own /proc/sys is read-only.
         - {name: sysctl-net, mountPath: /host/proc/sys/net}
+      # This container installs the CNI plugin again if its file is deleted or damaged. The node daemon can't write to that directory.
+      - name: restore-plugin
+        image: ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:v0.11.0-dev
+        args:
+        - restore-plugin
+        - --cni-bin-dir=/host/opt/cni/bin
+        - --plugin-type=ovn-dhcp
+        terminationMessagePolicy: FallbackToLogsOnError
+        resources:
+          requests:
+            cpu: 1m
+            memory: 10Mi
+        securityContext:
+          runAsUser: 0
+          readOnlyRootFilesystem: true
+          allowPrivilegeEscalation: false
+          capabilities: {drop: [ALL], add: [DAC_OVERRIDE]}
+          seccompProfile: {type: RuntimeDefault}
+        volumeMounts:
+        - {name: cni-bin, mountPath: /host/opt/cni/bin}
       volumes:
       - name: run-cni
         hostPath: {path: "/run/cni", type: DirectoryOrCreate}
