@@ -7,7 +7,6 @@ package cluster
 
 import (
 	"fmt"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -79,8 +78,7 @@ const awaitPostgres = `
 // startConcernedWorkloads runs the workloads until the test ends.
 func startConcernedWorkloads(t *testing.T) concernedWorkloads {
 	t.Helper()
-	c := concernedWorkloads{plugin: filepath.Join(t.TempDir(), "kubectl-ovn_dhcp")}
-	shell(t, "go build -ldflags '-s -w' -o "+c.plugin+" ./cmd/kubectl-ovn_dhcp")
+	c := concernedWorkloads{plugin: buildPlugin(t)}
 	apply(t, payrollNetwork)
 	apply(t, podsOnPayroll)
 	c.intern = attachment(t, "intern")

@@ -38,6 +38,7 @@ func TestUpgradeUnderTraffic(t *testing.T) {
 	remove(t)
 	t.Run("in-place", func(t *testing.T) {
 		all := upgradeUnderTraffic(t, released, "databases.northbound=$OVN_NB_DB,databases.southbound=$OVN_SB_DB", "network.yaml")
+		t.Run("broken image", func(t *testing.T) { upgradeToBrokenImages(t, all) })
 		t.Run("wrong paths.netns", func(t *testing.T) { upgradeWithWrongNetnsPath(t, all) })
 	})
 	t.Run("interconnect with OVN-Kubernetes' key", func(t *testing.T) {
@@ -70,19 +71,22 @@ func upgradeUnderTraffic(t *testing.T, released, values, network string) []attac
 		pings = append(pings, startOutsidePing(t, p))
 	}
 	sharing := concerned.checkPreflightBefore(t)
+	const rollBack = "helm rollback --namespace ovn-dhcp-ipam ovn-dhcp-ipam 1"
+	ordinaryUpgrade := helmUpgrade + "deploy/chart --set " + values + " " + sharing
 	for _, step := range []struct {
 		command    string
 		isReleased bool
 		// check is what this step shows besides the checks of all steps.
 		check func(*testing.T)
 	}{
-		{helmUpgrade + "deploy/chart --set " + values + ",image.tag=" + lastReleaseTag, true, concerned.checkPreflightNamesHostNames},
-		{helmUpgrade + "deploy/chart --set " + values + " " + sharing, false, func(t *testing.T) {
+		{helmUpgrade + "deploy/chart --set " + values + ",node.restorePlugin=false,image.tag=" + lastReleaseTag, true, concerned.checkPreflightNamesHostNames},
+		{rollBack, true, func(*testing.T) {}},
+		{ordinaryUpgrade, false, func(t *testing.T) {
 			concerned.checkPreflightAfter(t)
 			concerned.checkNetworkIsOpen(t)
 			renewed(t, watched)
 		}},
-		{"helm rollback --namespace ovn-dhcp-ipam ovn-dhcp-ipam 1", true, func(t *testing.T) {
+		{rollBack, true, func(t *testing.T) {
 			checkAddressesArePermanent(t, all)
 			concerned.checkNetworkIsOpen(t)
 			renewed(t, watched)
@@ -94,8 +98,15 @@ func upgradeUnderTraffic(t *testing.T, released, values, network string) []attac
 		}},
 	} {
 		began := time.Now()
-		shell(t, step.command+awaitRollout)
-		awaitImages(t, step.isReleased)
+		rollOut := func() {
+			shell(t, step.command+awaitRollout)
+			awaitImages(t, step.isReleased)
+		}
+		if step.command == ordinaryUpgrade {
+			checkNeverUnhealthy(t, concerned.plugin, rollOut)
+		} else {
+			rollOut()
+		}
 		t.Logf("%s: %v", step.command, time.Since(began).Round(time.Second))
 		checkNewPodWorks(t, "lan")
 		step.check(t)
