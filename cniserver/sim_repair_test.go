@@ -15,7 +15,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// promisedRepair is from docs/operations/maintenance.md and deploy/README.md: within ten seconds, the node daemon restores a running
+// promisedRepair is from docs/operations/maintenance.md: within ten seconds, the node daemon restores a running
 // workload's Open vSwitch port, nftables rules and annotation, and the records in its state directory.
 const promisedRepair = 10 * time.Second
 

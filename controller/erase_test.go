@@ -101,7 +101,7 @@ func (b *bench) removeStrandedPods() (events []string) {
 }
 
 // changesByLoss erases the database if the moment is quiet, and returns what has changed of the rows that must return.
-// The exceptions are those under "A lost northbound database" in deploy/README.md.
+// The exceptions are those under "A lost northbound database" in docs/operations/maintenance.md.
 func (b *bench) changesByLoss(restart bool) (changes string, erased bool) {
 	if len(b.strandedPods()) > 0 {
 		return "", false

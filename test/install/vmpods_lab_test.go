@@ -186,11 +186,11 @@ func (c *accountCluster) checkMarkedDeployment() {
 		return nil
 	})
 
-	page, err := os.ReadFile("../../deploy/README.md")
+	page, err := os.ReadFile("../../docs/operations/security.md")
 	must(t, err)
 	commands := regexp.MustCompile("(?s)## Pods that imitate a VM\n.*?```sh\n(.*?)```").FindSubmatch(page)
 	if commands == nil {
-		t.Fatal("deploy/README.md has no commands that allow such pods")
+		t.Fatal("docs/operations/security.md has no commands that allow such pods")
 	}
 	c.runScript(strings.ReplaceAll(string(commands[1]), "NAMESPACE", "default"))
 	poll.Eventually(t, poll.True("the Deployment's pod", func() bool {

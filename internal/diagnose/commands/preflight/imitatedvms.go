@@ -25,5 +25,5 @@ func (a *analysis) imitatedVMs() {
 	}
 	a.found("imitated VMs", "with a VM's label, but not from KubeVirt: %s", podsByNamespace(pods))
 	a.todo("The pods under \"imitated VMs\" keep running, but their controllers can replace them only with the right to update virtualmachineinstances/finalizers. " +
-		"Unless you have granted that (deploy/README.md#pods-that-imitate-a-vm), remove the labels vm.kubevirt.io/name and kubevirt.io=virt-launcher from their templates.")
+		"Unless you have granted that (docs/operations/security.md#pods-that-imitate-a-vm), remove the labels vm.kubevirt.io/name and kubevirt.io=virt-launcher from their templates.")
 }
