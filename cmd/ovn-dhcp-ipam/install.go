@@ -6,6 +6,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -98,11 +99,21 @@ func installSecondName(plugin, second string, log *slog.Logger) error {
 // install replaces the plugin by renaming. So the runtime always finds a complete one, old or new,
 // even if it calls it meanwhile.
 func install(plugin, path string) error {
-	data, err := os.ReadFile(plugin)
+	source, err := os.Open(plugin)
 	if err != nil {
 		return fmt.Errorf("read the CNI plugin: %w", err)
 	}
-	if err := renameio.WriteFile(path, data, 0o755, renameio.WithTempDir(filepath.Dir(path)), renameio.WithStaticPermissions(0o755)); err != nil {
+	defer source.Close()
+	// renameio.WriteFile would keep the mode of the file that it replaces.
+	pending, err := renameio.NewPendingFile(path, renameio.WithTempDir(filepath.Dir(path)), renameio.WithStaticPermissions(0o755))
+	if err != nil {
+		return fmt.Errorf("install the CNI plugin: %w", err)
+	}
+	defer func() { _ = pending.Cleanup() }()
+	if _, err = io.Copy(pending, source); err == nil {
+		err = pending.CloseAtomicallyReplace()
+	}
+	if err != nil {
 		return fmt.Errorf("install the CNI plugin: %w", err)
 	}
 	return nil
