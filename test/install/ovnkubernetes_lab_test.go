@@ -47,7 +47,7 @@ func TestNoFormHarmsOVNKubernetes(t *testing.T) {
 		checkWriters(t, plane)
 	}
 	for _, form := range forms {
-		kubectl(append([]string{"delete", "--wait=false", "--ignore-not-found"}, form...)...)
+		kubectl(append([]string{"delete", "--wait=false", "--ignore-not-found", "-l", "!ovn-dhcp-ipam/keep"}, form...)...)
 	}
 	if kubectl("get", "crds", "-o", "json") != crds {
 		t.Error("CRDs were changed or deleted")
