@@ -34,13 +34,16 @@ func TestMoveToHelmAsWritten(t *testing.T) {
 	const objects = `kubectl get -k bin/install -o jsonpath='{range .items[*]}{.kind} {.metadata.name} {.metadata.uid} {.spec.template}{"\n"}{end}'`
 	for _, c := range []struct{ overlay, components, values string }{
 		{"in-place", "vfio", "vfio: {enabled: true}"},
-		{"beside-ovn-kubernetes", "shared-annotation", "annotationKey: k8s.ovn.org/pod-networks"},
+		{"beside-ovn-kubernetes", "shared-annotation", ""},
 		{"interconnect", "services", "services: {enabled: true}"},
 		{"dhcp", "", ""},
 	} {
 		t.Log("overlay", c.overlay)
 		s.kustomize("OVERLAY="+c.overlay, "COMPONENTS="+c.components, "PULL_SECRET=registry")
 		s.run("kubectl apply -k bin/install\n" + reserveAddress)
+		if c.components == "shared-annotation" { // The chart must find that in the cluster.
+			s.run("kubectl -n ovn-dhcp-ipam create configmap ovn-dhcp-ipam-installation --from-literal=annotation-key=" + annotation)
+		}
 		before := s.run(objects)
 
 		values := "form: " + c.overlay + "\n" + c.values + "\n"
