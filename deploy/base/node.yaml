@@ -18,7 +18,7 @@ spec:
         app.kubernetes.io/name: ovn-dhcp-ipam-node
       annotations:
         kubectl.kubernetes.io/default-container: node
-        ovn-dhcp-ipam/admission-bindings: ovn-dhcp-ipam-annotation,ovn-dhcp-ipam-controller-finalizer,ovn-dhcp-ipam-controller-leases,ovn-dhcp-ipam-controller-nads,ovn-dhcp-ipam-controller-settings,ovn-dhcp-ipam-crds,ovn-dhcp-ipam-daemons,ovn-dhcp-ipam-events,ovn-dhcp-ipam-node-tests,ovn-dhcp-ipam-nodes,ovn-dhcp-ipam-policy-for,ovn-dhcp-ipam-recorded-key,ovn-dhcp-ipam-vm-instances,ovn-dhcp-ipam-vm-pods,ovn-dhcp-ipam-vm-pods-without-name
+        ovn-dhcp-ipam/admission-bindings: ovn-dhcp-ipam-annotation,ovn-dhcp-ipam-controller-finalizer,ovn-dhcp-ipam-controller-leases,ovn-dhcp-ipam-controller-nads,ovn-dhcp-ipam-controller-settings,ovn-dhcp-ipam-crds,ovn-dhcp-ipam-daemons,ovn-dhcp-ipam-events,ovn-dhcp-ipam-namespace,ovn-dhcp-ipam-node-tests,ovn-dhcp-ipam-nodes,ovn-dhcp-ipam-policy-for,ovn-dhcp-ipam-recorded-key,ovn-dhcp-ipam-vm-instances,ovn-dhcp-ipam-vm-pods,ovn-dhcp-ipam-vm-pods-without-name
     spec:
       serviceAccountName: ovn-dhcp-ipam-node
       hostNetwork: true

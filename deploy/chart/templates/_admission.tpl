@@ -30,7 +30,7 @@
 {{- /* The names of the ValidatingAdmissionPolicyBindings that come with the node daemon, separated by commas. "health" looks for them. */}}
 {{- define "ovn-dhcp-ipam.admissionBindings" -}}
 {{- $names := list }}
-{{- range list "admission.yaml" "admission-controller.yaml" "admission-kubevirt.yaml" }}
+{{- range list "admission.yaml" "admission-controller.yaml" "admission-kubevirt.yaml" "admission-namespace.yaml" }}
 {{- range regexFindAll "kind: ValidatingAdmissionPolicyBinding\nmetadata:\n  name: .*" (include (print $.Template.BasePath "/" .) $) -1 }}
 {{- $names = append $names (last (splitList " " .)) }}
 {{- end }}

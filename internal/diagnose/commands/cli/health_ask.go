@@ -71,10 +71,8 @@ func runningDaemonOf(pod *corev1.Pod, isFailing bool) runningDaemon {
 	if pod.Labels[kubeuser.AppLabel] == kubeuser.NodeApp {
 		d.role = "node"
 	}
-	for _, container := range pod.Spec.Containers {
-		for _, match := range pluginTypeFlag.FindAllStringSubmatch(strings.Join(container.Args, " "), -1) {
-			d.pluginType = match[1]
-		}
+	for _, match := range pluginTypeFlag.FindAllStringSubmatch(strings.Join(own.Args, " "), -1) {
+		d.pluginType = match[1]
 	}
 	return d
 }
