@@ -123,6 +123,8 @@ func (w kubeWorld) testHealthOfObjects() {
 	w.putFurtherNAD("default", "rival", map[string]any{"vlanID": 30})
 	w.putFurtherNAD("default", "invalid", map[string]any{"name": "invalid", "vlanID": 5000})
 	w.waitForFailure("health", "InvalidGrant (grant audit)", "ConflictingNetworkConfig (network default/rival)", "InvalidNetworkConfig (network default/invalid)")
+	w.waitForReport(0, []string{"trace", "network", "default/rival", w.sourceFlag, "--controller-socket", w.ControllerSocketFor(0, 0), w.nodeSockets(0)},
+		"OUTAGE: ConflictingNetworkConfig (network default/rival)")
 	w.deleteObject("NetworkGrant", "", "audit")
 	w.putFurtherNAD("default", "rival", nil)
 	w.must(w.Delete("nad", "default", "invalid"))
