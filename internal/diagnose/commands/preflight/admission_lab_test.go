@@ -172,8 +172,8 @@ func (c hardenedCluster) testQuota() {
 	const quota = `{apiVersion: v1, kind: ResourceQuota, metadata: {name: compute}, spec: {hard: {limits.cpu: %s, limits.memory: 2Gi, requests.cpu: 1}}}`
 	c.createNamespace("")
 	c.apply(fmt.Sprintf(quota, "300m"))
-	c.awaitObstacle("Raise limits.cpu in ResourceQuota quota/compute from 300m to at least 500m, for the daemons of 2 nodes")
-	c.apply(fmt.Sprintf(quota, "500m"))
+	c.awaitObstacle("Raise limits.cpu in ResourceQuota quota/compute from 300m to at least 600m, for the daemons of 2 nodes")
+	c.apply(fmt.Sprintf(quota, "600m"))
 	c.install(c.await("the cluster's default forbids", "to fit ResourceQuota compute", "To install it"))
 	c.uninstall()
 }
@@ -197,7 +197,7 @@ const injectProxy = `{apiVersion: admissionregistration.k8s.io/v1beta1, kind: Mu
   {patchType: ApplyConfiguration, applyConfiguration: {expression: '
     Object{spec: Object.spec{containers: object.spec.containers.map(c, Object.spec.containers{name: c.name, env:
       [["HTTPS_PROXY", "http://user:hush@proxy.example:3128"], ["NO_PROXY", "%s"]]
-      .filter(v, %t || !c.env.exists(e, e.name == v[0])).map(v, Object.spec.containers.env{name: v[0], value: v[1]})})}}'}}]}}
+      .filter(v, %t || !has(c.env) || !c.env.exists(e, e.name == v[0])).map(v, Object.spec.containers.env{name: v[0], value: v[1]})})}}'}}]}}
 ---
 {apiVersion: admissionregistration.k8s.io/v1beta1, kind: MutatingAdmissionPolicyBinding, metadata: {name: proxy}, spec: {policyName: proxy}}`
 
