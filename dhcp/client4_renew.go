@@ -30,8 +30,8 @@ import (
 // server's answer counts. In REBINDING it goes to all servers. Any of them may answer, and is the lease's
 // server from then on. Servers answer to the leased address, so the message needs no broadcast flag.
 //
-// OVN's relay ignores a broadcast from the leased address, so behind it a client rebinds from 0.0.0.0. The relay sends
-// the answer to yiaddr unless it has the broadcast flag, and port security would drop a NAK or another address.
+// Before OVN 26.09, its relay ignores a broadcast from the leased address, so behind it a client rebinds from 0.0.0.0.
+// The relay sends the answer to yiaddr unless it has the broadcast flag, and port security would drop a NAK or another address.
 func renewLease(ctx context.Context, c conn, cfg Config, opts keeperOptions, lease Lease, rebinding bool, wait time.Duration) (Lease, error) {
 	if cfg.IPv6 {
 		return renewLease6(ctx, c, cfg, opts, lease, rebinding, wait)

@@ -13,6 +13,8 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 )
 
 // runNftOnGateway runs nft on the site's gateway, which routes between the uplink and the server.
@@ -81,6 +83,30 @@ func (w overlayWorld) testRebinding() {
 	}
 	w.runNftOnGateway("delete table ip rebinding")
 	w.remove(p)
+}
+
+// testGuestRebinding is testRebinding for guests. NetworkManager rebinds from 0.0.0.0. dhcpcd does so from its leased
+// address, which OVN relays only from 26.09 on.
+func (w overlayWorld) testGuestRebinding() {
+	kinds := []string{lab.NetworkManager}
+	if w.ovnVersion() >= "26.09" {
+		kinds = append(kinds, lab.Dhcpcd)
+	}
+	for _, kind := range kinds {
+		v := w.newVM(strings.ToLower(kind), withoutUplink)
+		_, client := w.bootClient(v, kind)
+		addr := v.addr.Addr()
+		w.addGatewayFilter("rebinding", fmt.Sprintf("ip saddr %v udp dport 67", addr), "drop")
+		before := w.server.Granted(addr)
+		w.eventually(func() string {
+			if n := w.server.Granted(addr) - before; n < 2 {
+				return fmt.Sprintf("the lease of the guest with %s was extended %d times", kind, n)
+			}
+			return ""
+		})
+		w.runNftOnGateway("delete table ip rebinding")
+		w.must(client.Quit())
+	}
 }
 
 // testAddressChange has the server reserve another address for a running pod.

@@ -24,6 +24,7 @@ import (
 // slowOverlayCases wait for the daemons' retries, or repeat with a guest what the quick ones show.
 var slowOverlayCases = []overlayCase{
 	{"guest", overlayWorld.testGuestLease},
+	{"rebinding of guests", overlayWorld.testGuestRebinding},
 	{"RELEASE after a restart", overlayWorld.testReleaseAfterRestart},
 	{"RELEASE when the uplink is back", overlayWorld.testReleaseAfterUplinkOutage},
 	{"RELEASE when the server is back", overlayWorld.testReleaseAfterServerOutage},
