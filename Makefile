@@ -92,13 +92,14 @@ cluster: root packages tools build image ## start a Kubernetes cluster of two re
 	@VLANS=yes test/cluster/cluster.sh up "$(CLUSTER)" $(BIN)/image/image.tar
 	@ln -s "$(CURDIR)/$(BIN)/ovn-dhcp-ipam" "$(CLUSTER)/bin/kubectl-ovn_dhcp"
 	@ln -s kubectl-ovn_dhcp "$(CLUSTER)/bin/kubectl_complete-ovn_dhcp"
-	@. "$(CLUSTER)/env" && NETWORK=deploy/examples/lan.yaml test/cluster/install.sh manifest && \
+	@. "$(CLUSTER)/env" && kubectl create namespace demo && kubectl config set-context --current --namespace demo && \
+	NETWORK=deploy/examples/lan.yaml test/cluster/install.sh manifest && \
 	for pod in web db; do kubectl run $$pod --image=busybox:1 --annotations=k8s.v1.cni.cncf.io/networks=lan || exit; done && \
 	kubectl wait --for=condition=Ready --timeout=5m pod/web pod/db && kubectl ovn-dhcp status
 	@echo; echo "The cluster is up until \"make cluster-down\". To use it:"
 	@echo "  . $(CLUSTER)/env"
 	@echo "  kubectl get pods --all-namespaces -o wide"
-	@echo "  kubectl ovn-dhcp trace pod default/web"
+	@echo "  kubectl ovn-dhcp trace pod/web"
 	@echo "docs/getting-started/first-day.md goes on from here, and test/cluster/cluster.sh says what else there is."
 
 .PHONY: cluster-down

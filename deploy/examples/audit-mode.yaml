@@ -4,8 +4,8 @@ apiVersion: ovn-dhcp-ipam.io/v1alpha1
 kind: NetworkGrant
 metadata: {name: audit-legacy}
 spec:
-  network: {networkAttachmentDefinition: default/lan}
-  namespaces: [default]
+  network: {networkAttachmentDefinition: demo/lan}
+  namespaces: [demo]
   portSecurity: Audit
   podSelector:
     matchLabels: {app: legacy}

@@ -9,7 +9,7 @@ metadata:
     ovn-dhcp-ipam/ipv6: auto
 spec:
   namespaceSelector:
-    matchLabels: {kubernetes.io/metadata.name: default}
+    matchLabels: {kubernetes.io/metadata.name: demo}
   network:
     topology: Localnet
     localnet:
@@ -21,7 +21,7 @@ apiVersion: v1
 kind: Pod
 metadata:
   name: web
-  namespace: default
+  namespace: demo
   annotations:
     k8s.v1.cni.cncf.io/networks: lan
 spec:

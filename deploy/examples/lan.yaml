@@ -1,9 +1,10 @@
-# The network "lan" attaches pods of the namespace default to the physical network "physnet", without a VLAN tag.
+# The network "lan" attaches pods of the namespace demo to the physical network "physnet", without a VLAN tag.
+# Like the other examples, it needs that namespace: kubectl create namespace demo
 apiVersion: k8s.cni.cncf.io/v1
 kind: NetworkAttachmentDefinition
 metadata:
   name: lan
-  namespace: default
+  namespace: demo
 spec:
   config: |
     {"cniVersion": "1.0.0", "name": "lan", "type": "ovn-dhcp",

@@ -1,10 +1,10 @@
-# On the network tenant-blue, the shop's web servers and one outside subnet can reach the databases, on one
+# On the network tenant-blue, the web servers and one outside subnet can reach the databases, on one
 # port each. The databases can reach nothing but the DNS server.
 apiVersion: k8s.cni.cncf.io/v1beta1
 kind: MultiNetworkPolicy
 metadata:
   name: database
-  namespace: shop
+  namespace: demo
   annotations:
     k8s.v1.cni.cncf.io/policy-for: tenant-blue
 spec:

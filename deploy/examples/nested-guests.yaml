@@ -6,13 +6,13 @@ apiVersion: ovn-dhcp-ipam.io/v1alpha1
 kind: NetworkGrant
 metadata: {name: hypervisor}
 spec:
-  network: {networkAttachmentDefinition: default/lan}
-  namespaces: [default]
+  network: {networkAttachmentDefinition: demo/lan}
+  namespaces: [demo]
   privileges: {stations: 3}
 ---
 apiVersion: kubevirt.io/v1
 kind: VirtualMachine
-metadata: {name: hypervisor, namespace: default}
+metadata: {name: hypervisor, namespace: demo}
 spec:
   runStrategy: Always
   template:
@@ -34,7 +34,7 @@ apiVersion: k8s.cni.cncf.io/v1beta1
 kind: MultiNetworkPolicy
 metadata:
   name: images
-  namespace: default
+  namespace: demo
   annotations:
     k8s.v1.cni.cncf.io/policy-for: lan
 spec:

@@ -1,10 +1,10 @@
-# On the networks with the selected label, the packets from the shop's telephones to outside hosts are marked
+# On the networks with the selected label, the packets from the telephones to outside hosts are marked
 # for expedited forwarding (RFC 3246), and backups are limited to 20 Mbit/s.
 apiVersion: k8s.ovn.org/v1alpha1
 kind: NetworkQoS
 metadata:
   name: telephones
-  namespace: shop
+  namespace: demo
 spec:
   networkSelectors:
   - networkSelectionType: NetworkAttachmentDefinitions
@@ -30,7 +30,7 @@ apiVersion: k8s.ovn.org/v1alpha1
 kind: NetworkQoS
 metadata:
   name: backups
-  namespace: shop
+  namespace: demo
 spec:
   networkSelectors:
   - networkSelectionType: NetworkAttachmentDefinitions

@@ -5,7 +5,7 @@ metadata:
   name: lan
 spec:
   namespaceSelector:
-    matchLabels: {kubernetes.io/metadata.name: default}
+    matchLabels: {kubernetes.io/metadata.name: demo}
   network:
     topology: Localnet
     localnet:

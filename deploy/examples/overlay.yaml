@@ -4,7 +4,7 @@ apiVersion: k8s.cni.cncf.io/v1
 kind: NetworkAttachmentDefinition
 metadata:
   name: blue
-  namespace: default
+  namespace: demo
 spec:
   config: |
     {"cniVersion": "1.0.0", "name": "blue", "type": "ovn-dhcp",
@@ -16,7 +16,7 @@ apiVersion: v1
 kind: Pod
 metadata:
   name: blue-web
-  namespace: default
+  namespace: demo
   annotations:
     k8s.v1.cni.cncf.io/networks: blue
 spec:

@@ -1,9 +1,9 @@
-# In the namespace shop, only web servers can reach databases on the network of network.yaml. Each node's
+# In the namespace demo, only web servers can reach databases on the network of network.yaml. Each node's
 # ovn-controller logs what the namespace's policies drop and allow: see docs/guides/policies.md#log-what-policies-drop-and-allow.
 apiVersion: v1
 kind: Namespace
 metadata:
-  name: shop
+  name: demo
   annotations:
     k8s.ovn.org/acl-logging: '{"deny": "alert", "allow": "notice"}'
 ---
@@ -11,9 +11,9 @@ apiVersion: k8s.cni.cncf.io/v1beta1
 kind: MultiNetworkPolicy
 metadata:
   name: db
-  namespace: shop
+  namespace: demo
   annotations:
-    k8s.v1.cni.cncf.io/policy-for: default/lan
+    k8s.v1.cni.cncf.io/policy-for: lan
 spec:
   podSelector:
     matchLabels: {app: db}

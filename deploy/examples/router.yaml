@@ -7,8 +7,8 @@ apiVersion: ovn-dhcp-ipam.io/v1alpha1
 kind: NetworkGrant
 metadata: {name: router-lan}
 spec:
-  network: {networkAttachmentDefinition: default/lan}
-  namespaces: [default]
+  network: {networkAttachmentDefinition: demo/lan}
+  namespaces: [demo]
   subnets: [10.1.192.0/24, "2001:db8:1::/64"]
   privileges:
     routedPrefixes: [10.2.0.0/16, "2001:db8:2::/48"]
@@ -17,8 +17,8 @@ apiVersion: ovn-dhcp-ipam.io/v1alpha1
 kind: NetworkGrant
 metadata: {name: router-branch}
 spec:
-  network: {networkAttachmentDefinition: default/branch}
-  namespaces: [default]
+  network: {networkAttachmentDefinition: demo/branch}
+  namespaces: [demo]
   ranges:
   - {addresses: 10.2.0.1-10.2.0.49, subnet: 10.2.0.0/24}
   - {addresses: "2001:db8:2::1-2001:db8:2::4f", subnet: "2001:db8:2::/64"}
@@ -27,7 +27,7 @@ spec:
 ---
 apiVersion: kubevirt.io/v1
 kind: VirtualMachine
-metadata: {name: router, namespace: default}
+metadata: {name: router, namespace: demo}
 spec:
   runStrategy: Always
   template:
@@ -52,7 +52,7 @@ apiVersion: k8s.cni.cncf.io/v1beta1
 kind: MultiNetworkPolicy
 metadata:
   name: web
-  namespace: default
+  namespace: demo
   annotations:
     k8s.v1.cni.cncf.io/policy-for: lan
 spec:

@@ -1,10 +1,10 @@
-# The DNS name db.default.svc.cluster.local, for the addresses that the pods and virtual machines
+# The DNS name db.demo.svc.cluster.local, for the addresses that the pods and virtual machines
 # with the label app=db have on the network "lan". It needs the component "services".
 apiVersion: v1
 kind: Service
 metadata:
   name: db
-  namespace: default
+  namespace: demo
   annotations:
     ovn-dhcp-ipam/network: lan
     ovn-dhcp-ipam/selector: app=db

@@ -4,7 +4,7 @@ apiVersion: v1
 kind: Pod
 metadata:
   name: virt-launcher-firewall
-  namespace: default
+  namespace: demo
   labels: {vm.kubevirt.io/name: firewall}
   annotations:
     # KubeVirt's name for the interface is "pod" and the first 11 digits of the SHA-256 of the NIC's name.

@@ -4,7 +4,7 @@ apiVersion: v1
 kind: Pod
 metadata:
   name: virt-launcher-db
-  namespace: default
+  namespace: demo
   labels: {vm.kubevirt.io/name: db}
   annotations: {k8s.v1.cni.cncf.io/networks: servers}
 spec:
@@ -29,7 +29,7 @@ apiVersion: v1
 kind: Pod
 metadata:
   name: virt-launcher-mail
-  namespace: default
+  namespace: demo
   labels: {vm.kubevirt.io/name: mail}
   annotations: {k8s.v1.cni.cncf.io/networks: servers}
 spec:

@@ -3,8 +3,8 @@ apiVersion: ovn-dhcp-ipam.io/v1alpha1
 kind: NetworkGrant
 metadata: {name: static}
 spec:
-  network: {networkAttachmentDefinition: default/lan}
-  namespaces: [default]
+  network: {networkAttachmentDefinition: demo/lan}
+  namespaces: [demo]
   ranges:
   - {addresses: 10.1.192.10-10.1.192.49, subnet: 10.1.192.0/24, gateway: 10.1.192.1, dns: [10.1.192.1]}
 ---
@@ -12,7 +12,7 @@ apiVersion: v1
 kind: Pod
 metadata:
   name: ledger
-  namespace: default
+  namespace: demo
   labels: {app: ledger}
   annotations:
     k8s.v1.cni.cncf.io/networks: lan

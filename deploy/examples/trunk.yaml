@@ -2,7 +2,7 @@
 # docs/guides/trunks.md shows the guest's configuration.
 apiVersion: k8s.cni.cncf.io/v1
 kind: NetworkAttachmentDefinition
-metadata: {name: dmz, namespace: default}
+metadata: {name: dmz, namespace: demo}
 spec:
   config: |
     {"cniVersion": "1.0.0", "name": "dmz", "type": "ovn-dhcp",
@@ -10,7 +10,7 @@ spec:
 ---
 apiVersion: kubevirt.io/v1
 kind: VirtualMachine
-metadata: {name: firewall, namespace: default}
+metadata: {name: firewall, namespace: demo}
 spec:
   runStrategy: Halted
   template:

@@ -4,7 +4,7 @@
 # Each guest gets this file on a disk. Copy it to /etc/keepalived.
 apiVersion: v1
 kind: ConfigMap
-metadata: {name: keepalived, namespace: default}
+metadata: {name: keepalived, namespace: demo}
 data:
   keepalived.conf: |
     vrrp_instance proxy {
@@ -23,7 +23,7 @@ data:
 ---
 apiVersion: kubevirt.io/v1
 kind: VirtualMachine
-metadata: {name: proxy-a, namespace: default}
+metadata: {name: proxy-a, namespace: demo}
 spec:
   runStrategy: Always
   template:
@@ -47,7 +47,7 @@ spec:
 ---
 apiVersion: kubevirt.io/v1
 kind: VirtualMachine
-metadata: {name: proxy-b, namespace: default}
+metadata: {name: proxy-b, namespace: demo}
 spec:
   runStrategy: Always
   template:
@@ -74,7 +74,7 @@ apiVersion: k8s.cni.cncf.io/v1beta1
 kind: MultiNetworkPolicy
 metadata:
   name: proxy
-  namespace: default
+  namespace: demo
   annotations:
     k8s.v1.cni.cncf.io/policy-for: lan
 spec:

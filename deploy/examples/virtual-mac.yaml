@@ -6,8 +6,8 @@ apiVersion: ovn-dhcp-ipam.io/v1alpha1
 kind: NetworkGrant
 metadata: {name: proxy}
 spec:
-  network: {networkAttachmentDefinition: default/lan}
-  namespaces: [default]
+  network: {networkAttachmentDefinition: demo/lan}
+  namespaces: [demo]
   ranges:
   - {addresses: 10.1.192.30, subnet: 10.1.192.0/24}
   privileges:
@@ -16,7 +16,7 @@ spec:
 # Each guest gets this file on a disk. Copy it to /etc/keepalived.
 apiVersion: v1
 kind: ConfigMap
-metadata: {name: keepalived, namespace: default}
+metadata: {name: keepalived, namespace: demo}
 data:
   keepalived.conf: |
     vrrp_instance proxy {
@@ -33,7 +33,7 @@ data:
 ---
 apiVersion: kubevirt.io/v1
 kind: VirtualMachine
-metadata: {name: proxy-a, namespace: default}
+metadata: {name: proxy-a, namespace: demo}
 spec:
   runStrategy: Always
   template:
@@ -58,7 +58,7 @@ spec:
 ---
 apiVersion: kubevirt.io/v1
 kind: VirtualMachine
-metadata: {name: proxy-b, namespace: default}
+metadata: {name: proxy-b, namespace: demo}
 spec:
   runStrategy: Always
   template:
@@ -85,7 +85,7 @@ apiVersion: k8s.cni.cncf.io/v1beta1
 kind: MultiNetworkPolicy
 metadata:
   name: proxy
-  namespace: default
+  namespace: demo
   annotations:
     k8s.v1.cni.cncf.io/policy-for: lan
 spec:

@@ -26,11 +26,11 @@ install() { # DIR PROGRAM
 	time_plugins
 	test/cluster/ovn-kubernetes.sh install "$1"
 	node $node bash /etc/services.sh start dhcp
-	sed 's/name: lan/name: native/' deploy/examples/network.yaml | kubectl create -f - ||
+	sed 's/name: lan/name: native/; s/demo/default/' deploy/examples/network.yaml | kubectl create -f - ||
 		fail "this OVN-Kubernetes doesn't accept a network with ipam.mode DHCP"
 	control "$2" preflight --image "$image" -o command | sh
 	kubectl -n ovn-dhcp-ipam rollout status daemonset,deployment --timeout 5m
-	kubectl create -f deploy/examples/network-beside-ovn-kubernetes.yaml
+	sed s/demo/default/ deploy/examples/lan.yaml | kubectl create -f -
 	kubectl wait --for=condition=NetworkCreated --timeout 5m clusteruserdefinednetwork/native
 }
 

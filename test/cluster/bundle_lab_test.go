@@ -61,7 +61,7 @@ func testBundle(t *testing.T, plugin string, pods []attached) {
 		assertHas(whole+"/findings/status.json", pod.address)
 		assertHas(whole+"/ovn/northbound.txt", pod.mac+" "+pod.address)
 		assertHas(whole+"/nodes/"+pod.node+".txt", pod.mac, "Bridge br-int", "In the kernel:\nnode: chain ")
-		assertHas(whole+"/logs/"+pod.node+"/*/node.log", `version="ovn-dhcp-ipam `, "network=default/lan mac="+pod.mac+" address="+pod.address)
+		assertHas(whole+"/logs/"+pod.node+"/*/node.log", `version="ovn-dhcp-ipam `, "network=demo/lan mac="+pod.mac+" address="+pod.address)
 	}
 
 	shell(t, "node n2 nft 'table ip unreachable { chain input { type filter hook input priority 0; tcp dport 10250 reject with tcp reset; }; }'")

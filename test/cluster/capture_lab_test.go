@@ -31,7 +31,7 @@ func testCapture(t *testing.T, checkout string, pod attached) {
 		wait $! || { cat out; exit 1; }
 		cat out
 		tshark -n -r - -Y icmp.type==0 -T fields -e frame.interface_name -e ip.src <frames.pcapng`)
-	for _, want := range []string{"captured, none missed", pod.node + " port default/lan\t" + pod.address, "\n" + pod.node + " uplink "} {
+	for _, want := range []string{"captured, none missed", pod.node + " port demo/lan\t" + pod.address, "\n" + pod.node + " uplink "} {
 		if !strings.Contains(out, want) {
 			t.Errorf("the capture and tshark don't say %q:\n%s", want, out)
 		}

@@ -20,7 +20,7 @@ func TestDelegation(t *testing.T) {
 	waitForStoppedRollout(t, "dhcpPlugin.daemon=true")
 
 	changeValues(t, "--set-json node.args=[] --set dhcpPlugin.enabled=true")
-	shell(t, "kubectl create -f deploy/examples/network.yaml; kubectl wait --for=condition=NetworkCreated --timeout 300s cudn/lan")
+	shell(t, inDefault+"deploy/examples/network.yaml | kubectl create -f -; kubectl wait --for=condition=NetworkCreated --timeout 300s cudn/lan")
 	all := workloads(t)
 	held := shell(t, "for node in n1 n2; do node $node find /var/lib/ovn-dhcp-ipam/dhcp/leases -name '*.json'; done")
 	if len(strings.Fields(held)) != len(all) {

@@ -4,7 +4,7 @@
 #
 # install.sh FORM [DEPLOY] installs the product in the cluster whose DIR/env the shell has read, or upgrades it there.
 # FORM is manifest, chart or the name of an overlay, and DEPLOY the folder deploy of another revision. Except for an
-# overlay it also makes the network lan, as a ClusterUserDefinedNetwork. If $NETWORK names a file, it applies that instead.
+# overlay it also makes the network default/lan, as a ClusterUserDefinedNetwork. If $NETWORK names a file, it applies that instead.
 set -euo pipefail
 form=$1 deploy=${2:-$(dirname "${BASH_SOURCE[0]}")/../../deploy}
 
@@ -26,6 +26,6 @@ done
 if [ -n "${NETWORK:-}" ]; then
 	kubectl apply -f "$NETWORK"
 elif [ "$form" = manifest ] || [ "$form" = chart ]; then
-	kubectl apply -f "$deploy/examples/network.yaml"
+	sed s/demo/default/ "$deploy/examples/network.yaml" | kubectl apply -f -
 	kubectl wait --for=condition=NetworkCreated --timeout 60s cudn/lan
 fi

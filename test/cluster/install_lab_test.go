@@ -27,7 +27,12 @@ const pushedImage = "172.31.77.1:5000/ovn-dhcp-ipam:v0.11.0-dev"
 func TestInstall(t *testing.T) {
 	testenv.Declare(t, testenv.System)
 	useCNI(t, "thick", "/var/lib/cni/bin")
-	t.Cleanup(func() { shell(t, "kubectl delete pod web stuck --ignore-not-found --now") })
+	t.Cleanup(func() { // The quickstart creates and selects its own namespace.
+		shell(t, `
+			kubectl config set-context --current --namespace default
+			kubectl -n demo delete pod web stuck --ignore-not-found --now
+			kubectl delete namespace demo --ignore-not-found --timeout 300s`)
+	})
 	logs(t)
 	checkout := t.TempDir()
 	shell(t, "git clone --quiet . "+checkout)
@@ -130,7 +135,7 @@ func firstDay(t *testing.T, checkout string) {
 		return fmt.Sprintf("cd %s\nexport PATH=$PATH:$PWD/bin\n%s", checkout, commands(t, page, section))
 	}
 	eventually(t, func() string {
-		if out, err := try(in("Inspect a healthy pod")); err != nil || !strings.Contains(out, " web ") || !strings.HasSuffix(out, "ll in order") {
+		if out, err := try(in("Inspect a healthy pod")); err != nil || !strings.Contains(out, "pod demo/web") || !strings.HasSuffix(out, "ll in order") {
 			return fmt.Sprintf("%s, Inspect: %v:\n%s", page, err, out)
 		}
 		return ""

@@ -12,7 +12,6 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -20,6 +19,7 @@ import (
 	"testing"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/manual"
 )
 
 // A VM can start on a stored lease only if that has more than five minutes left.
@@ -319,14 +319,11 @@ func (s setting) outage(t *testing.T) {
 	})
 }
 
-// codeBlock returns a document's first fenced block of a language that contains a text.
+// codeBlock returns a document's first fenced block of a language that contains a text, with the namespace default.
 func codeBlock(t *testing.T, document, language, text string) string {
 	t.Helper()
-	page, err := os.ReadFile(filepath.Join("../..", document))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, block := range regexp.MustCompile("(?ms)^```(\\w*)\n(.*?)^```$").FindAllStringSubmatch(string(page), -1) {
+	page := manual.ReadInDefault(t, document)
+	for _, block := range regexp.MustCompile("(?ms)^```(\\w*)\n(.*?)^```$").FindAllStringSubmatch(page, -1) {
 		if block[1] == language && strings.Contains(block[2], text) {
 			return block[2]
 		}

@@ -29,7 +29,7 @@ func overlay(t *testing.T, name, network string) {
 // besideOVNKubernetes returns the manifest of a network that OVN-Kubernetes leaves alone.
 func besideOVNKubernetes(t *testing.T) string {
 	t.Helper()
-	return shell(t, "cat deploy/examples/network-beside-ovn-kubernetes.yaml")
+	return shell(t, inDefault+"deploy/examples/network-beside-ovn-kubernetes.yaml")
 }
 
 // TestBesideOVNKubernetes has pods come and go on nodes with files of OVN-Kubernetes, whose

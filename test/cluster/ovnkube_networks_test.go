@@ -82,7 +82,7 @@ func (o ovnKube) stopControllers(t *testing.T) (resume func()) {
 // labelledNetwork checks that the ClusterUserDefinedNetwork of the guide is ours, also as older versions of OVN-Kubernetes need it.
 func (o ovnKube) labelledNetwork(t *testing.T) {
 	shell(t, "helm -n ovn-dhcp-ipam upgrade ovn-dhcp-ipam deploy/chart --reuse-values --set labelledNetworks=true")
-	guide := shell(t, `sed -n '/^apiVersion: k8s.ovn.org/,/mode: DHCP/p' docs/guides/networks.md`)
+	guide := shell(t, `sed -n '/^apiVersion: k8s.ovn.org/,/mode: DHCP/p' docs/guides/networks.md | `+inDefault)
 	for name, mode := range map[string]string{"cameras": "DHCP", "doors": "Disabled"} {
 		apply(t, strings.NewReplacer("sensors", name, "310", "100", "DHCP", mode).Replace(guide))
 		shell(t, "kubectl wait --for=condition=NetworkCreated --timeout 5m clusteruserdefinednetwork/"+name)

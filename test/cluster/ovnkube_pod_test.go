@@ -143,7 +143,7 @@ func (o ovnKube) dhcpDaemon(t *testing.T) {
 	shell(t, `helm -n ovn-dhcp-ipam get values ovn-dhcp-ipam -o yaml | helm -n ovn-dhcp-ipam install dhcp deploy/chart --values - --set form=dhcp`)
 	t.Cleanup(func() { shell(t, "helm -n ovn-dhcp-ipam uninstall dhcp") })
 	shell(t, rollout)
-	apply(t, shell(t, "sed 's/name: lan/name: native/' deploy/examples/network.yaml"))
+	apply(t, shell(t, inDefault+"deploy/examples/network.yaml | sed 's/name: lan/name: native/'"))
 	shell(t, "kubectl wait --for=condition=NetworkCreated --timeout 5m clusteruserdefinednetwork/native")
 	pair := o.startPods(t, "native")
 	shell(t, "kubectl -n ovn-dhcp-ipam rollout restart daemonset/ovn-dhcp-ipam-dhcp; "+rollout)

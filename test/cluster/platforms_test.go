@@ -14,7 +14,7 @@ func installChart(t *testing.T, flags, network string) {
 	shell(t, `
 		helm install ovn-dhcp-ipam deploy/chart --namespace ovn-dhcp-ipam --create-namespace `+flags+`
 		kubectl -n ovn-dhcp-ipam rollout status daemonset,deployment --timeout 300s
-		kubectl create -f deploy/examples/`+network)
+		`+inDefault+"deploy/examples/"+network+" | kubectl create -f -")
 }
 
 const centralDatabases = "--set databases.northbound=$OVN_NB_DB,databases.southbound=$OVN_SB_DB"

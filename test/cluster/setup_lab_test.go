@@ -8,7 +8,12 @@ package cluster
 import (
 	"fmt"
 	"testing"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/manual"
 )
+
+// inDefault begins a command that prints an example with the namespace default, in which the tests work.
+const inDefault = "sed s/" + manual.Namespace + "/default/ "
 
 // installed installs the product and the network, unless an earlier test has.
 func installed(t *testing.T) {

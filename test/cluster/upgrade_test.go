@@ -61,7 +61,7 @@ func TestUpgradeUnderTraffic(t *testing.T) {
 func upgradeUnderTraffic(t *testing.T, released, values, network string) []attached {
 	t.Cleanup(func() { remove(t) })
 	shell(t, helmUpgrade+released+"/chart --install --create-namespace --set "+values+awaitRollout)
-	shell(t, "kubectl apply -f "+released+"/examples/"+network)
+	shell(t, inDefault+released+"/examples/"+network+" | kubectl apply -f -")
 	all := workloads(t)
 	concerned := startConcernedWorkloads(t)
 	logs(t)

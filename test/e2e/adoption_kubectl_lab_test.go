@@ -8,7 +8,6 @@ package e2e
 import (
 	"fmt"
 	"net/netip"
-	"os"
 	"strings"
 	"testing"
 
@@ -21,6 +20,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/records/adopted"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/manual"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
@@ -87,9 +87,8 @@ func TestImportExample(t *testing.T) {
 // applyImportExample applies the example's network, grant and policy, and makes that network the world's.
 func (w kubeWorld) applyImportExample() importExample {
 	w.t.Helper()
-	text, err := os.ReadFile("../../deploy/examples/import-vms.yaml")
-	w.must(err)
-	objects := strings.Split(string(text), "\n---\n")
+	text := manual.ReadInDefault(w.t, "deploy/examples/import-vms.yaml")
+	objects := strings.Split(text, "\n---\n")
 	if len(objects) != 4 {
 		w.t.Fatalf("the example has %d objects, want a network, a grant, a VM and a policy", len(objects))
 	}

@@ -8,7 +8,6 @@ package e2e
 import (
 	"encoding/json"
 	"net/netip"
-	"os"
 	"strings"
 	"testing"
 
@@ -41,7 +40,12 @@ func TestImportGuide(t *testing.T) {
 	}
 	pings, _ := w.startPingRounds(addrs)
 	w.waitForAuditInManual(manual.Output{Page: page, Command: "kubectl ovn-dhcp audit", Await: []string{"10.1.192.20", "10.1.192.21", "NetworkGrants: 1"}})
-	w.waitForAuditInManual(manual.Output{Page: page, Command: "kubectl ovn-dhcp audit --gateway 10.1.192.1 -o yaml", Await: []string{"gateway: 10.1.192.1", "10.1.192.20-10.1.192.21"}})
+	w.waitForAuditInManual(manual.Output{
+		Page:    page,
+		Command: "kubectl ovn-dhcp audit --gateway 10.1.192.1 -o yaml",
+		Await:   []string{"gateway: 10.1.192.1", "10.1.192.20-10.1.192.21"},
+		Varies:  []string{`-[0-9a-f]{6}\b`}, // The hash in the grant's name depends on the namespace.
+	})
 	w.waitForAdminReport([]string{"status"}, "audit:not-ready -")
 	w.waitForAdminReport([]string{"status", "--problems"}, "No attachments")
 	w.waitForAdminReport(append([]string{"trace", "vm/db"}, w.socketArgs(0)...), "with Enforce: port security drops the frames from 10.1.192.20", "allow adoption")
@@ -54,14 +58,19 @@ func TestImportGuide(t *testing.T) {
 	for _, pod := range pods {
 		w.waitForAuditState(pod, assess.AuditReady)
 	}
-	w.waitForAuditInManual(manual.Output{Page: page, Command: "kubectl ovn-dhcp audit", Skip: 1, Await: []string{"2 of 2"}})
+	w.eventually(func() string {
+		if out := w.runAudit(); !strings.Contains(out, "Ready for Enforce: 2 of 2") {
+			return "the audit reports:\n" + out
+		}
+		return ""
+	})
 	pings.assertNoLoss("with the grant")
 
 	w.deleteObject("NetworkGrant", "", "audit")
 	for _, pod := range pods {
 		w.waitForAuditState(pod, "")
 	}
-	w.waitForManual(manual.Output{Page: page, Command: "kubectl ovn-dhcp status --network servers", Await: []string{"10.1.192.20/24 adopted never address -"}})
+	w.waitForStatusWith("--network servers", "10.1.192.20/24 adopted never address -")
 	pings.assertNoLoss("with Enforce")
 	w.applyGrant(strings.Replace(proposed, "    subnet:", "    gateway: 10.1.192.1\n    subnet:", 1))
 	w.waitForAdminReport(append([]string{"trace", "vm/db"}, w.socketArgs(0)...), "gateway answers the node")
@@ -79,9 +88,8 @@ func (w kubeWorld) waitForAuditInManual(o manual.Output) {
 // startStandInVMs attaches the pods of the example, and runs their scripts with BusyBox's commands.
 func (w kubeWorld) startStandInVMs() (pods []*corev1.Pod) {
 	w.t.Helper()
-	text, err := os.ReadFile("../../deploy/examples/stand-in-vms.yaml")
-	w.must(err)
-	for manifest := range strings.SplitSeq(string(text), "\n---\n") {
+	text := manual.ReadInDefault(w.t, "deploy/examples/stand-in-vms.yaml")
+	for manifest := range strings.SplitSeq(text, "\n---\n") {
 		pod := &corev1.Pod{}
 		w.must(yaml.UnmarshalStrict([]byte(manifest), pod))
 		pod.Spec.NodeName = w.Lab.Nodes[0].Name

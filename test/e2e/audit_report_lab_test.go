@@ -83,7 +83,16 @@ func testAuditReport(t *testing.T, guests int) {
 	w.waitForReachable(w.hostPrefix(nightlyHost).Addr().String())
 	f.db.removeAddress(w.hostPrefix(nightlyHost))
 	f.interruptWatching()
-	manual.Shows(t, manual.Output{Page: auditGuide, Command: "kubectl ovn-dhcp audit", Await: []string{"Enforce: 1 of 5"}}, func() string {
+	shown := manual.Output{
+		Page:    auditGuide,
+		Command: "kubectl ovn-dhcp audit",
+		Await: []string{
+			"Enforce: 1 of 5", "Proposed NetworkGrants: 2", `ovn-dhcp-ipam/virtual-ips: '{"default/lan":["10.1.192.23"]}'`, "These must stay in audit mode, unless you change them: vm/nested",
+			"10.1.192.1 belongs to the gateway", "answers for 10.1.192.24", "is in use by pod default/virt-launcher-web",
+		},
+		Only: []string{"^WORKLOAD +NETWORK +STATE", " (not-)?ready ", "^Ready for"},
+	}
+	manual.Shows(t, shown, func() string {
 		return longGaps.ReplaceAllString(w.runAudit(), "")
 	})
 	f.assertPortsAreCheckedOnce()

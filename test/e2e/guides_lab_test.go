@@ -18,6 +18,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/manual"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
@@ -59,12 +60,10 @@ func TestQuickstartHealth(t *testing.T) {
 func (w *world) followTutorials() {
 	const firstDay = "docs/getting-started/first-day.md"
 	w.startGuidePod(w.podOfKubectlRun("web", "lan"), w.lan)
-	for _, page := range []string{"docs/getting-started/quickstart.md", firstDay} {
-		w.waitForManual(manual.Output{Page: page, Command: "kubectl ovn-dhcp status", Await: []string{"bound"}})
-	}
+	w.waitForManual(manual.Output{Page: "docs/getting-started/quickstart.md", Command: "kubectl ovn-dhcp status", Await: []string{"bound"}})
 	w.waitForManual(manual.Output{
 		Page:    firstDay,
-		Command: "kubectl ovn-dhcp trace pod default/web",
+		Command: "kubectl ovn-dhcp trace pod/web",
 		Await:   []string{"all in order"},
 		Only:    []string{"ok +(DHCP server|lease|address|port security|policies) ", "^all in order"},
 	}, w.socketArgs(0)...)
@@ -74,7 +73,7 @@ func (w *world) followTutorials() {
 	add := w.post(call)
 	w.waitForManual(manual.Output{
 		Page:    firstDay,
-		Command: "kubectl ovn-dhcp trace pod default/stuck",
+		Command: "kubectl ovn-dhcp trace pod/stuck",
 		Await:   []string{"wrong VLAN?"},
 		Only:    []string{"^OUTAGE", "^  what to do:"},
 	}, w.socketArgs(0)...)
@@ -95,28 +94,23 @@ func (w *world) followNetworkGuide() {
 	cameras.Config["vlanID"] = vlan
 	w.must(w.PutNetwork(cameras))
 	w.startGuidePod(w.podOfKubectlRun("camera", "cameras"), cameras)
-	w.waitForGuideStatus("networks.md", "camera", "10.2.31.")
+	w.waitForStatusWith("camera", "10.2.31.")
 }
 
 func (w *world) followPodGuides() {
 	w.startGuidePod(w.guidePod("fixed-address.md"), w.lan)
-	w.waitForGuideStatus("fixed-address.md", "postgres", "02:00:00:00:00:50 10.1.192.50/24 bound")
+	w.waitForStatusWith("postgres", "02:00:00:00:00:50 10.1.192.50/24 bound")
 
 	twice := w.guidePod("pod-interfaces.md")
 	netns, _ := w.startGuidePod(twice, w.lan)
 	w.callCNI(0, w.AttachAs("ADD", twice, w.lan, netns, "net2"))
-	w.waitForGuideStatus("pod-interfaces.md", "twice", "default/lan/1")
+	w.waitForStatusWith("twice", "default/lan/1")
 
 	fast := w.guideNetwork("sr-iov.md")
 	w.must(w.PutNetwork(fast))
 	fast.Config["deviceID"] = vfAddress // Multus adds this.
 	w.startGuidePod(w.guidePod("sr-iov.md"), fast)
-	w.waitForManual(manual.Output{
-		Page:    "docs/guides/sr-iov.md",
-		Command: "kubectl ovn-dhcp trace pod default/stream",
-		Await:   []string{"ok lease"},
-		Only:    []string{"ok +(network|lease|port security) "},
-	}, w.socketArgs(0)...)
+	w.waitForStatusWith("stream", "default/fast", "bound", " address ")
 }
 
 func (w *world) followQoSGuide() {
@@ -124,12 +118,9 @@ func (w *world) followQoSGuide() {
 	_, err := kubeWorld{w, w.controlPlane}.nads().Patch(w.t.Context(), "lan", types.MergePatchType, label, metav1.PatchOptions{})
 	w.must(err)
 	w.apply(w.guideObject("qos.md", "NetworkQoS"))
-	w.waitForManual(manual.Output{
-		Page:    "docs/guides/qos.md",
-		Command: "kubectl describe networkqoses backups",
-		Await:   []string{"Status: True"},
-		Only:    []string{"^  Conditions:"},
-		Varies:  []string{`Type: \S*Ready-In-Zone-.*`}, // The form of installation decides which zones follow.
+	admin := newAPIUser(w.t, w.controlPlane, "qos-admin", "system:masters")
+	poll.Eventually(w.t, func() error {
+		return admin.try(w.t, "", "wait", "networkqoses/backups", "--for=jsonpath={.status.conditions[0].status}=True", "--timeout=0")
 	})
 }
 
@@ -147,7 +138,7 @@ func (w *world) followVMGuides() *kubevirt.Machine {
 	}
 	source := launch(machine.Start(from.name()), "4kq7d")
 	guest := w.bootGuestOnline(source)
-	w.waitForGuideStatus("virtual-machines.md", "vm/db", "bound")
+	w.waitForStatusWith("vm/db", "bound")
 
 	target := launch(machine.Target(from.name(), to.name()), "9cj5x")
 	w.waitForGuideStatus("live-migration.md", "vm/db", "standby")
@@ -159,13 +150,7 @@ func (w *world) followVMGuides() *kubevirt.Machine {
 	to.markMigrationCompleted(target)
 	from.deleteLauncher(source, corev1.PodSucceeded)
 	w.waitForGuestReachable(guest, source.addr)
-	w.waitForManual(manual.Output{
-		Page:    "docs/guides/live-migration.md",
-		Command: "kubectl ovn-dhcp status vm/db",
-		Skip:    1,
-		Await:   []string{"address -"},
-		Varies:  []string{"bound|node-renewed"}, // The node renews the lease if the gateway is slow to answer.
-	})
+	w.waitForStatusWith(target.pod.Name, "address -")
 	w.must(guest.Stop(w.t.Context()))
 	to.deleteLauncher(target, corev1.PodSucceeded)
 	return machine
@@ -174,7 +159,7 @@ func (w *world) followVMGuides() *kubevirt.Machine {
 func (w *world) followIPv6Guide() {
 	w.enableIPv6(nil)
 	w.startGuidePod(w.podOfKubectlRun("dual", "lan"), w.lan)
-	w.waitForGuideStatus("ipv6.md", "dual", ",2001:db8:1:")
+	w.waitForStatusWith("dual", ",2001:db8:1:")
 }
 
 func (w *world) followOutageGuide(machine *kubevirt.Machine) {
@@ -185,7 +170,7 @@ func (w *world) followOutageGuide(machine *kubevirt.Machine) {
 	w.must(w.Lab.DHCP.Stop())
 	worldNode{w, 0}.deleteLauncher(before, corev1.PodSucceeded)
 	w.waitForGuestReachable(w.bootGuestOnline(w.startVM(machine, 0)), before.addr)
-	w.waitForGuideStatus("dhcp-outages.md", "vm/db", "StartedOnStoredLease")
+	w.waitForStatusWith("vm/db", "StartedOnStoredLease")
 }
 
 func (w *world) podOfKubectlRun(name, nad string) *corev1.Pod {

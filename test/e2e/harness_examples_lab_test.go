@@ -9,7 +9,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/netip"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -19,6 +18,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1alpha1"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/grants/staticrange"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/manual"
 )
 
 // readExample returns the objects in a file of deploy/examples, after changes, which are pairs of an old and a new text. It
@@ -26,10 +26,9 @@ import (
 func readExample(t *testing.T, file string, changes ...string) (objects, ranges string) {
 	t.Helper()
 	w := &world{t: t}
-	data, err := os.ReadFile("../../deploy/examples/" + file)
-	w.must(err)
+	data := manual.ReadInDefault(w.t, "deploy/examples/"+file)
 	var others []string
-	for text := range strings.SplitSeq(strings.NewReplacer(changes...).Replace(string(data)), "\n---\n") {
+	for text := range strings.SplitSeq(strings.NewReplacer(changes...).Replace(data), "\n---\n") {
 		object := &unstructured.Unstructured{}
 		w.must(yaml.Unmarshal([]byte(text), object))
 		if object.GetKind() != v1alpha1.NetworkGrantKind {

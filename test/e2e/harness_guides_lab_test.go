@@ -7,8 +7,8 @@ package e2e
 
 import (
 	"encoding/json"
+	"fmt"
 	"net/netip"
-	"os"
 	"regexp"
 	"strings"
 
@@ -22,9 +22,8 @@ import (
 
 func (w *world) yamlBlocksOf(page string) []string {
 	w.t.Helper()
-	text, err := os.ReadFile("../../" + page)
-	w.must(err)
-	return yamlBlocks(string(text))
+	text := manual.ReadInDefault(w.t, page)
+	return yamlBlocks(text)
 }
 
 func yamlBlocks(text string) (blocks []string) {
@@ -34,16 +33,15 @@ func yamlBlocks(text string) (blocks []string) {
 	return blocks
 }
 
-// readGuide returns a guide's text. For a name such as "appliances.md#Forward packets", the text begins at that heading.
+// readGuide returns a guide's text, with the namespace default. For a name such as "appliances.md#Forward packets", the text begins at that heading.
 func (w *world) readGuide(guide string) string {
 	w.t.Helper()
 	file, heading, hasHeading := strings.Cut(guide, "#")
-	page, err := os.ReadFile("../../docs/guides/" + file)
-	w.must(err)
+	page := manual.ReadInDefault(w.t, "docs/guides/"+file)
 	if !hasHeading {
-		return string(page)
+		return page
 	}
-	_, text, found := strings.Cut(string(page), "# "+heading+"\n")
+	_, text, found := strings.Cut(page, "# "+heading+"\n")
 	if !found {
 		w.t.Fatalf("%s has no heading %q", file, heading)
 	}
@@ -58,6 +56,12 @@ func (w *world) guideText(guide, pattern string) string {
 		w.t.Fatalf("nothing in %s matches %q", guide, pattern)
 	}
 	return match[1]
+}
+
+// guideBlock returns a guide's first code block in a language.
+func (w *world) guideBlock(guide, language string) string {
+	w.t.Helper()
+	return w.guideText(guide, "```"+language+"\n([^`]*)```")
 }
 
 // guideObject returns a guide's first manifest of a kind.
@@ -92,6 +96,20 @@ func (w *world) startGuidePod(pod *corev1.Pod, network site.Network) (netns stri
 	call := w.prepareAdd(pod, network)
 	result := w.callCNI(0, call)
 	return call.ContainerID, netip.MustParsePrefix(result.IPs[0].Address.String())
+}
+
+// waitForStatusWith waits until status, with these arguments, prints some texts that a guide promises.
+func (w *world) waitForStatusWith(args string, texts ...string) {
+	w.t.Helper()
+	w.eventually(func() string {
+		out := w.runReport(0, append(strings.Fields("status "+args), w.sourceFlag)...)
+		for _, text := range texts {
+			if !strings.Contains(strings.Join(strings.Fields(out), " "), text) {
+				return fmt.Sprintf("status %s doesn't say %q:\n%s", args, text, out)
+			}
+		}
+		return ""
+	})
 }
 
 // waitForGuideStatus waits until status, with these arguments, prints what a guide shows.

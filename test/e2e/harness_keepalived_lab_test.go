@@ -8,7 +8,6 @@ package e2e
 import (
 	"context"
 	"net/netip"
-	"os"
 	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/manual"
 )
 
 // vrrpExample is deploy/examples/virtual-ip.yaml, which a test may change before it starts the machines.
@@ -27,9 +27,8 @@ type vrrpExample struct {
 
 func (w *world) vrrpExample() vrrpExample {
 	w.t.Helper()
-	data, err := os.ReadFile("../../deploy/examples/virtual-ip.yaml")
-	w.must(err)
-	return w.parseVRRPExample(string(data), netip.MustParseAddr("10.1.192.30"), netip.MustParseAddr("2001:db8:1::30"))
+	data := manual.ReadInDefault(w.t, "deploy/examples/virtual-ip.yaml")
+	return w.parseVRRPExample(data, netip.MustParseAddr("10.1.192.30"), netip.MustParseAddr("2001:db8:1::30"))
 }
 
 func (w *world) parseVRRPExample(objects string, virtual ...netip.Addr) vrrpExample {

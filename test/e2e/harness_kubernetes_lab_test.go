@@ -18,6 +18,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/manual"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
@@ -87,9 +88,8 @@ func (w kubeWorld) runProduct(args ...string) (string, error) {
 // fields in which that network's configuration differs from the world's. It is nil for an example without a network.
 func (w kubeWorld) applyNetworkExample(file string, config map[string]any) *corev1.Pod {
 	w.t.Helper()
-	example, err := os.ReadFile("../../deploy/examples/" + file)
-	w.must(err)
-	objects := strings.Split(string(example), "\n---\n")
+	example := manual.ReadInDefault(w.t, "deploy/examples/"+file)
+	objects := strings.Split(example, "\n---\n")
 	grants, podText := objects[:len(objects)-1], objects[len(objects)-1]
 	if config != nil {
 		w.replaceLAN(grants[0], config)

@@ -254,38 +254,6 @@ func (w overlayWorld) killNode(n *lab.Node) {
 	}
 }
 
-// overlayPageBlock returns the code block of docs/guides/layer2.md in a language.
-func (w *world) overlayPageBlock(language string) string {
-	w.t.Helper()
-	page, err := os.ReadFile("../../docs/guides/layer2.md")
-	w.must(err)
-	_, rest, found := strings.Cut(string(page), "```"+language+"\n")
-	if !found {
-		w.t.Fatalf("docs/guides/layer2.md has no block in %s", language)
-	}
-	block, _, _ := strings.Cut(rest, "```")
-	return block
-}
-
-// overlayPageServers has the language of each server's configuration in docs/guides/layer2.md.
-var overlayPageServers = map[string]string{lab.ServerKea: "json", lab.ServerDnsmasq: "ini"}
-
-// startPageServer runs a server from its configuration in docs/guides/layer2.md, until the test ends. changes are pairs
-// of a text there and its replacement.
-func (w *world) startPageServer(kind string, changes ...string) *lab.SiteServer {
-	w.t.Helper()
-	config := strings.NewReplacer(changes...).Replace(w.overlayPageBlock(overlayPageServers[kind]))
-	server, err := w.Lab.Overlay.StartConfigured(w.t.Context(), kind, config)
-	w.must(err)
-	w.t.Cleanup(func() {
-		if w.t.Failed() {
-			w.t.Log(server.Log())
-		}
-		w.must(server.Stop(context.Background()))
-	})
-	return server
-}
-
 // testOverlayRejected adds a layer2 network to a site whose OVN can't relay DHCP. The NAD must be told why, and get no
 // rows.
 func (w *world) testOverlayRejected() {

@@ -44,9 +44,8 @@ func (w *world) socketArgs(node int) []string {
 // fromPolicyGuide returns the first code block of the guide that has a text.
 func (w *world) fromPolicyGuide(text string) string {
 	w.t.Helper()
-	page, err := os.ReadFile("../../docs/guides/policies.md")
-	w.must(err)
-	for _, block := range regexp.MustCompile("(?ms)^```\\w*\n(.*?)^```$").FindAllStringSubmatch(string(page), -1) {
+	page := manual.ReadInDefault(w.t, "docs/guides/policies.md")
+	for _, block := range regexp.MustCompile("(?ms)^```\\w*\n(.*?)^```$").FindAllStringSubmatch(page, -1) {
 		if strings.Contains(block[1], text) {
 			return block[1]
 		}

@@ -8,7 +8,6 @@ package e2e
 import (
 	"encoding/json"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -25,10 +24,9 @@ import (
 // applyOverlayExample replaces the world's network by that of the example, and returns the example's pod.
 func (w *world) applyOverlayExample() *corev1.Pod {
 	w.t.Helper()
-	example, err := os.ReadFile("../../deploy/examples/overlay.yaml")
-	w.must(err)
-	nadText, podText, _ := strings.Cut(string(example), "---\n")
-	if !strings.HasSuffix(nadText, w.overlayPageBlock("yaml")) {
+	example := manual.ReadInDefault(w.t, "deploy/examples/overlay.yaml")
+	nadText, podText, _ := strings.Cut(example, "---\n")
+	if !strings.HasSuffix(nadText, w.guideBlock("layer2.md", "yaml")) {
 		w.t.Fatal("docs/guides/layer2.md has another network than deploy/examples/overlay.yaml")
 	}
 	w.must(w.Delete("nad", "default", "lan")) // it has the same addresses
@@ -77,10 +75,5 @@ func TestSiteOverlayPage(t *testing.T) {
 	pod := w.Pod(example.Namespace, example.Name, 1, "uid-example")
 	pod.Annotations = example.Annotations
 	w.callCNI(1, w.prepareAdd(pod, w.lan))
-	w.waitForManual(manual.Output{
-		Page:    "docs/guides/layer2.md",
-		Command: "kubectl ovn-dhcp trace pod default/blue-web",
-		Await:   []string{"all in order"},
-		Only:    []string{"ok +(gateway node|next hop|DHCP server) ", "^all in order"},
-	}, w.socketArgs(1)...)
+	w.waitForReport(1, w.traceArgsOn(1, pod.Name, 0), "node1 is active; standby: node2", "all in order")
 }

@@ -10,7 +10,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/netip"
-	"os"
 	"slices"
 	"strings"
 	"syscall"
@@ -33,33 +32,16 @@ type layer3World struct {
 	server *lab.SiteServer
 }
 
-func (w *world) layer3PageBlock(language string) string {
-	w.t.Helper()
-	page, err := os.ReadFile("../../docs/guides/layer3.md")
-	w.must(err)
-	_, rest, _ := strings.Cut(string(page), "```"+language+"\n")
-	block, _, _ := strings.Cut(rest, "```")
-	return block
-}
-
 func newLayer3World(t *testing.T, kind string) layer3World {
 	options := site.Options{Lab: lab.Options{Nodes: 3, OverlayGateways: 2}}
 	requireInterconnect(t, &options)
 	w := newKubeWorld(t, options)
 	w.must(runCommand(w.Lab.InPhys(t.Context(), "ip", "route", "add", "10.50.0.0/16", "via", "10.1.192.50")))
-	renewsSoon := strings.NewReplacer(`"calculate-tee-times": true`, `"renew-timer": 3`, "port=0", "port=0\ndhcp-option=option:T1,3")
-	server, err := w.Lab.Overlay.StartConfigured(t.Context(), kind, renewsSoon.Replace(w.layer3PageBlock(overlayPageServers[kind])))
-	w.must(err)
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Log(server.Log())
-		}
-		w.must(server.Stop(context.Background()))
-	})
+	server := w.startServerOfGuide("layer3.md", kind, `"calculate-tee-times": true`, `"renew-timer": 3`, "dhcp-authoritative", "dhcp-authoritative\ndhcp-option=option:T1,3")
 
 	// The world's layer2 network has no pod yet, so its topology may change.
 	var nad struct{ Spec struct{ Config string } }
-	w.must(yaml.Unmarshal([]byte(w.layer3PageBlock("yaml")), &nad))
+	w.must(yaml.Unmarshal([]byte(w.guideBlock("layer3.md", "yaml")), &nad))
 	var page map[string]any
 	w.must(json.Unmarshal([]byte(nad.Spec.Config), &page))
 	w.lan = w.lanWith(map[string]any{"topology": page["topology"], "subnets": page["subnets"], "ipam": page["ipam"]})

@@ -49,6 +49,7 @@ func (w *world) followReadme() {
 	w.t.Helper()
 	const readme = "../../README.md" // The path is relative to the guides.
 	network := w.guideNetwork(readme)
+	network.Namespace = manual.Namespace
 	w.must(w.PutNetwork(network))
 	pod := w.Pod(network.Namespace, "app", 0, "uid-app")
 	pod.Annotations = map[string]string{"k8s.v1.cni.cncf.io/networks": network.Name}

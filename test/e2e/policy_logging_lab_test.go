@@ -62,7 +62,8 @@ func TestPolicyLogging(t *testing.T) {
 	w := newKubeWorld(t, site.Options{ControllerArgs: []string{"--acl-logging-rate-limit", fmt.Sprint(rate)}})
 	example, err := os.ReadFile("../../deploy/examples/policy-logging.yaml")
 	w.must(err)
-	namespace, dbPolicy, _ := strings.Cut(string(example), "\n---\n")
+	inShop := strings.NewReplacer(manual.Namespace, "shop", "policy-for: lan", "policy-for: default/lan")
+	namespace, dbPolicy, _ := strings.Cut(inShop.Replace(string(example)), "\n---\n")
 	w.apply(namespace)
 	w.apply(dbPolicy)
 	web := w.attachMember("shop", "web", 0, map[string]string{"app": "web"}).station
@@ -77,7 +78,9 @@ func TestPolicyLogging(t *testing.T) {
 		Command: "grep -m1 'verdict=drop.*tp_dst=22,' /var/log/ovn/ovn-controller.log",
 		Varies:  []string{`\|\d+\|`, `pinctrl\d+`, `tp_src=\d+`},
 	}
-	manual.Shows(t, logLine, func() string { return w.aclLines(denied, "tp_dst=22,")[0] })
+	manual.Shows(t, logLine, func() string {
+		return strings.Replace(w.aclLines(denied, "tp_dst=22,")[0], "shop", manual.Namespace, 1)
+	})
 
 	// A flood gets the meter's first burst, and then its rate. The markers keep it from overflowing a queue.
 	const bursts, burst = 20, 50

@@ -352,11 +352,11 @@ func TestPolicyGuide(t *testing.T) {
 	w.apply(policy)
 	w.waitForTraffic("the guide's policy", stations, map[string]bool{"web>db tcp/22": true, "web>db tcp/5432": false})
 	w.waitForManual(manual.Output{Page: page, Command: "kubectl ovn-dhcp trace pod/web --to vm/db:22"})
-	w.waitForManual(manual.Output{Page: page, Command: "kubectl ovn-dhcp trace pod/web --to vm/db:5432"})
+	w.waitForFailure("trace pod/web --to vm/db:5432", "no ingress rule of MultiNetworkPolicy default/db allows it")
 
 	w.apply(strings.Replace(policy, "protocol: TCP", "protocol: tcp", 1))
 	w.waitForTraffic("an invalid policy", stations, map[string]bool{"web>db tcp/22": false})
-	w.waitForManual(manual.Output{Page: page, Command: "kubectl ovn-dhcp trace pod/web --to vm/db:22", Skip: 1, Await: []string{"is invalid"}})
+	w.waitForFailure("trace pod/web --to vm/db:22", "default/db is invalid, so none of its rules allows traffic", "must be TCP, UDP or SCTP")
 
 	w.deleteObject("MultiNetworkPolicy", "default", "db")
 	w.testIsolatedPorts(stations)

@@ -16,7 +16,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/status"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/manual"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
@@ -53,7 +52,7 @@ func TestRoutedRacks(t *testing.T) {
 	w.waitForLostPings(stranger, server)
 	w.waitForPing(client, server)
 	w.waitForVerdict(status.Reachable, "server", "client")
-	w.waitForManual(manual.Output{Page: "docs/guides/routed-racks.md", Command: "kubectl ovn-dhcp status", Only: []string{"^NAMESPACE", "^default +(client|server) "}})
+	w.waitForStatusWith("client", "10.1.2.", "bound")
 	w.waitForReport(1, w.traceArgsOn(1, "client", 0), "all in order")
 	args := []string{"trace", "network", "lan", w.sourceFlag, "--controller-socket", w.ControllerSocket(0), "--node-socket", w.CNISocket(0) + "," + w.CNISocket(1)}
 	w.waitForReport(0, args, "unless each rack has its own routed subnet")

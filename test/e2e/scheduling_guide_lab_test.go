@@ -46,7 +46,7 @@ func TestSchedulingGuide(t *testing.T) {
 	patchNode("node2", `{"spec": {"taints": null}}`)
 	patchNode("node1", `{"spec": {"unschedulable": true}}`)
 	w.apply(w.guideObject(guide, "Pod"))
-	w.waitForManual(manual.Output{Page: page, Command: "kubectl ovn-dhcp trace pod/printer", Only: []string{"^OUTAGE: NoNodeForNetwork"}, Await: []string{"NoNodeForNetwork"}}, w.socketArgs(0)...)
+	w.waitForFailure("trace pod/printer "+strings.Join(w.socketArgs(0), " "), "OUTAGE: NoNodeForNetwork", "on node2, ovn-dhcp-ipam.io/physnet.100 is not offered", "on node1, scheduling is disabled")
 	w.waitForAdminReport([]string{"status", "--problems"}, "printer", "NoNodeForNetwork")
 	w.waitForFailure("health", "1 in outage", "NoNodeForNetwork (pod default/printer)")
 }

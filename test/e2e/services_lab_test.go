@@ -245,7 +245,7 @@ func (w kubeWorld) waitForServiceEvents(last string) {
 	})
 }
 
-// applyFile applies a manifest.
+// applyFile applies a manifest. An example goes into the namespace default.
 func (w kubeWorld) applyFile(path string) {
 	w.t.Helper()
 	for _, text := range w.documents(path) {
@@ -257,7 +257,7 @@ func (w kubeWorld) documents(path string) []string {
 	w.t.Helper()
 	data, err := os.ReadFile(path)
 	w.must(err)
-	return strings.Split(string(data), "\n---\n")
+	return strings.Split(manual.InDefault(string(data)), "\n---\n")
 }
 
 func (w kubeWorld) startWriter(name string) *lab.Process {

@@ -51,7 +51,7 @@ func TestGuidesWithGrants(t *testing.T) {
 
 	ldap, _ := follow("static-addresses.md")
 	w.waitForPing(ldap, "-I", "10.1.192.20", host)
-	w.waitForGuideStatus("static-addresses.md", "ldap", "10.1.192.20/24 static")
+	w.waitForStatusWith("ldap", "10.1.192.20/24 static")
 
 	proxy, _ := follow("virtual-ips.md")
 	second := w.guidePod("virtual-ips.md")
@@ -59,10 +59,10 @@ func TestGuidesWithGrants(t *testing.T) {
 	w.startGuidePod(second, w.lan)
 	w.runIn(proxy, "ip", "address", "add", "10.1.192.30/32", "dev", "net1")
 	w.waitForPing(proxy, "-I", "10.1.192.30", host)
-	w.waitForGuideStatus("virtual-ips.md", "-l app=proxy", "+10.1.192.30")
+	w.waitForStatusWith("-l app=proxy", "+10.1.192.30")
 
 	vpn, addr := follow("appliances.md")
-	w.waitForGuideStatus("appliances.md", "vpn", ">10.8.0.0/16")
+	w.waitForStatusWith("vpn", ">10.8.0.0/16")
 	w.runInPhys("ip route add 10.8.0.0/16 via " + addr.Addr().String())
 	w.runIn(vpn, "ip", "address", "add", "10.8.0.1/32", "dev", "net1")
 	w.waitForPing(vpn, "-I", "10.8.0.1", host)
@@ -72,5 +72,5 @@ func TestGuidesWithGrants(t *testing.T) {
 	}
 	follow(gatewayGuide)
 	w.waitForReachable("10.1.192.254")
-	w.waitForGuideStatus("appliances.md", "firewall", "10.1.192.254/24,>0.0.0.0/0")
+	w.waitForStatusWith("firewall", "10.1.192.254/24,>0.0.0.0/0")
 }

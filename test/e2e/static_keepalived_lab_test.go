@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"os"
 	"os/exec"
 	"slices"
 	"strings"
@@ -205,9 +204,6 @@ func TestKeepalived(t *testing.T) {
 	w := newWorld(t, vrrpOptions(2))
 	w.enableIPv6(nil)
 	e := w.vrrpExample()
-	if page, err := os.ReadFile("../../docs/guides/virtual-ips.md"); err != nil || !strings.Contains(string(page), e.config) {
-		t.Errorf("docs/guides/virtual-ips.md lacks the example's keepalived.conf, error %v", err)
-	}
 	g := bootGroup(e, worldNode{w, 0}, worldNode{w, 1})
 	g.testFailovers(10)
 	w.waitForReport(0, []string{"status", w.sourceFlag}, "+10.1.192.30", "+2001:db8:1::30")

@@ -72,6 +72,7 @@ func TestTenantsGuide(t *testing.T) {
 	shows("kubectl ovn-dhcp trace pod/visitor", manual.Output{Await: []string{"is not shared with namespace"}, Only: []string{"^OUTAGE"}})
 	w.waitForTenantsOutput("health -n demo", "OUTAGE: NotAttached (pod demo/visitor)")
 	w.testOtherRefusedStarts()
+	w.testSharedNetworkOfTenant(manifests[1])
 	w.assertTenantCannot("create net-attach-def", "patch net-attach-def", "create networkgrants", "patch multi-networkpolicies --subresource=status",
 		"create networkqoses", "list net-attach-def -n default", "create pods --subresource=exec -n ovn-dhcp-ipam")
 }
@@ -104,6 +105,20 @@ func (w defaultsWorld) testOtherRefusedStarts() {
 			w.t.Errorf("%s doesn't explain %q", tenantsPage, c.want)
 		}
 	}
+}
+
+// testSharedNetworkOfTenant moves the page's pod and policy to a shared NAD, which the tenant can't read.
+func (w defaultsWorld) testSharedNetworkOfTenant(policy string) {
+	w.putFurtherNAD("default", "shared", nil)
+	pods := map[string]*station{}
+	for _, name := range []string{"client", "server"} {
+		w.must(runCommand(w.shellOf(w.tenant, "kubectl run "+name+" --image=busybox:1 --annotations=k8s.v1.cni.cncf.io/networks=default/shared "+w.onFirstNode())))
+		pods[name] = w.startSandbox(w.sandboxOf(manual.Namespace, name), "default/shared", "net1").station
+	}
+	w.tenant.run(w.t, strings.NewReplacer("policy-for: lan", "policy-for: default/shared", "run: web", "run: client").Replace(policy), "apply", "-f", "-")
+	w.waitForTraffic("a policy on a shared network", pods, map[string]bool{"client>server tcp/22": true, "client>server tcp/5432": false})
+	w.waitForTenantsOutput("status client", "bound")
+	w.waitForTenantsOutput("trace pod/client --to pod/server:5432", "policies deny")
 }
 
 func (w defaultsWorld) waitForTenantsOutput(args, want string) {

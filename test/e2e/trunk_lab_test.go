@@ -250,7 +250,7 @@ func TestTrunkGuide(t *testing.T) {
 	v := w.startVM(m, 0)
 	g := w.bootGuestOnline(v)
 	w.leaseOnVLAN(g, v, dmz)
-	w.waitForGuideStatus(guide, "vm/firewall", "dmz", "bound")
+	w.waitForStatusWith("vm/firewall", "dmz", "bound")
 	w.waitForReport(0, append(w.traceArgs(v.pod, 0), "--network", "dmz"), "all in order")
 	guest := w.openStation(g.Netns, "eth0", v.mac, v.addr.Addr())
 	w.waitForRemedy(&member{guest, v.pod}, withVLANTag(guest.arpRequest(dmz.gateway), 40), "the tag of VLAN 40", trunk.Annotation)

@@ -91,7 +91,7 @@ func kindOf(document any) string {
 	switch {
 	case !isObject:
 		return kindSelection
-	case fields["apiVersion"] == "kubevirt.io/v1", fields["apiVersion"] == "nmstate.io/v1", fields["resourceModifierRules"] != nil, fields["Dhcp4"] != nil:
+	case fields["apiVersion"] == "kubevirt.io/v1", fields["apiVersion"] == "nmstate.io/v1", fields["resourceModifierRules"] != nil, fields["pools"] != nil:
 		return kindForeign
 	case fields["kind"] != nil:
 		return fmt.Sprint(fields["kind"])

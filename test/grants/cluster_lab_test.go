@@ -10,7 +10,9 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -21,6 +23,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/manual"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 )
 
@@ -49,7 +52,9 @@ func newCluster(t *testing.T) *cluster {
 	c.admin, err = c.Kubeconfig("admin", "system:masters")
 	c.must(err)
 	c.run("kubectl create -f " + deploy + "crds/k8s.cni.cncf.io_network-attachment-definitions.yaml")
-	c.await("kubectl create -f "+deploy+"examples/network-beside-ovn-kubernetes.yaml", "created")
+	nad := filepath.Join(t.TempDir(), "lan.yaml")
+	c.must(os.WriteFile(nad, []byte(manual.ReadInDefault(t, "deploy/examples/lan.yaml")), 0o644))
+	c.await("kubectl create -f "+nad, "created")
 	return c
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/source/directory"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/manual"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 )
 
@@ -37,7 +38,7 @@ func TestDirectory(t *testing.T) {
 	c.must(err)
 	path := t.TempDir()
 	for name, text := range map[string]string{
-		"nad.yaml":   string(nad),
+		"nad.yaml":   manual.InDefault(string(nad)),
 		"pod.yaml":   requestingPod,
 		"grant.yaml": valid + "metadata: {name: good}",
 		"wrong.yaml": valid + "  stations: 8\nmetadata: {name: bad}",

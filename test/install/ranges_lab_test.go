@@ -45,6 +45,7 @@ func TestChartNamesUnknownNetwork(t *testing.T) {
 	admin, err := plane.Kubeconfig("admin", "system:masters")
 	must(t, err)
 	must(t, plane.InstallCRDs(t.Context()))
+	tool(t, "kubectl", "--kubeconfig", admin, "create", "namespace", "demo")
 	tool(t, "kubectl", "--kubeconfig", admin, "apply", "-f", "examples/network-beside-ovn-kubernetes.yaml")
 	for network, want := range map[string]bool{"lan": false, "lna": true} {
 		out := tool(t, "helm", "--kubeconfig", admin, "install", "ipam", "chart", "--dry-run=server", rangeValue(network, "10.1.192.10", "10.1.192.0/24", ""))

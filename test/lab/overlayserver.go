@@ -39,12 +39,12 @@ func (o *Overlay) StartKea(ctx context.Context, t1, t2 time.Duration) (*Kea, err
 var configuredPrograms = map[string]siteProgram{
 	ServerDnsmasq: {
 		name:    dnsmasqProgram.name,
-		command: "mkdir misc\nln -s misc/dnsmasq.leases leases\n" + dnsmasqProgram.command,
+		command: "mkdir -p misc\nln -sf misc/dnsmasq.leases leases\n" + dnsmasqProgram.command,
 		ready:   dnsmasqProgram.ready,
 	},
 	ServerKea: {
 		name:    keaProgram.name,
-		command: "mkdir kea /run/kea\nln -s kea/kea-leases4.csv leases\nexport KEA_LOCKFILE_DIR=none\nexec ld.so /usr/sbin/kea-dhcp4 -c kea.conf",
+		command: "mkdir -p kea /run/kea\nln -sf kea/kea-leases4.csv leases\nexport KEA_LOCKFILE_DIR=none\nexec ld.so /usr/sbin/kea-dhcp4 -c kea.conf",
 		ready:   keaProgram.ready,
 	},
 }
@@ -70,4 +70,18 @@ func (o *Overlay) StartConfigured(ctx context.Context, kind, config string) (*Si
 		return nil, fmt.Errorf("start %s: %w\n%s", program.name, err, s.Log())
 	}
 	return s, nil
+}
+
+// Reconfigure restarts a server of StartConfigured with another configuration. The server keeps its leases, but not its log.
+func (s *SiteServer) Reconfigure(ctx context.Context, config string) error {
+	if err := s.Stop(ctx); err != nil {
+		return err
+	}
+	if err := os.Remove(s.daemons[0].log); err != nil { // It says that the old daemon was ready.
+		return err
+	}
+	s.daemons = nil
+	ctx, cancel := s.lab.bounded(ctx)
+	defer cancel()
+	return s.run(ctx, configuredPrograms[s.config.Kind], []byte(config))
 }
