@@ -15,14 +15,17 @@ import (
 // A Change lists the first release that has some commit in each series, the oldest first. All later series have it too.
 type Change []string
 
+// untagged is the version that builds of OVN's branch 24.09 report. It was never released, so nobody can upgrade to it.
+const untagged = "24.09.4"
+
 // These are changes of OVN. The comments name a commit of the newest series.
 var (
 	// PortRecreation (185849bcc) removes the flows of a port that is deleted and created again at once.
 	PortRecreation = Change{"25.03.0"}
 	// SolicitationCheck (35144aba9) drops a neighbor solicitation that names another MAC address.
-	SolicitationCheck = Change{"24.03.8", "24.09.4", "25.03.3", "25.09.3", "26.03.0"}
+	SolicitationCheck = Change{"24.03.8", untagged, "25.03.3", "25.09.3", "26.03.0"}
 	// VirtualARP (d9e2393e9) lets ARP from a port's own MAC address name its virtual one.
-	VirtualARP = Change{"24.03.8", "24.09.4", "25.03.3", "25.09.3", "26.03.0"}
+	VirtualARP = Change{"24.03.8", untagged, "25.03.3", "25.09.3", "26.03.0"}
 )
 
 // A Fault is in all releases that have Since, but lack Fixed.
@@ -90,6 +93,7 @@ func (c Change) IsMissingIn(text string) bool { return Series(text) != "" && !c.
 
 // String lists the releases for a message.
 func (c Change) String() string {
+	c = slices.DeleteFunc(slices.Clone(c), func(release string) bool { return release == untagged })
 	last := len(c) - 1
 	if last == 0 {
 		return c[0]

@@ -21,6 +21,15 @@ func TestBackports(t *testing.T) {
 	}
 }
 
+func TestMessagesNameOnlyReleases(t *testing.T) {
+	if got, want := VirtualARP.String(), "24.03.8, 25.03.3, 25.09.3 and 26.03.0"; got != want {
+		t.Errorf("a message lists %q, want %q", got, want)
+	}
+	if VirtualARP.IsMissingIn("24.09.4") {
+		t.Error("a build of the branch 24.09 is said to lack the change")
+	}
+}
+
 func TestFaults(t *testing.T) {
 	for version, want := range map[string]bool{
 		"": false, "25.03.3": false, "25.09.0": true, "25.09.3-2.el9": true, "25.09.4-1.el9": false, "26.03.1-5.fc44": true, "26.03.2": false, "26.09.0": false,
