@@ -51,7 +51,7 @@ func TestOldestKubernetes(t *testing.T) {
 func oldestControlPlane(t *testing.T) *kube.ControlPlane {
 	t.Helper()
 	w := &world{t: t}
-	api := kube.New(t, kube.Options{Bin: kube.ToolPath(t, "etcd", "oldest-kubernetes"), Audit: dropsEvents()})
+	api := kube.New(t, kube.Options{Oldest: true, Audit: dropsEvents()})
 	chart, err := os.ReadFile("../../deploy/chart/Chart.yaml")
 	w.must(err)
 	oldest := regexp.MustCompile(`kubeVersion: ">=(\d+\.\d+\.)`).FindSubmatch(chart)[1]

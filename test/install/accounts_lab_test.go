@@ -44,7 +44,7 @@ func TestForbiddenWrites(t *testing.T) {
 func TestForbiddenWritesOnOldestKubernetes(t *testing.T) {
 	testenv.Declare(t, testenv.System, testenv.Long)
 	t.Parallel()
-	plane := kube.New(t, kube.Options{Bin: kube.ToolPath(t, "etcd", "oldest-kubernetes")})
+	plane := kube.New(t, kube.Options{Oldest: true})
 	// This server rejects some rules in the CRDs' files, which the controller then leaves out.
 	cluster, err := installation.NewCluster(plane.Admin, namespace, slog.New(slog.DiscardHandler))
 	must(t, err)

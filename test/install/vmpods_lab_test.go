@@ -70,7 +70,7 @@ func TestOnlyKubeVirtMarksPods(t *testing.T) {
 func TestOnlyKubeVirtMarksPodsOnOldestKubernetes(t *testing.T) {
 	testenv.Declare(t, testenv.System, testenv.Long)
 	t.Parallel()
-	testOnlyKubeVirtMarksPods(t, kube.New(t, kube.Options{Bin: kube.ToolPath(t, "etcd", "oldest-kubernetes")}))
+	testOnlyKubeVirtMarksPods(t, kube.New(t, kube.Options{Oldest: true}))
 }
 
 func testOnlyKubeVirtMarksPods(t *testing.T, plane *kube.ControlPlane) {

@@ -34,6 +34,8 @@ type Options struct {
 	Dir string
 	// Bin has the folders with etcd and kube-apiserver, in the form of PATH. "" means those of Tools.
 	Bin string
+	// Oldest selects the API server of the oldest supported Kubernetes, which "make oldest-kubernetes" installs.
+	Oldest bool
 	// Log gets a line for each thing that is started. nil means none.
 	Log *slog.Logger
 	// Audit records the requests, for Requests.
@@ -61,6 +63,7 @@ type ControlPlane struct {
 
 	log       *slog.Logger
 	bin       string
+	oldest    bool
 	audit     bool
 	admission string
 	address   netip.Addr
@@ -124,13 +127,17 @@ func begin(ctx context.Context, o Options) (*ControlPlane, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, startTimeout, fmt.Errorf("not done within %v", startTimeout))
 	defer cancel()
 
-	c := &ControlPlane{log: o.Log, bin: o.Bin, audit: o.Audit, admission: o.AdmissionConfig}
+	c := &ControlPlane{log: o.Log, bin: o.Bin, oldest: o.Oldest, audit: o.Audit, admission: o.AdmissionConfig}
 	if c.log == nil {
 		c.log = slog.New(slog.DiscardHandler)
 	}
 	var err error
 	if c.bin == "" {
-		if c.bin, err = Tools(ctx, "etcd", "kube-apiserver"); err != nil {
+		server := "kube-apiserver"
+		if o.Oldest {
+			server = "oldest-kubernetes"
+		}
+		if c.bin, err = Tools(ctx, "etcd", server); err != nil {
 			return nil, err
 		}
 	}

@@ -94,12 +94,14 @@ func (c *ControlPlane) StartAPIServer(ctx context.Context) error {
 		"--service-cluster-ip-range=10.96.0.0/16", "--endpoint-reconciler-type=none",
 		// Kubernetes 1.36 has these policies by default.
 		"--feature-gates=MutatingAdmissionPolicy=true", "--runtime-config=admissionregistration.k8s.io/v1beta1=true",
-		// Kubernetes 1.30 needs this for KubeconfigOnNode, which has no pod to bind a token to.
-		"--feature-gates=ServiceAccountTokenNodeBinding=true",
 		// Some clusters have this plugin. It requires a right of whoever sets blockOwnerDeletion.
 		"--enable-admission-plugins=OwnerReferencesPermissionEnforcement",
 		c.admissionFlag(),
 	)
+	if c.oldest {
+		// Kubernetes 1.30 needs this for KubeconfigOnNode, which has no pod to bind a token to. Version 1.38 rejects the gate.
+		flags = append(flags, "--feature-gates=ServiceAccountTokenNodeBinding=true")
+	}
 	c.apiserver, err = start(c.file("kube-apiserver.log"), path, flags...)
 	if err != nil {
 		return fmt.Errorf("start kube-apiserver: %w", err)

@@ -12,7 +12,8 @@
 #
 # If a module has a file conda.txt and micromamba is installed, its programs are
 # the conda-forge packages in that file, which saves many minutes. Otherwise, or
-# with TOOLS_FROM=source, they are built from the versions in go.mod.
+# with TOOLS_FROM=source, they are built from the versions in go.mod, which can
+# be newer than any that conda-forge has.
 #
 # The last line of the output is the folders with the programs, in the form of
 # PATH; whatever else there is to say goes to standard error. The folders are
@@ -126,6 +127,7 @@ build() {
 }
 
 # provide MODULE FOLDER PACKAGE... adds programs to the module's folder, and removes the folders of other versions.
+# It keeps the folders for both values of TOOLS_FROM, so that switching between them repeats no build.
 provide() {
 	local name=$1 to=$2 temporary=$cache/$1.tmp old
 	shift 2
@@ -135,7 +137,7 @@ provide() {
 	mv "$temporary"/bin/* "$to/"
 	rm -rf "$temporary"
 	for old in "$cache/$name"-*; do
-		[ "$old" = "$to" ] || rm -rf "$old"
+		[ "$old" = "$(TOOLS_FROM='' folder "$name")" ] || [ "$old" = "$(TOOLS_FROM=source folder "$name")" ] || rm -rf "$old"
 	done
 }
 
