@@ -250,6 +250,7 @@ GENERATED = models api deploy/crds deploy/chart/files/flags.yaml nbdb/hostclient
 lint: vet ## run vet, staticcheck and actionlint, and check the other modules and generated code
 	$(STATIC) go vet -tags grpcnotrace ./dhcp ./cniserver/internal/core/fault ./internal/base/panics
 	$(STATIC) go vet -C deploy/image .
+	$(STATIC) go vet -C nbdb/hostclient/ovnkube .
 	$(STATIC) go vet -C test/embed -tags lab,$(TEST_TAGS) ./...
 	$(STATIC) $(LESS_GC) go run $(STATICCHECK) -tags $(TAGS) ./...
 	$(STATIC) go run $(ACTIONLINT)

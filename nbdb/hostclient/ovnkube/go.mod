@@ -2,6 +2,8 @@ module github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb/hostclient/ovnkube
 
 go 1.27.0
 
+// This is the oldest supported version, that of OVN-Kubernetes 1.4. A later one here would force an upgrade on such a host.
+// test/embed tests the adapter with the newest release.
 require github.com/ovn-kubernetes/libovsdb v0.8.2-0.20260302130604-c07ce22366ac
 
 require (
