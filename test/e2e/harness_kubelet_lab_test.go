@@ -29,7 +29,7 @@ import (
 
 // serveExec stands in for a node's kubelet when a command asks the daemons through the API server.
 func (w kubeWorld) serveExec(node int) {
-	sockets := map[string]string{"node": w.CNISocket(node), "controller": w.ControllerSocketFor(0, node)}
+	sockets := map[string]string{"node": w.CNISocket(node), "controller": w.ControllerSocketFor(w.LastController(), node)}
 	mux := http.NewServeMux()
 	mux.HandleFunc("/exec/"+site.Namespace+"/{pod}/", func(response http.ResponseWriter, request *http.Request) {
 		daemon, _, _ := strings.Cut(request.PathValue("pod"), "-")

@@ -64,7 +64,7 @@ func partFaults() []partFault {
 		{part: healthrules.PartName(dependency.Northd), how: "paused while idle", begin: frozen("central/ovn-northd"), state: healthrules.Unchecked, cause: "has no working ovn-northd"},
 		{part: healthrules.PartName(dependency.AnnotationKey), how: "deleted", begin: dependencyWorld.deleteAnnotationKey, state: healthrules.Broken, cause: "annotation's key", isSlow: true},
 		{part: healthrules.CNIPlugin, how: "misplaced", begin: dependencyWorld.misplacePlugin, state: healthrules.Broken, cause: podevent.PluginNotInstalled},
-		{part: healthrules.AdmissionPolicies, how: "unbound", begin: dependencyWorld.deleteBinding, state: healthrules.Broken, cause: "Binding ovn-dhcp-ipam-annotation does not exist"},
+		{part: healthrules.AdmissionPolicies, how: "unbound", begin: dependencyWorld.deleteBinding, state: healthrules.Broken, cause: "Binding ovn-dhcp-ipam-vm-instances does not exist"},
 		{part: healthrules.Networks, how: "invalid with pods", begin: dependencyWorld.spoilUsedNAD, state: healthrules.Broken, cause: podevent.InvalidNetworkConfig},
 		{part: healthrules.Networks, how: "invalid without pods", begin: dependencyWorld.addInvalidNAD, state: healthrules.Broken, cause: podevent.InvalidNetworkConfig, isTenants: true},
 		{part: healthrules.Networks, how: "misspelled", begin: selecting("lna", ""), state: healthrules.Broken, cause: podevent.NetworkNotFound, isTenants: true},
@@ -165,10 +165,10 @@ func (fault dependencyFault) withWork(w dependencyWorld) func() {
 	if !fault.needsWork {
 		return fault.begin(w)
 	}
-	name := "waiting-for-" + string(fault.name)
 	var adds []site.Call
 	for _, namespace := range []string{"default", "shop"} { // One namespace's webhook leaves the daemon ready.
-		adds = append(adds, w.prepareAdd(w.Pod(namespace, name, 0, "uid-"+namespace+name), w.lan))
+		name := namespace + "-" + string(fault.name)
+		adds = append(adds, w.prepareAdd(w.Pod(namespace, name, 0, "uid-"+name), w.lan))
 	}
 	repair := fault.begin(w)
 	for _, add := range adds {
@@ -188,13 +188,16 @@ func (w dependencyWorld) stopNodeDaemon() func() {
 }
 
 func (w dependencyWorld) pauseController() func() {
-	w.must(w.SignalController(0, syscall.SIGSTOP))
-	return func() { w.must(w.SignalController(0, syscall.SIGCONT)) }
+	w.must(w.SignalController(w.LastController(), syscall.SIGSTOP))
+	return func() { w.must(w.SignalController(w.LastController(), syscall.SIGCONT)) }
 }
 
 func (w dependencyWorld) stopController() func() {
-	w.must(w.StopController(0, syscall.SIGTERM))
-	return func() { w.must(w.StartController()) }
+	w.must(w.StopController(w.LastController(), syscall.SIGTERM))
+	return func() {
+		w.must(w.StartController())
+		w.serveExec(0)
+	}
 }
 
 // hangKubelet also checks that status blames no daemon, and still shows the pod's port.
@@ -263,8 +266,10 @@ func (w dependencyWorld) misplacePlugin() func() {
 }
 
 func (w dependencyWorld) deleteBinding() func() {
+	w.applyFile("../../deploy/base/admission-kubevirt.yaml")
+	w.waitForHealthy()
 	bindings := w.api.Client.AdmissionregistrationV1().ValidatingAdmissionPolicyBindings()
-	binding, err := bindings.Get(w.t.Context(), "ovn-dhcp-ipam-annotation", metav1.GetOptions{})
+	binding, err := bindings.Get(w.t.Context(), "ovn-dhcp-ipam-vm-instances", metav1.GetOptions{})
 	w.must(err)
 	w.must(bindings.Delete(w.t.Context(), binding.Name, metav1.DeleteOptions{}))
 	return func() {

@@ -73,6 +73,9 @@ func (s *Site) controllerFile(i, zone int, extension string) string {
 	return filepath.Join(s.Lab.Dir, name+extension)
 }
 
+// LastController returns the index of the controller that was started last.
+func (s *Site) LastController() int { return max(len(s.controllers)-1, 0) }
+
 // ControllerSocket returns the socket on which a controller of the first zone answers questions.
 func (s *Site) ControllerSocket(i int) string { return s.controllerFile(i, 0, ".sock") }
 
