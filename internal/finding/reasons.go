@@ -68,7 +68,7 @@ const (
 	// OfNode means that the fault is repaired on the node, once for all of its networks.
 	OfNode
 	// TenantInput means that the fault is in what a namespace's users have written, and harms only that namespace. If it is about a
-	// NAD, that holds only while no workload works on the NAD.
+	// NAD, that holds only while no workload is attached to the NAD.
 	TenantInput
 )
 

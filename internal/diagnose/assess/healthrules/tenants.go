@@ -25,11 +25,11 @@ func (h *Health) setMistakesApart(c Cluster) (faults []finding.Finding) {
 	if c.Namespace != "" {
 		return h.Findings
 	}
-	working := c.workingNADs()
+	used := c.usedNADs()
 	namespaces := sets.New[string]()
 	var mistakes []finding.Finding
 	for _, f := range h.Findings {
-		if !isTenantsMistake(f, working) {
+		if !isTenantsMistake(f, used) {
 			faults = append(faults, f)
 			continue
 		}
@@ -50,13 +50,24 @@ func (h Health) Apart() (faults, mistakes Health) {
 	return faults, mistakes
 }
 
-// isTenantsMistake reports whether a fault is in what a namespace's users have written. working has the NADs on which a workload works.
-// Such a NAD has been accepted, so its rejection may be the fault of a new version.
-func isTenantsMistake(f finding.Finding, working sets.Set[string]) bool {
+// isTenantsMistake reports whether a fault is in what a namespace's users have written. A NAD in used has been accepted before,
+// so its rejection may be the fault of a new version.
+func isTenantsMistake(f finding.Finding, used sets.Set[string]) bool {
 	isInput := finding.RowOf(f.Reason).Has(finding.TenantInput) ||
 		slices.ContainsFunc(f.Remedies, func(r finding.Remedy) bool { return r.Name == finding.CorrectRequest })
-	isOfWorkingNAD := f.Subject.Kind == finding.Network && working.Has(podnet.NADName(f.Subject.Network))
-	return isInput && f.Subject.Namespace != "" && !isOfWorkingNAD
+	isOfUsedNAD := f.Subject.Kind == finding.Network && used.Has(podnet.NADName(f.Subject.Network))
+	return isInput && f.Subject.Namespace != "" && !isOfUsedNAD
+}
+
+// usedNADs returns the NADs to which a workload is attached. The rejection of its NAD puts such a workload at risk, so it need not work.
+func (c Cluster) usedNADs() sets.Set[string] {
+	used := sets.New[string]()
+	for _, a := range c.Attachments {
+		if a.Works || a.Address != "" {
+			used.Insert(a.NAD)
+		}
+	}
+	return used
 }
 
 // invalidSelections returns a finding for each pod whose networks are unknown, in the order of their names.

@@ -39,7 +39,7 @@ func TestOnlyTenantsInputLeavesTheClusterHealthy(t *testing.T) {
 		c := workingCluster()
 		c.Attachments = []ListedAttachment{
 			{Workload: "web", Pod: types.NamespacedName{Namespace: "shop"}, NAD: test.finding.Subject.Network, Node: "a", Findings: []finding.Finding{test.finding}},
-			{Workload: "db", NAD: "shop/working", Node: "a", Works: true},
+			{Workload: "db", NAD: "shop/working", Node: "a", Address: "10.0.0.2/24"},
 		}
 		h := OfCluster(c)
 		if len(h.Findings) != 1 || (h.State == Healthy) != test.isMistake || slices.Equal(h.NamespacesWithMistakes, []string{"shop"}) != test.isMistake {
