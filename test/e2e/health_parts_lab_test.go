@@ -68,7 +68,7 @@ func partFaults() []partFault {
 		{part: healthrules.Networks, how: "invalid with pods", begin: dependencyWorld.spoilUsedNAD, state: healthrules.Broken, cause: podevent.InvalidNetworkConfig},
 		{part: healthrules.Networks, how: "invalid without pods", begin: dependencyWorld.addInvalidNAD, state: healthrules.Broken, cause: podevent.InvalidNetworkConfig, isTenants: true},
 		{part: healthrules.Networks, how: "misspelled", begin: selecting("lna", ""), state: healthrules.Broken, cause: podevent.NetworkNotFound, isTenants: true},
-		{part: healthrules.Networks, how: "named invalidly", begin: selecting("LAN_1", ""), state: healthrules.Broken, cause: "LAN_1", isTenants: true},
+		{part: healthrules.Workloads, how: "with an impossible name", begin: selecting(`[{"name": "lan%"}]`, ""), state: healthrules.Broken, cause: "lan%", isTenants: true},
 		{part: healthrules.Policies, how: "invalid", begin: applied(invalidShopPolicy), state: healthrules.Broken, cause: podevent.InvalidPolicy, isTenants: true},
 		{part: healthrules.Grants, how: "invalid", begin: applied(grantForMissingNAD), state: healthrules.Broken, cause: podevent.InvalidGrant},
 		{part: healthrules.Workloads, how: "with an unreadable selection", begin: selecting(`[{"name": lan}]`, ""), state: healthrules.Broken, cause: podevent.InvalidNetworkSelection, isTenants: true},

@@ -33,6 +33,7 @@ import (
 	"k8s.io/streaming/pkg/httpstream"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/source/kube"
 )
@@ -134,6 +135,9 @@ func (u *User) IsMissing(ctx context.Context, resource, name string) bool {
 
 // NAD reads a NetworkAttachmentDefinition.
 func (u *User) NAD(ctx context.Context, namespace, name string) (*unstructured.Unstructured, error) {
+	if !finding.IsObjectName(namespace) || !finding.IsObjectName(name) { // A pod can select any text, for which no request may be possible.
+		return nil, apierrors.NewNotFound(kube.NADResource().GroupResource(), name)
+	}
 	return u.dynamic.Resource(kube.NADResource()).Namespace(namespace).Get(ctx, name, metav1.GetOptions{})
 }
 
