@@ -81,7 +81,7 @@ func (w kubeWorld) testViewOfNamespaceAdmin(db *vm) {
 		}, metav1.CreateOptions{})
 		w.must(err)
 	}
-	w.waitForManual(manual.Output{Page: kubectlTour, Command: "kubectl ovn-dhcp trace vm/db", Await: []string{"not checked:", ": reachable"}}, "--as", "tenant")
+	w.waitForAdminReport([]string{"trace", "vm/db", "--as", "tenant"}, "runs virtual machine db", db.addr.String(), "reachability: reachable", "not checked:", "pods/exec")
 	// status can read neither the daemons' pods nor the policies, and trace has one line for all that it lacks.
 	for command, unread := range map[string]int{"status": 2, "trace": 1} {
 		out, err := w.runProduct(command, db.addr.Addr().String(), "--as", "tenant")
