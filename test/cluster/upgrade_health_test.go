@@ -64,25 +64,29 @@ func checkNeverUnhealthy(t *testing.T, plugin string, upgrade func()) {
 	awaitHealthy(t, plugin)
 }
 
-// upgradeToBrokenImages gives each daemon an image that can't be pulled, and one that crashes. health must not let such an upgrade
+// TestUpgradeToBrokenImages gives each daemon an image that can't be pulled, and one that crashes. health must not let such an upgrade
 // pass, although the old pods still do most of the work, and must let the rollback pass.
-func upgradeToBrokenImages(t *testing.T, all []attached) {
+func TestUpgradeToBrokenImages(t *testing.T) {
+	installed(t)
+	all := workloads(t)
 	plugin := buildPlugin(t)
 	for _, daemon := range []struct{ workload, container string }{
 		{"daemonset/ovn-dhcp-ipam-node", "node"},
 		{"deployment/ovn-dhcp-ipam-controller", "controller"},
 	} {
+		setContainer := func(t *testing.T, fields string) {
+			shell(t, fmt.Sprintf(`kubectl -n ovn-dhcp-ipam patch %s --patch '{"spec": {"template": {"spec": {"containers": [{"name": %q, %s}]}}}}'`,
+				daemon.workload, daemon.container, fields))
+		}
+		image := shell(t, "kubectl -n ovn-dhcp-ipam get "+daemon.workload+" -o jsonpath='{.spec.template.spec.containers[0].image}'")
 		for _, fault := range []struct{ name, fields, cause string }{
-			{"is missing", `image: "` + pushedImage + `-missing"`, "-missing"},
-			{"crashes", `image: "busybox:1", command: [sh, -c, "sleep 3; echo 'panic: broken'; exit 2"]`, "panic: broken"},
+			{"is missing", `"image": "` + pushedImage + `-missing"`, "-missing"},
+			{"crashes", `"image": "busybox:1", "command": ["sh", "-c", "sleep 3; echo panic: broken; exit 2"]`, "panic: broken"},
 		} {
 			t.Run(daemon.container+" "+fault.name, func(t *testing.T) {
 				awaitHealthy(t, plugin)
-				patch := fmt.Sprintf("{spec: {template: {spec: {containers: [{name: %s, %s}]}}}}", daemon.container, fault.fields)
-				change := "kubectl -n ovn-dhcp-ipam patch " + daemon.workload + " --patch-file /dev/stdin <<'END'\n%s\nEND"
-				image := shell(t, "kubectl -n ovn-dhcp-ipam get "+daemon.workload+" -o jsonpath='{.spec.template.spec.containers[0].image}'")
-				shell(t, fmt.Sprintf(change, patch))
-				defer shell(t, fmt.Sprintf(change, fmt.Sprintf("{spec: {template: {spec: {containers: [{name: %s, image: %q, command: null}]}}}}", daemon.container, image)))
+				setContainer(t, fault.fields)
+				defer setContainer(t, fmt.Sprintf(`"image": %q, "command": null`, image))
 				eventually(t, func() string {
 					out, err := try("control " + plugin + " health --wait --timeout 30s")
 					if err == nil {

@@ -38,7 +38,6 @@ func TestUpgradeUnderTraffic(t *testing.T) {
 	remove(t)
 	t.Run("in-place", func(t *testing.T) {
 		all := upgradeUnderTraffic(t, released, "databases.northbound=$OVN_NB_DB,databases.southbound=$OVN_SB_DB", "network.yaml")
-		t.Run("broken image", func(t *testing.T) { upgradeToBrokenImages(t, all) })
 		t.Run("wrong paths.netns", func(t *testing.T) { upgradeWithWrongNetnsPath(t, all) })
 	})
 	t.Run("interconnect with OVN-Kubernetes' key", func(t *testing.T) {

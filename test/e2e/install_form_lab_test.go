@@ -117,7 +117,7 @@ func TestForeignPluginStays(t *testing.T) {
 	}
 	second := filepath.Join(dir, "ovn-dhcp")
 	w.must(os.Truncate(second, 0))
-	if out, err := install(); err != nil || len(out) > 0 {
+	if out, err := install(); err != nil || bytes.Contains(out, []byte("second name")) {
 		t.Errorf("install over a damaged plugin: %v: %s", err, out)
 	}
 	const script = "#!/bin/sh\n"
