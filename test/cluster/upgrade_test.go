@@ -40,17 +40,19 @@ func TestUpgradeUnderTraffic(t *testing.T) {
 		all := upgradeUnderTraffic(t, released, "databases.northbound=$OVN_NB_DB,databases.southbound=$OVN_SB_DB", "network.yaml")
 		t.Run("wrong paths.netns", func(t *testing.T) { upgradeWithWrongNetnsPath(t, all) })
 	})
+	// Unlike OVN-Kubernetes, the test's nodes don't have ovn-controller's socket beside the databases. health needs to reach it.
+	const zones = "form=interconnect,node.args={--ovn-run-dir=/var/run/ovn}"
 	t.Run("interconnect with OVN-Kubernetes' key", func(t *testing.T) {
 		useZones(t)
 		shell(t, `kubectl create namespace ovn-dhcp-ipam
 			kubectl -n ovn-dhcp-ipam create configmap ovn-dhcp-ipam-installation --from-literal=annotation-key=k8s.ovn.org/pod-networks`)
-		all := upgradeUnderTraffic(t, released, "form=interconnect", "network-beside-ovn-kubernetes.yaml")
+		all := upgradeUnderTraffic(t, released, zones, "network-beside-ovn-kubernetes.yaml")
 		shell(t, "kubectl get pod "+all[0].name+" -o yaml | grep k8s.ovn.org/pod-networks:")
 	})
 	t.Run("interconnect", func(t *testing.T) {
 		useZones(t)
 		shell(t, "kubectl delete --ignore-not-found crd networkgrants.ovn-dhcp-ipam.io")
-		upgradeUnderTraffic(t, released, "form=interconnect", "network-beside-ovn-kubernetes.yaml")
+		upgradeUnderTraffic(t, released, zones, "network-beside-ovn-kubernetes.yaml")
 		shell(t, "kubectl get networkgrants")
 	})
 }
