@@ -87,7 +87,9 @@ const (
 	northdPatience = 1500 * time.Millisecond
 	// northdRest is how many times as long as it has taken a requested check stays valid. Repeated requests then add little to the
 	// work of a slow ovn-northd, and see its success.
-	northdRest = 20
+	northdRest = 100
+	// maxNorthdRest limits that time.
+	maxNorthdRest = 5 * time.Minute
 )
 
 // checkNorthdOnRequest increments nb_cfg whenever the command health asks, until ctx ends. Nothing else shows that ovn-northd has
@@ -108,7 +110,7 @@ func (s *Session) checkNorthdOnRequest(ctx context.Context) {
 			return
 		}
 		use.Report(nil)
-		validUntil = time.Now().Add(min(northdRest*time.Since(began), policyInterval))
+		validUntil = time.Now().Add(min(northdRest*time.Since(began), maxNorthdRest))
 	})
 }
 

@@ -141,8 +141,11 @@ type Patch struct {
 // references and annotations, so a tenant can put a flag there.
 func IsObjectName(name string) bool { return len(validation.IsDNS1123Subdomain(name)) == 0 }
 
-// CorrectRequest is the name of the remedy for an ADD that was refused for what the pod asks for.
-const CorrectRequest = "correct-request"
+// These are the names of the remedies for an ADD that was refused for what the pod asks for.
+const (
+	CorrectRequest   = "correct-request"
+	UseSharedNetwork = "use-shared-network"
+)
 
 // RemedyForRollingUpdate is for a pod that asks for something which only one pod can have. The old pod would never make room.
 const RemedyForRollingUpdate = "if a rolling update has started the pod beside its predecessor, set the Deployment's strategy.type to Recreate"

@@ -81,7 +81,7 @@ var checkFindings = []Row{{
 	Meaning: "`trace` was given the socket of the wrong node, or a NAD that doesn't exist.",
 	Remedy:  "Correct the flag `--network` or `--node-socket` of `trace`, or run it on the pod's node.",
 }, {
-	Reason: podevent.NoNodeForNetwork, Subject: Workload, Impact: Outage, Traits: TenantInput | NothingAttached,
+	Reason: podevent.NoNodeForNetwork, Subject: Workload, Impact: Outage, Traits: NothingAttached,
 	Meaning: "The pod [can't be scheduled](../guides/scheduling.md), because no suitable node reaches all of its networks.",
 	Remedy:  "Connect more nodes to the pod's networks, or repair the nodes that have lost a network. `kubectl ovn-dhcp trace` shows which network each node lacks.",
 }, {

@@ -124,7 +124,7 @@ var networkEvents = []Row{{
 	Meaning: "A node in the NAD's `ipam.relay.nodes` doesn't exist.",
 	Remedy:  "Correct the [list of gateway nodes](../guides/layer2.md#gateway-nodes-and-failover) in the NAD.",
 }, {
-	Reason: podevent.UnmappedGatewayNode, Subject: Network, Impact: AtRisk, Event: "Warning", On: "NetworkAttachmentDefinition", Traits: TenantInput,
+	Reason: podevent.UnmappedGatewayNode, Subject: Network, Impact: AtRisk, Event: "Warning", On: "NetworkAttachmentDefinition",
 	Meaning: "A node in the NAD's `ipam.relay.nodes` has no bridge for the physical network.",
 	Remedy:  "Add the physical network to the node's `ovn-bridge-mappings`.",
 }, {

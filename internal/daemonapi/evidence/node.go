@@ -164,6 +164,8 @@ type Add struct {
 	// InvalidConfig says that the ADD was refused before its first step, because of a mistake in the pod's annotations or in
 	// a network that they name.
 	InvalidConfig bool `json:"invalidConfig,omitempty"`
+	// Refusal is empty unless the pod's own request is to blame.
+	Refusal Refusal `json:"refusal,omitempty"`
 	// NodeFull says that the ADD was refused because of the node's port limit.
 	NodeFull bool `json:"nodeFull,omitempty"`
 	// VF is as in Node.
@@ -244,3 +246,13 @@ func (n *Node) HoldersServer() netip.Addr {
 	}
 	return n.LeaseHolder.From[0]
 }
+
+// Refusal says what is wrong with the request of a pod whose ADD was refused.
+type Refusal string
+
+const (
+	// InvalidRequest stands for a mistake in the pod's annotations, or for something that its namespace has no grant for.
+	InvalidRequest Refusal = "invalid-request"
+	// NotShared stands for another namespace's NAD.
+	NotShared Refusal = "not-shared"
+)

@@ -87,7 +87,11 @@ func (a *attachment) addFailure() Result {
 		remedy = a.usualRemedy(reason)
 	}
 	r := failed(reason, "%s", seen).advise(remedy)
-	if reason == podevent.NotAttached && (add.InvalidSelection || add.InvalidConfig) {
+	switch {
+	case reason != podevent.NotAttached, len(r.Remedies) == 0:
+	case add.Refusal == evidence.NotShared:
+		r.Remedies[0].Name = finding.UseSharedNetwork
+	case add.Refusal == evidence.InvalidRequest, add.InvalidSelection:
 		r.Remedies[0].Name = finding.CorrectRequest
 	}
 	return r

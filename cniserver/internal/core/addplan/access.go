@@ -10,7 +10,6 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/containernetworking/cni/pkg/types"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/cnierr"
@@ -19,6 +18,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/cudn"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/sharing"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/trunk"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -84,13 +84,13 @@ func (p *Preparer) checkShared(ctx context.Context, shared sharing.List, podName
 	case isGenerated:
 		// Error: NetworkAttachmentDefinition … belongs to a ClusterUserDefinedNetwork, which serves only the namespaces that it selects
 		// Remedy: Select the pod's namespace in the network's `namespaceSelector`, and name the network without a namespace in the pod.
-		return cnierr.WithCode(types.ErrInvalidNetworkConfig, fmt.Errorf(
+		return cnierr.Refused(evidence.NotShared, fmt.Errorf(
 			"NetworkAttachmentDefinition %s belongs to a ClusterUserDefinedNetwork, which serves only the namespaces that it selects: "+
 				"have it select namespace %s, and name it without a namespace. %s", nad, podNamespace, howToShare(shared, nad)))
 	}
 	// Error: NetworkAttachmentDefinition … is not shared with namespace …
 	// Remedy: Use a NAD in the pod's namespace, or [share the network](../guides/networks.md#share-a-network).
-	return cnierr.WithCode(types.ErrInvalidNetworkConfig, fmt.Errorf(
+	return cnierr.Refused(evidence.NotShared, fmt.Errorf(
 		"NetworkAttachmentDefinition %s is not shared with namespace %s: use one in the pod's own namespace. %s", nad, podNamespace, howToShare(shared, nad)))
 }
 

@@ -241,7 +241,7 @@ func (p *Preparer) resolveVF(ctx context.Context, a *state.Add, in Input) (err e
 
 // invalidRequest returns the error of an ADD for a mistake in its pod's annotations.
 func invalidRequest(pod *corev1.Pod, err error) error {
-	return cnierr.WithCode(types.ErrInvalidNetworkConfig, fmt.Errorf("pod %s/%s: %w", pod.Namespace, pod.Name, err))
+	return cnierr.Refused(evidence.InvalidRequest, fmt.Errorf("pod %s/%s: %w", pod.Namespace, pod.Name, err))
 }
 
 // reservePort reserves room for an attachment's port. It rejects the attachment if one more port would keep broadcasts

@@ -55,6 +55,7 @@ func DescribeFailure(a *state.Add, step string, err error) evidence.Add {
 		ReportedOnPod:    errors.Is(err, ErrReportedOnPod),
 		InvalidSelection: selection.IsBlamed(err),
 		InvalidConfig:    step == "" && failure.Code == types.ErrInvalidNetworkConfig,
+		Refusal:          cnierr.RefusalOf(err),
 		NodeFull:         errors.Is(err, portlimit.ErrFull),
 		DHCP:             leases.ExchangeOf(a, err),
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/containernetworking/cni/pkg/types"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/plaintext"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 )
 
 // ErrLimited is the CNI error code which says, in addition to wire.ErrNotAvailable, that existing attachments may not
@@ -86,4 +87,24 @@ func Expect(what, expected string, found ...string) error {
 		return nil
 	}
 	return fmt.Errorf("%s: expected %s, found %s", what, expected, cmp.Or(strings.Join(found, ", "), None))
+}
+
+type refusalError struct {
+	error
+	refusal evidence.Refusal
+}
+
+func (e *refusalError) Unwrap() error { return e.error }
+
+// Refused marks the error of an ADD for which the pod's own request is to blame, and gives it the code of an invalid configuration.
+func Refused(refusal evidence.Refusal, err error) error {
+	return WithCode(types.ErrInvalidNetworkConfig, &refusalError{err, refusal})
+}
+
+// RefusalOf returns the value with which Refused has marked an error, or "".
+func RefusalOf(err error) evidence.Refusal {
+	if marked, ok := errors.AsType[*refusalError](err); ok {
+		return marked.refusal
+	}
+	return ""
 }

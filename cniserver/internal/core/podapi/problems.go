@@ -12,13 +12,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/containernetworking/cni/pkg/types"
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/cnierr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/daemonapi/evidence"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -126,7 +126,7 @@ func StaticRejectionError(answer *podnet.Static) error {
 	// Error: … is outside the static ranges of namespace …
 	// Remedy: Run `kubectl ovn-dhcp trace` for the pod. If a NetworkGrant for the pod's [static address](../guides/static-addresses.md#if-the-pod-doesnt-start),
 	// or for a privilege such as routing, is missing, `trace` prints one for you to review.
-	return cnierr.WithCode(types.ErrInvalidNetworkConfig, errors.New(podnet.Printable(answer.Refusal)))
+	return cnierr.Refused(evidence.InvalidRequest, errors.New(podnet.Printable(answer.Refusal)))
 }
 
 func textOf(p entryproblem.Problem) string {

@@ -122,6 +122,7 @@ func OfCluster(c Cluster) Health {
 	h.addDaemons(c)
 	h.addDisabledObservers(c)
 	h.addUnchecked(c)
+	h.addUnaskedZones(c)
 	h.addAdmission(c)
 	h.addResources(c)
 	h.addNADs(c)

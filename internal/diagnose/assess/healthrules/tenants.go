@@ -25,11 +25,11 @@ func (h *Health) setMistakesApart(c Cluster) (faults []finding.Finding) {
 	if c.Namespace != "" {
 		return h.Findings
 	}
-	used := c.usedNADs()
+	users := c.usersOfNADs()
 	namespaces := sets.New[string]()
 	var mistakes []finding.Finding
 	for _, f := range h.Findings {
-		if !isTenantsMistake(f, used) {
+		if !isTenantsMistake(f, users) {
 			faults = append(faults, f)
 			continue
 		}
@@ -50,24 +50,38 @@ func (h Health) Apart() (faults, mistakes Health) {
 	return faults, mistakes
 }
 
-// isTenantsMistake reports whether a fault is in what a namespace's users have written. A NAD in used has been accepted before,
-// so its rejection may be the fault of a new version.
-func isTenantsMistake(f finding.Finding, used sets.Set[string]) bool {
-	isInput := finding.RowOf(f.Reason).Has(finding.TenantInput) ||
-		slices.ContainsFunc(f.Remedies, func(r finding.Remedy) bool { return r.Name == finding.CorrectRequest })
-	isOfUsedNAD := f.Subject.Kind == finding.Network && used.Has(podnet.NADName(f.Subject.Network))
-	return isInput && f.Subject.Namespace != "" && !isOfUsedNAD
+// isTenantsMistake reports whether a fault is in what a namespace's users have written. users has the namespaces whose workloads are
+// attached to each NAD. What has been accepted before may be rejected by the fault of a new version, or of a new setting.
+func isTenantsMistake(f finding.Finding, users map[string]sets.Set[string]) bool {
+	hasRemedy := func(name string) bool {
+		return slices.ContainsFunc(f.Remedies, func(r finding.Remedy) bool { return r.Name == name })
+	}
+	namespaces := users[podnet.NADName(f.Subject.Network)]
+	switch {
+	case f.Subject.Namespace == "", f.Subject.Kind == finding.Network && len(namespaces) > 0:
+		return false
+	case f.Reason == podevent.NoNodeForNetwork: // If no node at all offers the network, its NAD has a finding too.
+		return f.Subject.Kind == finding.Workload
+	case hasRemedy(finding.UseSharedNetwork):
+		return !namespaces.Has(f.Subject.Namespace)
+	}
+	return finding.RowOf(f.Reason).Has(finding.TenantInput) || hasRemedy(finding.CorrectRequest)
 }
 
-// usedNADs returns the NADs to which a workload is attached. The rejection of its NAD puts such a workload at risk, so it need not work.
-func (c Cluster) usedNADs() sets.Set[string] {
-	used := sets.New[string]()
+// usersOfNADs returns the namespaces whose workloads are attached to each NAD. The rejection of its NAD puts such a workload at risk,
+// so it need not work.
+func (c Cluster) usersOfNADs() map[string]sets.Set[string] {
+	users := map[string]sets.Set[string]{}
 	for _, a := range c.Attachments {
-		if a.Works || a.Address != "" {
-			used.Insert(a.NAD)
+		if !a.Works && a.Address == "" {
+			continue
 		}
+		if users[a.NAD] == nil {
+			users[a.NAD] = sets.New[string]()
+		}
+		users[a.NAD].Insert(a.Pod.Namespace)
 	}
-	return used
+	return users
 }
 
 // invalidSelections returns a finding for each pod whose networks are unknown, in the order of their names.

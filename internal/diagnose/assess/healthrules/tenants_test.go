@@ -21,8 +21,13 @@ func TestOnlyTenantsInputLeavesTheClusterHealthy(t *testing.T) {
 	network := func(namespace, name string) finding.Subject {
 		return finding.Subject{Kind: finding.Network, Namespace: namespace, Name: name, Network: namespace + "/" + name}
 	}
-	refused := assess.RiskOf(pod, podevent.NotAttached, "")
-	refused.Remedies[0].Name = finding.CorrectRequest
+	refused := func(nad string, add evidence.Add) finding.Finding {
+		add.Error = "refused"
+		f := assess.OfAdd("", add)
+		f.Subject, f.Impact = pod, finding.Outage
+		f.Subject.Network = nad
+		return f
+	}
 	for _, test := range []struct {
 		finding   finding.Finding
 		isMistake bool
@@ -30,7 +35,14 @@ func TestOnlyTenantsInputLeavesTheClusterHealthy(t *testing.T) {
 		{assess.RiskOf(finding.Subject{Kind: finding.Policy, Namespace: "shop", Name: "db"}, podevent.InvalidPolicy, ""), true},
 		{assess.RiskOf(network("typo", "lan"), podevent.NetworkNotFound, ""), true},
 		{assess.RiskOf(network("shop", "lan"), podevent.InvalidNetworkConfig, ""), true},
-		{refused, true},
+		{refused("shop/working", evidence.Add{InvalidSelection: true}), true},
+		{refused("shop/working", evidence.Add{Step: evidence.StepAwaitGrant, Refusal: evidence.InvalidRequest}), true},
+		{refused("bank/lan", evidence.Add{InvalidConfig: true, Refusal: evidence.NotShared}), true},
+		{assess.RiskOf(pod, podevent.NoNodeForNetwork, ""), true},
+		{refused("shop/working", evidence.Add{InvalidConfig: true, Refusal: evidence.NotShared}), false},
+		{refused("shop/lan", evidence.Add{InvalidConfig: true}), false},
+		{refused("shop/lan", evidence.Add{Step: evidence.StepAwaitGrant}), false},
+		{assess.RiskOf(network("shop", "lan"), podevent.NoNodeForNetwork, ""), false},
 		{assess.RiskOf(network("shop", "working"), podevent.InvalidNetworkConfig, ""), false},
 		{assess.RiskOf(pod, podevent.NotAttached, ""), false},
 		{assess.RiskOf(pod, podevent.FailedCreatePodSandBox, ""), false},
@@ -39,7 +51,7 @@ func TestOnlyTenantsInputLeavesTheClusterHealthy(t *testing.T) {
 		c := workingCluster()
 		c.Attachments = []ListedAttachment{
 			{Workload: "web", Pod: types.NamespacedName{Namespace: "shop"}, NAD: test.finding.Subject.Network, Node: "a", Findings: []finding.Finding{test.finding}},
-			{Workload: "db", NAD: "shop/working", Node: "a", Address: "10.0.0.2/24"},
+			{Workload: "db", Pod: types.NamespacedName{Namespace: "shop"}, NAD: "shop/working", Node: "a", Address: "10.0.0.2/24"},
 		}
 		h := OfCluster(c)
 		if len(h.Findings) != 1 || (h.State == Healthy) != test.isMistake || slices.Equal(h.NamespacesWithMistakes, []string{"shop"}) != test.isMistake {

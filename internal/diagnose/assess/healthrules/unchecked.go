@@ -14,7 +14,7 @@ import (
 // UncheckedBy is a check that some daemons can't make as they are set up.
 type UncheckedBy struct {
 	dependency.Unchecked
-	// Pods are those that have said so. Not all are asked, so others may be set up alike.
+	// Pods are those of which that is known. Not all are asked, so others may be set up alike.
 	Pods []string `json:"pods"`
 }
 
@@ -38,6 +38,24 @@ func (h *Health) addUnchecked(c Cluster) {
 				h.doubts = append(h.doubts, doubt{PartName(u.Name), Unchecked})
 			}
 		}
+	}
+}
+
+// addUnaskedZones notes the zones whose ovn-northd was not tested. Readiness doesn't show that an idle one has stopped.
+func (h *Health) addUnaskedZones(c Cluster) {
+	if c.Daemons == nil || !c.Daemons.HasZones || len(c.Daemons.Answers) == 0 {
+		return
+	}
+	unasked := UncheckedBy{Unchecked: dependency.Unchecked{Name: dependency.Northd, Why: "health tests it in only some zones, and the others notice a stop after their next change"}}
+	for _, zone := range slices.Sorted(maps.Keys(c.Daemons.Controllers)) {
+		for _, pod := range c.Daemons.Controllers[zone] {
+			if _, isAsked := c.Daemons.Answers[pod.Name]; pod.IsReady && !isAsked {
+				unasked.Pods = append(unasked.Pods, pod.Name)
+			}
+		}
+	}
+	if len(unasked.Pods) > 0 {
+		h.Unchecked = append(h.Unchecked, unasked)
 	}
 }
 

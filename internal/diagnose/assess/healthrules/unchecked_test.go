@@ -71,3 +71,13 @@ func TestEachDependencyIsAPart(t *testing.T) {
 		}
 	}
 }
+
+func TestUnaskedZonesAreNamed(t *testing.T) {
+	c := workingCluster()
+	c.Daemons.HasZones = true
+	c.Daemons.Controllers = map[string][]assess.DaemonPod{"a": {{Name: "asked", IsReady: true}}, "b": {{Name: "unasked", IsReady: true}}}
+	c.Daemons.Answers = map[string]assess.DaemonAnswer{"asked": {Leads: true}}
+	if h := OfCluster(c); h.State != Healthy || len(h.Unchecked) != 1 || !slices.Equal(h.Unchecked[0].Pods, []string{"unasked"}) {
+		t.Errorf("got %+v", h)
+	}
+}

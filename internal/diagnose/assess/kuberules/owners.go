@@ -37,9 +37,9 @@ type Owner struct {
 	// IsUpdating says that not all pods have the latest template yet.
 	IsUpdating bool
 
-	namespace, name string
-	uid             types.UID
-	changed         time.Time
+	namespace, name  string
+	uid              types.UID
+	created, changed time.Time
 	// existing counts the pods that it has created.
 	existing int
 	// waitsForNothing says that its controller creates the missing pods without waiting for other pods.
@@ -54,7 +54,7 @@ func (o Owner) App() string { return o.Pod.Labels[AppLabel] }
 func newOwner(kind string, meta metav1.ObjectMeta, template corev1.PodTemplateSpec, desired, existing int32) Owner {
 	return Owner{
 		Kind: kind, Pod: &corev1.Pod{ObjectMeta: template.ObjectMeta, Spec: template.Spec}, Desired: int(desired),
-		namespace: meta.Namespace, name: meta.Name, uid: meta.UID, changed: lastChange(meta), existing: int(existing),
+		namespace: meta.Namespace, name: meta.Name, uid: meta.UID, created: meta.CreationTimestamp.Time, changed: lastChange(meta), existing: int(existing),
 	}
 }
 

@@ -64,8 +64,10 @@ func lastChange(meta metav1.ObjectMeta) time.Time {
 // isActive reports whether the owner's controller may still be creating its pods.
 func (o Owner) isActive(now time.Time) bool { return o.Desired > 0 && now.Sub(o.changed) < StartLasts }
 
-// IsRollingOut reports whether the owner is replacing its pods, and is not stuck.
-func (o Owner) IsRollingOut(now time.Time) bool { return o.IsUpdating && o.isActive(now) }
+// IsRollingOut reports whether the owner is new, or is replacing its pods and is not stuck.
+func (o Owner) IsRollingOut(now time.Time) bool {
+	return now.Sub(o.created) < StartLasts || o.IsUpdating && o.isActive(now)
+}
 
 // AwaitsPod reports whether Kubernetes is about to create a daemon's pod for a node. Node "" stands for a daemon that serves all nodes.
 func (r *Report) AwaitsPod(app, node string) bool {
