@@ -1018,6 +1018,7 @@ spec:
     reason: Forbidden
     message: >-
       the namespace stays, because it holds the installation's settings and any address reservations of imported VMs;
+      a "kubectl delete" of the manifests also removes this protection, so don't repeat that command if you need them;
       to delete those too, first run "kubectl label namespace ovn-dhcp-ipam ovn-dhcp-ipam/keep-" (docs/operations/maintenance.md#removal)
 ---
 # Source: ovn-dhcp-ipam/templates/admission.yaml

@@ -19,6 +19,7 @@ spec:
     reason: Forbidden
     message: >-
       the namespace stays, because it holds the installation's settings and any address reservations of imported VMs;
+      a "kubectl delete" of the manifests also removes this protection, so don't repeat that command if you need them;
       to delete those too, first run "kubectl label namespace {{ $namespace }} ovn-dhcp-ipam/keep-" (docs/operations/maintenance.md#removal)
 ---
 apiVersion: admissionregistration.k8s.io/v1
