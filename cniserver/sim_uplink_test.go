@@ -5,6 +5,7 @@ package cniserver
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/uplink"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -50,7 +52,9 @@ func TestNodeFollowsEditedUplink(t *testing.T) {
 		s.node.Drop(func(simnet.Frame) bool { return true })
 		s.editUplink(wrong)
 		s.awaitUplink(wrong)
-		s.awaitInAllEntries("the outage", func(r sitereport.Report, _ []entryproblem.Problem) bool { return r.Verdict == sitereport.Unreachable })
+		s.awaitInAllEntries("the outage, with the edit as its first cause", func(r sitereport.Report, problems []entryproblem.Problem) bool {
+			return r.Verdict == sitereport.Unreachable && len(problems) > 0 && strings.HasPrefix(problems[0].Causes, finding.EditedVLAN.Name)
+		})
 
 		s.node.Drop(nil)
 		s.editUplink(right)

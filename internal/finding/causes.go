@@ -27,6 +27,7 @@ var (
 	Inspection  = Candidate{"arp-inspection", "a switch or router rejects the IP address, as ARP inspection does without a binding", "check the switch's DHCP snooping bindings, and that the address belongs to this VLAN"}
 	OtherSubnet = Candidate{"other-subnet", "the VLAN has another subnet in the node's rack", "keep the VM in its rack with a nodeSelector"}
 	Renumbered  = Candidate{OtherSubnet.Name, "the VLAN has got another subnet, or the node's switch port another VLAN", "if the new subnet is intended, restart the workloads or their DHCP clients; otherwise correct the switch port"}
+	EditedVLAN  = Candidate{"edited-vlan", "an edit of the NAD has moved the running workloads to a VLAN or physical network that doesn't have their gateway", "check that the edit was intended, and that the switch ports have the new VLAN; if it was a mistake, correct vlanID or physicalNetworkName in the NAD; if the new VLAN has another subnet, restart the workloads"}
 	SwitchMTU   = Candidate{"switch-mtu", "the MTU of a switch port on the way is too small", "raise the MTU of the switch ports, or lower the network's mtu"}
 	GatewayMTU  = Candidate{"gateway-mtu", "the gateway's MTU is too small", "check the MTU of the gateway's interface"}
 	HostMTU     = Candidate{"host-mtu", "that host's own MTU is smaller", "check the MTU of that host's interface"}
@@ -70,7 +71,7 @@ func (c Cause) isAmong(candidates []Candidate) bool {
 var MeasuredCauses = []Candidate{
 	NoUplink, UplinkDown, UplinkUnusable, UplinkMTU, BridgeVLAN, BridgeFlow, Stalled,
 	SwitchPort, GatewayDown, MACFilter, MACInUse, Inspection, SwitchMTU, GatewayMTU,
-	HostMTU, HostDown, HostFilter, WrongRouter, SwitchPath, Reflection, SecondServer,
+	HostMTU, HostDown, HostFilter, WrongRouter, SwitchPath, Reflection, SecondServer, EditedVLAN,
 	Tunnel, GatewayUplink, ReturnRoute,
 }
 

@@ -78,6 +78,7 @@ func (s *subnet) backgroundOf(w workload) background {
 	if s.lastHop.Addr == w.peer() {
 		b.peer = s.lastHop
 	}
+	b.known.IsMoved = w.UplinkAtAdd() != w.Uplink() && !s.hasAnsweredItself
 	b.known.AnsweredProbes = s.answersStrangers == outcome.Passed
 	b.known.IsPeerUnused = len(s.members) > 0 && !slices.ContainsFunc(slices.Collect(maps.Values(s.members)), (*member).hasOwnPeer)
 	if s.unansweredNeighbor.isRecent(now) || s.isOutageKnownOnlyFromNeighbor() {

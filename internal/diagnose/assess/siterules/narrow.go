@@ -45,7 +45,7 @@ func (j Judgement) GivenWorkingNode(node string, hearsNothing bool) Judgement {
 	case j.Verdict == sitereport.Unknown:
 		j = siteUnreachable(j.Evidence, finding.SwitchPort, finding.MACFilter)
 	case j.MayBe(finding.GatewayDown), j.MayBe(finding.HostDown):
-		j = j.without(finding.GatewayDown).without(finding.HostDown)
+		j = j.without(finding.EditedVLAN).without(finding.GatewayDown).without(finding.HostDown)
 	default:
 		return j
 	}
@@ -275,6 +275,9 @@ func (j Judgement) GivenSilentNodes(count int) Judgement {
 	shared := finding.GatewayDown
 	if j.MayBe(finding.GatewayUplink) {
 		shared = finding.GatewayUplink
+	}
+	if j.MayBe(finding.EditedVLAN) {
+		shared = finding.EditedVLAN
 	}
 	j.Causes = append([]finding.Candidate{shared}, j.without(shared).Causes...)
 	j.Evidence += "; it is silent on " + plaintext.Count(count, "other node") + " too"

@@ -43,6 +43,8 @@ type Observation struct {
 	// Reply says whether Peer has answered by unicast, and HasAnswered whether it did so earlier.
 	Reply       outcome.Result
 	HasAnswered bool
+	// IsMoved says that an edit of the NAD has moved the running workload to this VLAN, on which Peer has not answered yet.
+	IsMoved bool
 	// SilentSince is when the node first missed the reply, or the zero Time.
 	SilentSince time.Time
 	// IsProxied says that a broadcast request for a silent Peer is answered, as by a switch that suppresses ARP.
@@ -314,6 +316,8 @@ func judgeSilence(o Observation) Judgement {
 		return judgeSilentHost(o)
 	case o.OtherSubnet == outcome.Passed && o.OtherHosts == outcome.Untested:
 		return judgeSilentGateway(o)
+	case o.IsMoved:
+		return siteUnreachable(o.silence(), finding.EditedVLAN, finding.SwitchPort, finding.GatewayDown)
 	case o.OtherSubnet == outcome.Passed:
 		return siteUnreachable(o.silence()+", nor does any known neighbor, but a host in another subnet of the VLAN answers", finding.GatewayDown, finding.Inspection, finding.MACFilter)
 	case o.IsProxied:
