@@ -128,18 +128,30 @@ func (d *Daemons) problems(node string) (problems []daemonProblem) {
 	return problems
 }
 
-// problemsBehind is problems for an attachment with some recorded findings. An error of the controller that is too new to count
-// does count if OVN has left that attachment waiting.
+// problemsBehind is problems for an attachment with some recorded findings. A daemon's error that is too new to count does count if
+// the attachment shows its harm: OVN has left the port waiting, or the node daemon can't read the pod for its ADD.
 func (d *Daemons) problemsBehind(node string, recorded []finding.Finding) []daemonProblem {
 	problems := d.problems(node)
-	isOfController := func(p daemonProblem) bool { return p.isOfController }
-	if d == nil || node == "" || !hasReason(recorded, podevent.PortOutOfDate) || slices.ContainsFunc(problems, isOfController) {
+	if d == nil || node == "" {
 		return problems
 	}
-	for _, pod := range d.controllersOf(node) {
-		if failed := d.Answers[pod.Name].Dependencies.InError().Only(dependency.Southbound, dependency.Northd); len(failed) > 0 {
-			return append(problems, daemonProblem{ofDependencies(podevent.ControllerNotReady, "pod "+pod.Name, failed), true, true, failed})
+	addNewError := func(pods []DaemonPod, reason string, names ...dependency.Name) {
+		isOfController := reason == podevent.ControllerNotReady
+		if slices.ContainsFunc(problems, func(p daemonProblem) bool { return p.isOfController == isOfController }) {
+			return
 		}
+		for _, pod := range pods {
+			if failed := d.Answers[pod.Name].Dependencies.InError().Only(names...); len(failed) > 0 {
+				problems = append(problems, daemonProblem{ofDependencies(reason, "pod "+pod.Name, failed), isOfController, true, failed})
+				return
+			}
+		}
+	}
+	if hasReason(recorded, podevent.FailedCreatePodSandBox) {
+		addNewError(d.Nodes[node], podevent.NodeDaemonNotReady, dependency.APIRead)
+	}
+	if hasReason(recorded, podevent.PortOutOfDate) {
+		addNewError(d.controllersOf(node), podevent.ControllerNotReady, dependency.Southbound, dependency.Northd)
 	}
 	return problems
 }

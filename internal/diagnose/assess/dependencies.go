@@ -39,7 +39,7 @@ type dependencyRule struct {
 
 // dependencyRules has causes before their consequences, also across the two daemons.
 var dependencyRules = []dependencyRule{
-	{dependency.APIRead, "", "restore the daemon's access to the Kubernetes API; for a proxy, preflight prints the chart value to set"},
+	{dependency.APIRead, "", "restore the daemon's access to the Kubernetes API, and if that is forbidden, apply the manifests again; for a proxy, preflight prints the chart value to set"},
 	{dependency.Node, "", "if the Node was deleted, restart its kubelet to register it again; otherwise correct the daemon's --node-name or --zone"},
 	{dependency.APIWrite, "", "correct what keeps the Kubernetes API from accepting the write"},
 	{dependency.Northbound, finding.PlaceNorthbound, "check the database's ovsdb-server, and the controller's --nb"},

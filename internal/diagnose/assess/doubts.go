@@ -35,7 +35,7 @@ func (d *Daemons) Doubts() (doubts []Doubt) {
 				doubts = append(doubts, Doubt{podevent.NodeComponent, answer.describeError("the node daemon", pod)})
 			}
 			for _, s := range answer.Dependencies.InError().Only(restartingOnNode...) {
-				doubts = append(doubts, Doubt{string(s.Name), fmt.Sprintf("whether a new error will pass: pod %s %s: %s", pod.Name, s.Name.Problem(), s.LastError)})
+				doubts = append(doubts, Doubt{string(s.Name), fmt.Sprintf("the state of %s, because of a new error that may still pass: pod %s %s: %s", s.Name, pod.Name, s.Name.Problem(), s.LastError)})
 			}
 		}
 	}

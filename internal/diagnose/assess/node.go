@@ -55,7 +55,7 @@ func checkNetwork(a *attachment) Result {
 			annotation = trunk.Annotation
 		}
 		return failed(podevent.NetworkNotFound, "%v", a.NADError).
-			advise("create the NetworkAttachmentDefinition, include its namespace in a ClusterUserDefinedNetwork's namespaceSelector, or correct the pod's annotation " + annotation)
+			advise("correct the pod's annotation " + annotation + ", or have an administrator create the NetworkAttachmentDefinition or include its namespace in a ClusterUserDefinedNetwork's namespaceSelector")
 	}
 	if otherType(*a.Evidence) != "" {
 		return wrongType(*a.Evidence)

@@ -10,11 +10,14 @@ import (
 	"testing"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/base/dependency"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/diagnose/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
 // workingCluster has one node, whose daemons are ready.
@@ -61,6 +64,20 @@ func TestAnswersOfReadyDaemons(t *testing.T) {
 		if h.State != want || !slices.Contains(h.Parts, test.part) || !strings.Contains(strings.Join(h.Unread, ""), test.unread) {
 			t.Errorf("%s answers %+v: want %s with %v and %q, got %+v", test.pod, test.answer, want, test.part, test.unread, h)
 		}
+	}
+}
+
+func TestNewErrorOfTheAPIExplainsAFailedStart(t *testing.T) {
+	d := workingCluster().Daemons
+	d.Answers = map[string]assess.DaemonAnswer{"node": {Dependencies: dependency.States{{Name: dependency.APIRead, Since: time.Now(), LastError: "forbidden"}}}}
+	pod := &corev1.Pod{Spec: corev1.PodSpec{NodeName: "a"}}
+	failed := []finding.Finding{{Subject: finding.Subject{Kind: finding.Workload}, Reason: podevent.FailedCreatePodSandBox, Impact: finding.Outage}}
+	got := assess.OfRelatedObjects(pod, "default/lan", assess.RelatedObjects{Daemons: d}, failed)
+	if origins := finding.WithoutConsequences(append(got, failed...)); len(origins) != 1 || origins[0].Dependency != string(dependency.APIRead) {
+		t.Errorf("want the daemon's finding in place of the pod's, got %+v", origins)
+	}
+	if got := assess.OfRelatedObjects(pod, "default/lan", assess.RelatedObjects{Daemons: d}, nil); len(got) > 0 {
+		t.Errorf("without a failed start: got %+v", got)
 	}
 }
 

@@ -170,7 +170,7 @@ func collectHealth(ctx context.Context, from cluster, o healthOptions) healthvie
 		})
 		l.health.nodes = c.eachNode
 	}
-	o.progress.set("waiting for the API server")
+	o.progress.set("reading the objects, and asking the daemons")
 	var reading sync.WaitGroup
 	reading.Go(func() { c.readObjects(ctx) })
 	l.begin(c.namespace)

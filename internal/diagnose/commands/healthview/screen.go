@@ -115,6 +115,10 @@ func (s Screen) summary() []part {
 		none = "none seen"
 		noObjects += " seen"
 	}
+	noDaemons := none
+	if len(s.Unread) > 0 {
+		noDaemons = "not known"
+	}
 	workloads := none
 	if s.Workloads.Total > 0 {
 		workloads = totalWith(s.Workloads.Total, workloadTroubles(s.Workloads))
@@ -131,7 +135,7 @@ func (s Screen) summary() []part {
 	}
 	return []part{
 		line(always, "", "State:      "+state),
-		line(mainCounts, "counts", "Daemons:    "+cmp.Or(strings.Join(daemons, ", "), none)),
+		line(mainCounts, "counts", "Daemons:    "+cmp.Or(strings.Join(daemons, ", "), noDaemons)),
 		line(settings, "versions", "Versions:   "+strings.Join(append(versions, s.Version+" (this command)"), ", ")),
 		line(mainCounts, "counts", "Workloads:  "+workloads),
 		line(settings, "counts", "Objects:    "+cmp.Or(strings.Join(objects, ", "), noObjects)),
