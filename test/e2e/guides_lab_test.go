@@ -46,6 +46,7 @@ func TestGuides(t *testing.T) {
 func TestQuickstartHealth(t *testing.T) {
 	t.Parallel()
 	w := newKubeWorld(t, site.Options{})
+	w.serveExec(0)
 	w.createDaemonPod("ovn-dhcp-ipam", "node", true, true)
 	w.createDaemonPod("ovn-dhcp-ipam", "controller", true, true)
 	w.startGuidePod(w.podOfKubectlRun("web", "lan"), w.lan)

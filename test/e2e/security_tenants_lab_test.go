@@ -140,7 +140,7 @@ func (x *tenantWorld) testClientIdentifier() {
 	before := x.snapshot(1)
 	asked, given, declined := x.othersRequestCount(), x.serverLogCount("DHCPRELEASE"), x.serverLogCount("DHCPDECLINE")
 	for _, c := range []site.Call{call, second} {
-		x.assertCallFails(1, c, 11, `DHCP client identifier \"victim\" is in use on network \"lan\" by pod default/victim`)
+		x.assertCallFails(1, c, 11, `DHCP client identifier "victim" is in use on network "lan" by pod default/victim`)
 	}
 	x.waitForCleanup(1, before)
 	if x.othersRequestCount() != asked || x.serverLogCount("DHCPRELEASE") != given || x.serverLogCount("DHCPDECLINE") != declined {
