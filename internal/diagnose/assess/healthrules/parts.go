@@ -57,7 +57,7 @@ var partRules = []partRule{
 	dependencyOf(dependency.StateDirectory, NodeDaemon),
 	dependencyOf(dependency.AnnotationKey, NodeDaemon),
 	{CNIPlugin, func(_ Cluster, earlier map[PartName]PartState) PartState { return through(earlier, NodeDaemon) }},
-	{AdmissionPolicies, func(c Cluster, _ map[PartName]PartState) PartState { return workingIf(c.Daemons != nil) }},
+	{AdmissionPolicies, byDaemons}, // They are read together with the daemons' pods.
 	{Networks, byObjects},
 	{Policies, byObjects},
 	{Grants, func(c Cluster, earlier map[PartName]PartState) PartState {
@@ -79,6 +79,10 @@ func PartNames() (names []PartName) {
 
 // partsOf returns the table of parts, given the faults that count and the doubts.
 func partsOf(c Cluster, faults []finding.Finding, doubts []doubt) (parts []Part) {
+	isBroken := map[PartName]bool{}
+	for _, f := range faults {
+		isBroken[partOf(f)] = true
+	}
 	states := map[PartName]PartState{}
 	for _, rule := range partRules {
 		state := rule.answer(c, states)
@@ -87,7 +91,7 @@ func partsOf(c Cluster, faults []finding.Finding, doubts []doubt) (parts []Part)
 				state = worst(state, d.state)
 			}
 		}
-		if slices.ContainsFunc(faults, func(f finding.Finding) bool { return partOf(f) == rule.name }) {
+		if isBroken[rule.name] {
 			state = Broken
 		}
 		states[rule.name] = state
@@ -98,10 +102,10 @@ func partsOf(c Cluster, faults []finding.Finding, doubts []doubt) (parts []Part)
 
 // partOf returns the part that a fault is about. It is always one in the table.
 func partOf(f finding.Finding) PartName {
-	if i := slices.IndexFunc(dependency.Names(), func(name dependency.Name) bool {
-		return string(name) == f.Dependency || f.Dependency == "" && name.Reason() == f.Reason
-	}); i >= 0 {
-		return PartName(dependency.Names()[i])
+	for _, name := range dependency.Names() {
+		if string(name) == f.Dependency || f.Dependency == "" && name.Reason() == f.Reason {
+			return PartName(name)
+		}
 	}
 	switch kind := f.Subject.Kind; {
 	case f.Reason == podevent.PluginNotInstalled:
