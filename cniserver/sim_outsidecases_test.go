@@ -4,10 +4,12 @@
 package cniserver
 
 import (
+	"encoding/binary"
 	"testing"
 	"time"
 
 	"github.com/insomniacslk/dhcp/dhcpv4"
+	"golang.org/x/sys/unix"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/testonly/simnet"
 )
@@ -37,6 +39,32 @@ func TestAnsweredGuestLeavesHostAlone(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestNewPortLosesReplyOfHost has a node whose new port begins to forward just after the first ARP reply, as Open vSwitch's can.
+func TestNewPortLosesReplyOfHost(t *testing.T) {
+	h := history{
+		policy: simnet.Policy{LeaseTime: time.Hour, HasPool: true}, isAnswered: true, hasRealCalls: true, hasNoObservers: true,
+		clients: []actor{{kind: ordinaryGuest}}, outsiders: []outsider{{isStatic: true}},
+	}
+	h.then(t, func(j *judge, c *client) {
+		var losesReply, hasDeclined bool
+		j.nodes[0].node.Drop(func(f simnet.Frame) bool {
+			if m := dhcpIn(f); m != nil && f.IsOutgoing {
+				losesReply = m.MessageType() == dhcpv4.MessageTypeRequest // The probe follows the lease.
+				hasDeclined = hasDeclined || m.MessageType() == dhcpv4.MessageTypeDecline
+			}
+			isLost := losesReply && !f.IsOutgoing && binary.BigEndian.Uint16(f.Bytes[12:]) == unix.ETH_P_ARP
+			losesReply = losesReply && !isLost
+			return isLost
+		})
+		j.start(c, j.nodes[0])
+		j.elapse(10 * time.Second)
+		j.nodes[0].node.Drop(nil)
+		if taken := j.dhcp.Addrs[0]; !hasDeclined || isListedFor(c, taken) {
+			j.t.Errorf("the node has not declined the host's address %s", taken)
+		}
+	})
 }
 
 // TestFailedADDLeavesHostAlone has a server that offers a static host's address, and never gets the REQUEST for it.

@@ -27,6 +27,10 @@ type Probe struct {
 	Owner net.HardwareAddr
 	// NextHop is a neighbor that is expected to reply. Only Policy.WaitAfterNextHop needs it.
 	NextHop netip.Addr
+	// IsPortNew says that no frame has arrived through the sender's port yet. The port may then begin to forward between the reply
+	// of another host and that of the next hop, so the next hop has to reply once before the first probe. Only
+	// Policy.WaitAfterNextHop needs it.
+	IsPortNew bool
 	// Replier has replied to an earlier broadcast, and is asked by unicast at once. That spares it a second broadcast, after which
 	// dhcpcd would give its address up. Optional.
 	Replier net.HardwareAddr
@@ -124,7 +128,13 @@ func (r *probeRound) run(ctx context.Context) error {
 
 // runWithNextHop is like run, but also probes the next hop, and ends soon after that replies: see Policy.WaitAfterNextHop.
 func (r *probeRound) runWithNextHop(ctx context.Context) error {
-	hop := Query{Conn: r.conn, SenderMAC: r.probe.Sender, SenderIP: netip.IPv4Unspecified(), Target: r.probe.NextHop}
+	hop := NewProbeQuery(r.conn, r.probe.Sender, r.probe.NextHop)
+	if r.probe.IsPortNew {
+		first := hop
+		if err := first.ResolveWith(ctx, r.policy); err != nil && !errors.Is(err, rawlink.ErrNoAnswer) {
+			return err
+		}
+	}
 	isReply := func(frame []byte) bool { return r.handleFrame(frame) || hop.HandleFrame(frame) }
 	probes := rawlink.Retransmitter{Insists: true}
 	began := time.Now()

@@ -39,7 +39,7 @@ func (s *Attacher) CheckChosenMAC(ctx context.Context, a *state.Add) error {
 // checkMAC asks from the node's own port, because a frame from the MAC address would divert the other host's traffic.
 func (s *Attacher) checkMAC(ctx context.Context, q *inquiry) error {
 	q.facts.NeedsProbe = q.add.IsMACChosen && q.facts.Addr.Addr() != q.add.FreeOfMAC || q.facts.Stage == newaddress.BeforePort
-	if err := s.carryOut(ctx, q, q.decideOn(ctx, s.withNodePort)); err != nil {
+	if err := s.carryOut(ctx, q, q.decideOnNodePort(ctx)); err != nil {
 		return err
 	}
 	if q.facts.Host.MAC == nil {
@@ -122,12 +122,13 @@ func (s *Attacher) ProbeAddress(ctx context.Context, a *state.Add) error {
 	if a.Probe.IsSent && !a.Probe.HasReply {
 		q.facts.Host.At = time.Now()
 	}
-	withLink := s.withOwnPort
-	if s.needsNodePort(a, a.Lease) {
-		withLink = s.withNodePort
-	}
 	hadReply := s.hosts.Replier(a.Segment(), a.Lease.Addr.Addr()) != nil
-	d := q.decideOn(ctx, withLink)
+	var d newaddress.Decision
+	if s.needsNodePort(a, a.Lease) {
+		d = q.decideOnNodePort(ctx)
+	} else {
+		d = q.decideOn(ctx, s.withOwnPort)
+	}
 	a.Probe = state.AddressProbe{IsSent: q.facts.NeedsProbe, HasReply: q.facts.Host.HasReply, Host: q.facts.Host.MAC}
 	err := s.carryOut(ctx, q, d)
 	if err != nil && (hadReply || q.facts.Host.HasReply) {
@@ -146,7 +147,7 @@ func (s *Attacher) IsLaterLeaseInUse(ctx context.Context, key string, lease dhcp
 	q := s.newInquiry(newaddress.Leased, a, lease)
 	q.facts.NeedsProbe, q.facts.MayDecline = true, true
 	q.policy = neigh.NewLease4 // No ADD waits for this probe, and a single one through a new port can be lost or late.
-	switch d := q.decideOn(ctx, s.withNodePort); {
+	switch d := q.decideOnNodePort(ctx); {
 	case d.Outcome == newaddress.Decline:
 		s.noteDecline(ctx, a, lease, q.conflict())
 		return true, nil

@@ -40,6 +40,8 @@ type inquiry struct {
 
 	// link is where the questions are sent.
 	link *dhcp.Link
+	// isPortNew says that the link's port was created for this inquiry, and has not been used yet.
+	isPortNew bool
 	// policy says how to probe for the address.
 	policy neigh.Policy
 	// hostErr is why a question about a host that has answered has failed.
@@ -76,6 +78,7 @@ func (q *inquiry) decide(ctx context.Context) newaddress.Decision {
 		switch {
 		case d.Outcome == newaddress.Ask:
 			q.ask(ctx, d.Question)
+			q.isPortNew = false
 		case d.Outcome == newaddress.Wait && q.facts.Stage != newaddress.Running:
 			select {
 			case q.hop = <-q.hopEnded:

@@ -27,6 +27,12 @@ import (
 // offerWait is how long a server gets to offer an address to a chosen MAC address. It doesn't ping one that the client has leased.
 const offerWait = time.Second
 
+// decideOnNodePort is decideOn with a new port of the node.
+func (q *inquiry) decideOnNodePort(ctx context.Context) newaddress.Decision {
+	q.isPortNew = true
+	return q.decideOn(ctx, q.s.withNodePort)
+}
+
 // decideOn is decide for the stages whose questions need a link. It opens none if there is nothing to ask.
 func (q *inquiry) decideOn(ctx context.Context, withLink linkOpener) newaddress.Decision {
 	q.refresh(ctx)
@@ -71,7 +77,7 @@ func (q *inquiry) askPool(ctx context.Context) (answer probe.Answer) {
 // askHost probes for the address. If the same host answers as before, what is known about it still holds.
 func (q *inquiry) askHost(ctx context.Context) {
 	on := q.a.Segment()
-	replies := &probe.Replies{Link: (*rawlink.Link)(q.link), Addr: q.facts.Addr.Addr()}
+	replies := &probe.Replies{Link: (*rawlink.Link)(q.link), Addr: q.facts.Addr.Addr(), IsPortNew: q.isPortNew}
 	replies.Ignores = func(mac net.HardwareAddr) bool { return !bytes.Equal(mac, q.facts.MAC) }
 	switch q.facts.Stage {
 	case newaddress.BeforePort:

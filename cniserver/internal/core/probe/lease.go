@@ -214,7 +214,7 @@ func (p *Prober) IsUsedOutside(ctx context.Context, a state.Attachment, lease dh
 		return false
 	}
 	ctx = a.WithFrameBudget(ctx)
-	about := neigh.Probe{Addr: lease.Addr.Addr(), Owner: a.HardwareAddr(), NextHop: lease.NextHop()}
+	about := neigh.Probe{Addr: lease.Addr.Addr(), Owner: a.HardwareAddr(), NextHop: lease.NextHop(), IsPortNew: true}
 	// A probe that can't be sent counts as unanswered.
 	_ = p.withNodePort(ctx, a, func(link *rawlink.Link) error {
 		host, err := DetectConflict(ctx, link, about, neigh.GuestCheck)

@@ -29,8 +29,9 @@ type Replies struct {
 	Ignores func(net.HardwareAddr) bool
 	// Replier is the MAC address of the host that has replied, or nil. It may be set from an earlier probe.
 	Replier net.HardwareAddr
-	// To is neigh.Probe.To.
-	To net.HardwareAddr
+	// To and IsPortNew are the fields of neigh.Probe.
+	To        net.HardwareAddr
+	IsPortNew bool
 
 	sent time.Time
 }
@@ -76,7 +77,8 @@ func (r *Replies) FindHost(ctx context.Context, nextHop netip.Addr, policy neigh
 	if !nextHop.IsValid() || nextHop == r.Addr {
 		policy.WaitAfterNextHop = 0
 	}
-	host, err := neigh.DetectConflict(ctx, r, neigh.Probe{Addr: r.Addr, Sender: r.HardwareAddr(), NextHop: nextHop, Replier: r.Replier, To: r.To}, policy)
+	about := neigh.Probe{Addr: r.Addr, Sender: r.HardwareAddr(), NextHop: nextHop, IsPortNew: r.IsPortNew, Replier: r.Replier, To: r.To}
+	host, err := neigh.DetectConflict(ctx, r, about, policy)
 	if host != nil {
 		r.Replier = host
 	}
