@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
@@ -130,7 +131,11 @@ func (b *bench) changesByLoss(restart bool) (changes string, erased bool) {
 			delete(after, owner)
 		}
 	}
-	return cmp.Diff(before, after), true
+	arrivalTime := regexp.MustCompile(nbrows.ArrivedKey + ` = "[^"]+"`)
+	withoutArrivalTime := cmpopts.AcyclicTransformer("withoutArrivalTime", func(rows string) string {
+		return arrivalTime.ReplaceAllString(rows, nbrows.ArrivedKey)
+	})
+	return cmp.Diff(before, after, withoutArrivalTime), true
 }
 
 // idleNetworkHoldsBackPods reports whether a NAD with pods may be refused for the sake of a network without ports.
