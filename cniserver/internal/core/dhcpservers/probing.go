@@ -197,7 +197,7 @@ func (t *Table) askStranger(ctx context.Context, s Server, ask Question) probe.A
 			r.Returned = now
 		}
 		r.LastAnswer = now
-		r.hasAnsweredStranger = true
+		r.hasAnsweredStranger, r.ignoresStranger = true, false
 	})
 	if wasSilent {
 		t.notifyOwners(s.Segment)

@@ -98,6 +98,24 @@ func TestTable(t *testing.T) {
 	}
 }
 
+// TestServerAnswersStrangerAfterAll has a server that returns between the questions of a test, and so seems to ignore unknown clients.
+func TestServerAnswersStrangerAfterAll(t *testing.T) {
+	s := &site{server: Server{Addr: netip.MustParseAddr("192.0.2.1")}, clock: time.Unix(1e9, 0)}
+	s.Table = NewTable(func() time.Time { return s.clock })
+	s.AddOwner(s)
+	s.clients = []KnownClient{{Renew: func(context.Context) error {
+		s.NoteReply(s.server.Segment, dhcpreply.Reply{Server: s.server.Addr})
+		return nil
+	}}}
+	s.Test(t.Context(), s.server, s.clock, func(context.Context) probe.Answer { return probe.No })
+
+	s.clients = nil
+	s.clock = s.clock.Add(time.Minute)
+	if got := s.TestForLoss(t.Context(), s.server, func(context.Context, int) probe.Answer { return probe.Yes }); got != probe.Yes {
+		t.Errorf("got %v for a server that answers every unknown client, want %v", got, probe.Yes)
+	}
+}
+
 func TestEachTurnAsksForOtherWaitingClients(t *testing.T) {
 	s := &site{server: Server{Addr: netip.MustParseAddr("192.0.2.1")}, clock: time.Unix(1e9, 0)}
 	s.Table = NewTable(func() time.Time { return s.clock })
