@@ -145,12 +145,16 @@ type Verdict struct {
 	NextCheck time.Time
 }
 
+// GuestCheckTimeout bounds one call of KeeperConfig.CheckGuest. It allows for two unanswered requests on both ways to the server,
+// and for two tests of whether the server answers others, each of which takes nine seconds with Kea.
+const GuestCheckTimeout = 90 * time.Second
+
 // checkGuestLease lets KeeperConfig.CheckGuest renew a lease or decide about it, and records the result.
 func (k *Keeper) checkGuestLease(lock *keyLock, r leaseRecord) (err error) {
 	started := k.Now()
 	old := *r.Lease
 	rebinding := !started.Before(old.Rebind)
-	ctx, cancel := context.WithTimeout(framebudget.Urgent(lock.exchangeContext()), callbackTimeout)
+	ctx, cancel := context.WithTimeout(framebudget.Urgent(lock.exchangeContext()), GuestCheckTimeout)
 	defer cancel()
 	var renewed Lease
 	var unsent unsentRenewal

@@ -34,8 +34,6 @@ import (
 )
 
 const (
-	// leaseCheckTimeout allows for two unanswered requests on both ways to the server, and for two tests of it.
-	leaseCheckTimeout = 90 * time.Second
 	// repeatedReleaseTimeout bounds the RELEASE that a DEL repeats for a guest.
 	repeatedReleaseTimeout = 3 * time.Second
 	// ownClient stands for the guest itself, in place of a station's MAC address.
@@ -110,7 +108,7 @@ func (g *guestPorts) advanceRenewal(p *guestPort, now time.Time) (next time.Time
 			continue
 		}
 		c.Begin(now, *s, p.otherAddresses(), func(check *guestlease.Check) context.CancelFunc {
-			return g.startWithTimeout(p, leaseCheckTimeout, func(ctx context.Context, a state.Attachment) {
+			return g.startWithTimeout(p, dhcp.GuestCheckTimeout, func(ctx context.Context, a state.Attachment) {
 				result := g.checker().Run(ctx, a, check)
 				g.finish(p, func(now time.Time) {
 					p.updateRenewal(now)
