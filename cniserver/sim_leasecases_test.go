@@ -4,12 +4,17 @@
 package cniserver
 
 import (
+	"bytes"
+	"cmp"
 	"log/slog"
+	"maps"
 	"net/netip"
 	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/insomniacslk/dhcp/dhcpv4"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/core/conflicts"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/testonly/simnet"
@@ -207,6 +212,34 @@ func TestCloneOfCutOffGuestGetsOtherAddress(t *testing.T) {
 		steps:   []step{{act: startWorkload, wait: 20 * time.Second}, {act: cutUplink, wait: caseLeaseTime}, {act: startWorkload, client: 1}},
 	}
 	h.passes(t, "guest", 1)
+}
+
+// TestSlowRestartKeepsIdentityOfGuest loses the REQUESTs of a restarted VM's ADD for five seconds after the server's offer.
+func TestSlowRestartKeepsIdentityOfGuest(t *testing.T) {
+	h := history{
+		policy: simnet.Policy{LeaseTime: time.Hour, HasPool: true}, hasRealCalls: true, hasNoObservers: true,
+		clients: []actor{{kind: ordinaryGuest, machineID: 1}}, steps: []step{{act: startWorkload, wait: time.Minute}},
+	}
+	h.then(t, func(j *judge, c *client) {
+		mac, own := c.MAC, c.habits.ClientID
+		var slowUntil time.Time
+		identifiers := map[string]bool{}
+		j.nodes[0].node.Drop(func(f simnet.Frame) bool {
+			m := dhcpIn(f)
+			if m == nil || m.MessageType() != dhcpv4.MessageTypeRequest || !bytes.Equal(m.ClientHWAddr, mac) {
+				return false
+			}
+			identifiers[string(m.GetOneOption(dhcpv4.OptionClientIdentifier))] = true
+			slowUntil = cmp.Or(slowUntil, f.At.Add(5*time.Second))
+			return f.At.Before(slowUntil)
+		})
+		j.restart(c, j.nodes[0])
+		j.elapse(time.Minute)
+		j.nodes[0].node.Drop(nil)
+		if want := map[string]bool{own: true}; !maps.Equal(identifiers, want) {
+			j.t.Errorf("the server got requests with the client identifiers %#v, want only the guest's", identifiers)
+		}
+	})
 }
 
 // TestNoDeclineAgainstUnusedLease lets the lease of an ADD run out before the guest boots, and while its daemon is down.

@@ -76,15 +76,21 @@ func (s guestDHCPSource) askServer(ctx context.Context, a *state.Add) error {
 	if asGuest, ok := lastClientOfGuest(a, cfg); ok {
 		limited, cancel := framebudget.WithTimeout(ctx, min(lastClientWait, serverTimeout(ctx)))
 		defer cancel()
-		if err := s.askAs(limited, a, asGuest); err == nil || ctx.Err() != nil {
+		offered, err := s.askAs(limited, a, asGuest)
+		if err != nil && offered == a.Former && limited.Err() != nil && ctx.Err() == nil {
+			// The server knows the guest, and only the node or the network is slow. Another identity would get a second lease.
+			_, err = s.askAs(ctx, a, asGuest)
+		}
+		if err == nil || ctx.Err() != nil {
 			return err
 		}
 	}
 	cfg.Options = overlaid(dhcpidentity.Classes(a.FormerIdentity), cfg.Options)
-	return s.askAs(ctx, a, cfg)
+	_, err = s.askAs(ctx, a, cfg)
+	return err
 }
 
-// lastClientWait is how long an ADD asks as lastClientOfGuest. A server may ping the address for three seconds.
+// lastClientWait is how long an ADD waits for an offer to lastClientOfGuest. A server may ping the address for three seconds.
 const lastClientWait = 4 * time.Second
 
 // lastClientOfGuest returns a client with the guest's last identity, unless the network prescribes an identifier. usual is the
@@ -108,30 +114,29 @@ func overlaid(ofGuest, provided map[uint8][]byte) map[uint8][]byte {
 	return ofGuest
 }
 
-// askAs is askServer for one client.
-func (s guestDHCPSource) askAs(ctx context.Context, a *state.Add, cfg dhcp.Config) error {
+// askAs is askServer for one client. Even with an error, it returns the address of the last offer that the client has selected.
+func (s guestDHCPSource) askAs(ctx context.Context, a *state.Add, cfg dhcp.Config) (offered netip.Addr, err error) {
 	cfg = adaptToSegment(a.Attachment, cfg)
 	cfg.RequestedAddr = a.Preferred
-	var offered netip.Addr
 	cfg.Selected = func(offer dhcp.Lease) error {
 		offered = offer.Addr.Addr()
 		return checkOffer(a, offer)
 	}
-	err := s.m.discoverGuestLease(ctx, a, cfg)
+	err = s.m.discoverGuestLease(ctx, a, cfg)
 	if a.Guest.Target || a.Former.IsValid() && a.Former == cmp.Or(cfg.RequiredAddr, a.Lease.Addr.Addr(), offered) {
 		// The guest has this lease from an earlier boot, or the lease may belong to a guest that runs on another
 		// plugin's network. So an ADD that fails must not release it.
 		err = errors.Join(err, s.m.keeper.Forget(context.WithoutCancel(ctx), a.Key()))
 	}
 	if err != nil {
-		return fmt.Errorf("virtual machine %s: %w", a.VM, err)
+		return offered, fmt.Errorf("virtual machine %s: %w", a.VM, err)
 	}
 	if !a.HasVF() { // Otherwise the guest may take the lease unseen, under another identity.
 		a.Lease.GuestIdentity = identityOf(a.Lease, cfg.Options)
 	}
 	a.Discovered = &a.Lease
 	s.m.warnIfPreviousLeaseRemains(ctx, a)
-	return nil
+	return offered, nil
 }
 
 // discoverGuestLease runs the exchange of askServer on the interface that the ADD has chosen. If it succeeds, a device on
