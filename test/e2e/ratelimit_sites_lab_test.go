@@ -53,6 +53,8 @@ func TestSiteFloodsOnOverlay(t *testing.T) {
 		})
 		w.nbctl("--wait=hv", "sync")
 	}
+	// The node rewrites the rules once after KubeVirt has renamed the interface, which allows a second burst during the first flood.
+	g.assertLimited("guest's first DISCOVERs", guest, allowance{2 * dhcpAllowance.burst, dhcpAllowance.perSecond}, sameFrames(w.discoverFrame(guest.mac)))
 	g.assertLimited("guest's DISCOVER", guest, dhcpAllowance, sameFrames(w.discoverFrame(guest.mac)))
 	g.assertLimited("guest's forged reply", guest, harmlessAllowance, sameFrames(udpFrame(router, guest.mac, o.Server, o.Router, relay, "flood")))
 	g.assertLimited("guest's ARP for many addresses", guest, neighborAllowance, func(n int) []byte {
