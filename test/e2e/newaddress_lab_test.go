@@ -172,7 +172,7 @@ func TestProxyARP(t *testing.T) {
 	}
 }
 
-// TestMACOfOutsideHost has pods ask for the MAC addresses of running DHCP clients. For the second pod, the switch drops the
+// TestMACOfOutsideHost has a VM and pods ask for the MAC addresses of running DHCP clients. For the second pod, the switch drops the
 // node's question, as DHCP snooping does if it verifies MAC addresses. The opposite case is a rolling update of a pod with a fixed MAC address.
 func TestMACOfOutsideHost(t *testing.T) {
 	testenv.Declare(t, testenv.MoreCases, testenv.OlderOVN)
@@ -195,6 +195,11 @@ func TestMACOfOutsideHost(t *testing.T) {
 		w.must(err)
 
 		stop := w.startLosslessPings(user, addr.Addr())
+		copied := w.machineOnLAN("twin")
+		copied.NICs[0].MAC = fileServer
+		v := w.prepareSandbox(copied, w.putLauncher(copied, 0), 0)
+		w.assertCallFails(0, v.call, types.ErrTryAgainLater, "MAC address "+fileServer+" is in use", addr.Addr().String())
+		w.must(w.Delete("pod", v.pod.Namespace, v.pod.Name))
 		for node := range 2 {
 			call := addWithMAC(fmt.Sprint("twin", node), node, fileServer)
 			w.assertCallFails(node, call, types.ErrTryAgainLater, "MAC address "+fileServer+" is in use", addr.Addr().String())

@@ -111,7 +111,11 @@ func (q *inquiry) ask(ctx context.Context, question newaddress.Question) {
 	f := &q.facts
 	switch question {
 	case newaddress.AskOffer:
-		q.askOffer(ctx)
+		q.askOffer(ctx, []byte{}, offerWait)
+		f.IsOfferAsked = true
+	case newaddress.AskOfferByClientID:
+		q.askOffer(ctx, nil, offerByClientIDWait)
+		f.IsOfferByClientIDAsked = true
 	case newaddress.AskHost:
 		q.askHost(ctx)
 	case newaddress.AskNextHopAnswers:

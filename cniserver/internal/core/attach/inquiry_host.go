@@ -25,7 +25,8 @@ import (
 )
 
 // offerWait is how long a server gets to offer an address to a chosen MAC address. It doesn't ping one that the client has leased.
-const offerWait = time.Second
+// The second question gets less time, because the port no longer loses frames by then.
+const offerWait, offerByClientIDWait = time.Second, 500 * time.Millisecond
 
 // decideOnNodePort is decideOn with a new port of the node.
 func (q *inquiry) decideOnNodePort(ctx context.Context) newaddress.Decision {
@@ -48,16 +49,18 @@ func (q *inquiry) decideOn(ctx context.Context, withLink linkOpener) newaddress.
 	if q.link != nil { // A port that can't be removed changes nothing about the address.
 		return d
 	}
-	q.facts.IsOfferAsked = true
+	q.facts.IsOfferAsked, q.facts.IsOfferByClientIDAsked = true, true
 	q.facts.Host = newaddress.Host{At: time.Now(), Err: err}
 	return q.decide(ctx)
 }
 
-// askOffer sends no client identifier, so that dnsmasq and Kea look the lease up by the MAC address, whichever identifier its client has.
-// ISC dhcpd offers another address then, which leaves the host to the stage Offered.
-func (q *inquiry) askOffer(ctx context.Context) {
-	q.lease = probe.AskOffer(ctx, q.link, dhcp.Config{HardwareAddr: q.facts.MAC, ClientID: []byte{}}, offerWait)
-	q.facts.Addr, q.facts.IsOfferAsked = q.lease.Addr, true
+// askOffer asks what the server offers to the workload's MAC address. clientID is that of dhcp.Config. What is known about the host
+// still holds unless the server offers another address than before.
+func (q *inquiry) askOffer(ctx context.Context, clientID []byte, wait time.Duration) {
+	offer := probe.AskOffer(ctx, q.link, dhcp.Config{HardwareAddr: q.facts.MAC, ClientID: clientID}, wait)
+	if offer.Addr.IsValid() && offer.Addr != q.facts.Addr {
+		q.lease, q.facts.Addr, q.facts.Host = offer, offer.Addr, newaddress.Host{}
+	}
 }
 
 // askPool asks for an offer to the node's own port.

@@ -42,9 +42,10 @@ const (
 // Question names a fact that takes time or frames to find out.
 type Question int
 
-// Each question is named after the field of Facts that its answer sets. AskOffer sets Addr.
+// Each question is named after the field of Facts that its answer sets. AskOffer and AskOfferByClientID set Addr.
 const (
 	AskOffer Question = iota + 1
+	AskOfferByClientID
 	AskHost
 	AskNextHopAnswers
 	AskProxy

@@ -77,6 +77,8 @@ func TestDecide(t *testing.T) {
 		vm          change = func(f *Facts) { f.IsVM, f.MayDeclineLater, f.Gateway = true, true, netip.Addr{} }
 		fixed       change = func(f *Facts) { f.MayDecline, f.MayDeclineLater = false, false }
 		noOffer     change = func(f *Facts) { f.Addr = netip.Prefix{} }
+		askedOnce   change = func(f *Facts) { f.IsOfferAsked = true }
+		askedAgain  change = func(f *Facts) { f.IsOfferByClientIDAsked = true }
 		probed      change = func(f *Facts) { f.NeedsProbe = true }
 		silent      change = func(f *Facts) { f.Host.At = f.Now }
 		polling     change = func(f *Facts) { f.NextHop.IsAsked = true }
@@ -102,10 +104,12 @@ func TestDecide(t *testing.T) {
 		want    Decision
 	}{
 		"a chosen MAC address":                {BeforePort, changes{noOffer}, ask(AskOffer)},
-		"a switch that drops the question":    {BeforePort, changes{noOffer, func(f *Facts) { f.IsOfferAsked = true }}, use()},
+		"a switch that drops the question":    {BeforePort, changes{noOffer, askedOnce, askedAgain}, use()},
+		"a server that pings a free address":  {BeforePort, changes{noOffer, askedOnce}, ask(AskOfferByClientID)},
+		"an offer of a free address":          {BeforePort, changes{silent}, ask(AskOfferByClientID)},
 		"an offer to the MAC address":         {BeforePort, nil, ask(AskHost)},
-		"a MAC address that is free":          {BeforePort, changes{silent}, use()},
-		"another host at the offered address": {BeforePort, changes{answered(otherMAC, UnaskedKind)}, use()},
+		"a MAC address that is free":          {BeforePort, changes{askedAgain, silent}, use()},
+		"another host at the offered address": {BeforePort, changes{askedAgain, answered(otherMAC, UnaskedKind)}, use()},
 		"a host with the MAC address":         {BeforePort, changes{answered(ownMAC, UnaskedKind)}, ask(AskKind)},
 		"a predecessor with the MAC address":  {BeforePort, changes{answered(ownMAC, WorkloadWithAddress)}, use()},
 		"a file server, at first":             {BeforePort, changes{answered(ownMAC, OutsideHost)}, until(second, 0)},

@@ -50,8 +50,9 @@ type Facts struct {
 	// HasOutsideHosts says that the controller doesn't know all hosts of the segment.
 	HasOutsideHosts bool
 	// NeedsProbe says that the address has to be probed for at this stage.
-	NeedsProbe   bool
-	IsOfferAsked bool
+	NeedsProbe bool
+	// IsOfferAsked and IsOfferByClientIDAsked say which questions for an offer the node has asked.
+	IsOfferAsked, IsOfferByClientIDAsked bool
 	// IsRenewalUnanswered says that the lease has come with a migration, and that no server has confirmed it on this node.
 	IsRenewalUnanswered bool
 	// LeavingSince is since when a running workload has waited for a holder whose pod is ending, or the zero Time.

@@ -15,14 +15,25 @@ import (
 // No question finds a host by its MAC address. But a server offers a client the address that it has. So the node asks what the server
 // offers to a MAC address that a workload has chosen, and probes for that address. This misses a host that doesn't use DHCP.
 
-// byOffer asks which address the server has for a chosen MAC address. A switch that verifies MAC addresses drops that question, so
-// silence fails no ADD. The stage Offered then probes for the address that the server offers to the workload itself.
+// byOffer asks which address the server has for a chosen MAC address, and lets byHost decide about that.
+//
+// The first question has no client identifier, so that dnsmasq and Kea look the lease up by the MAC address, whichever identifier its
+// client has. ISC dhcpd offers another address then, so a second question has the MAC address as its identifier, as most clients do.
+// A switch that verifies MAC addresses drops both questions, so silence fails no ADD. The stage Offered then probes for the address
+// that the server offers to the workload itself.
 func byOffer(f Facts) Decision {
 	switch {
-	case f.Stage != BeforePort || f.Addr.IsValid():
+	case f.Stage != BeforePort:
 		return Decision{}
+	case f.Addr.IsValid():
+		if d := byHost(f); d.Outcome != undecided {
+			return d
+		}
 	case !f.IsOfferAsked:
 		return ask(AskOffer)
+	}
+	if !f.IsOfferByClientIDAsked && !bytes.Equal(f.Host.MAC, f.MAC) {
+		return ask(AskOfferByClientID)
 	}
 	return use()
 }

@@ -74,6 +74,11 @@ func (w *world) answer(q Question) {
 	switch q {
 	case AskOffer:
 		w.Addr, w.IsOfferAsked = oneOf(w.Rand, leased, netip.Prefix{}), true
+	case AskOfferByClientID:
+		w.IsOfferByClientIDAsked = true
+		if w.maybe() {
+			w.Addr, w.Host = leased, Host{}
+		}
 	case AskHost:
 		before := w.Host
 		w.Host = Host{At: w.Now, MAC: oneOf(w.Rand, net.HardwareAddr(nil), ownMAC, otherMAC, otherMAC), HasCausedDecline: w.maybe()}
