@@ -24,6 +24,7 @@ spec:
   unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels: {app.kubernetes.io/name: ovn-dhcp-ipam-controller}
+
 ---
 # Source: ovn-dhcp-ipam/templates/serviceaccounts.yaml
 # rbac.yaml has the rights of these accounts.
@@ -39,6 +40,7 @@ kind: ServiceAccount
 metadata:
   name: ovn-dhcp-ipam-controller
   namespace: "ovn-dhcp-ipam"
+
 ---
 # Source: ovn-dhcp-ipam/templates/rbac.yaml
 # The daemons' rights in the Kubernetes API. serviceaccounts.yaml has their service accounts. RBAC can't limit
@@ -299,6 +301,7 @@ rules:
 - apiGroups: [k8s.cni.cncf.io]
   resources: [multi-networkpolicies]
   verbs: [get, list, watch, create, update, patch, delete, deletecollection]
+
 ---
 # Source: ovn-dhcp-ipam/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -382,6 +385,7 @@ metadata:
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: ovn-dhcp-ipam-node-tests}
 subjects:
 - {kind: ServiceAccount, name: ovn-dhcp-ipam-node, namespace: "ovn-dhcp-ipam"}
+
 ---
 # Source: ovn-dhcp-ipam/templates/node.yaml
 apiVersion: apps/v1
@@ -575,6 +579,7 @@ spec:
         hostPath: {path: /opt/cni/bin, type: DirectoryOrCreate}
       - name: appctl-proxy
         emptyDir: {}
+
 ---
 # Source: ovn-dhcp-ipam/templates/controller.yaml
 apiVersion: apps/v1
@@ -685,6 +690,7 @@ spec:
     - {verbs: ["*"], apiGroups: ["*"], resources: ["*"], namespaces: ["*"], clusterScope: true}
     nonResourceRules:
     - {verbs: ["*"], nonResourceURLs: ["*"]}
+
 ---
 # Source: ovn-dhcp-ipam/templates/admission-controller.yaml
 # RBAC can only give the controller access to all objects of a kind. The policies in this file limit the controller to its own objects.
@@ -1392,6 +1398,7 @@ metadata:
 spec:
   policyName: ovn-dhcp-ipam-crds
   validationActions: [Deny]
+
 ---
 # Source: ovn-dhcp-ipam/templates/admission-kubevirt.yaml
 # Either of two labels marks a pod, and a selector can't say "or". With two bindings, the API server evaluates the policy for no other pod.
@@ -1427,6 +1434,7 @@ metadata:
 spec:
   policyName: ovn-dhcp-ipam-vm-instances
   validationActions: [Deny]
+
 ---
 # Source: ovn-dhcp-ipam/templates/admission-namespace.yaml
 apiVersion: admissionregistration.k8s.io/v1
@@ -1436,6 +1444,7 @@ metadata:
 spec:
   policyName: ovn-dhcp-ipam-namespace
   validationActions: [Deny]
+
 ---
 # Source: ovn-dhcp-ipam/templates/admission.yaml
 apiVersion: admissionregistration.k8s.io/v1
