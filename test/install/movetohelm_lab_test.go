@@ -64,6 +64,7 @@ func TestMoveToHelmAsWritten(t *testing.T) {
 		}
 		s.run(uninstall)
 		s.checkReservationStays()
+		s.awaitNamespaceUnguarded()
 		s.run(deleteNamespace)
 		s.awaitNothingLeft()
 	}

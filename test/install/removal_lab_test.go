@@ -115,6 +115,17 @@ func (s adminShell) checkReservationStays() {
 		[ "$(kubectl get namespace ovn-dhcp-ipam -o jsonpath={.status.phase})" = Active ]`)
 }
 
+// awaitNamespaceUnguarded waits until the API server has noticed that the admission policy for the namespace is gone.
+func (s adminShell) awaitNamespaceUnguarded() {
+	s.t.Helper()
+	poll.Eventually(s.t, func() error {
+		if out, err := s.try("kubectl delete namespace ovn-dhcp-ipam --dry-run=server"); err != nil {
+			return fmt.Errorf("%w: %s", err, out)
+		}
+		return nil
+	})
+}
+
 // TestDeletingManifestsKeepsReservations deletes the manifests whole, as one does out of habit.
 func TestDeletingManifestsKeepsReservations(t *testing.T) {
 	testenv.Declare(t, testenv.System)
@@ -166,6 +177,7 @@ func TestRemovalAsWritten(t *testing.T) {
 		daemons, rest := removalCommands(t, chosen)
 		s.run(daemons)
 		s.checkReservationStays()
+		s.awaitNamespaceUnguarded()
 		s.run(rest)
 		s.awaitNothingLeft()
 	}
