@@ -28,6 +28,24 @@ type site struct {
 func (s *site) KnownClients(Server) []KnownClient { return s.clients }
 func (s *site) OnServerBack(state.Segment)        { s.returns++ }
 
+func newSite() *site {
+	s := &site{server: Server{Addr: netip.MustParseAddr("192.0.2.1")}, clock: time.Unix(1e9, 0)}
+	s.Table = NewTable(func() time.Time { return s.clock })
+	s.AddOwner(s)
+	return s
+}
+
+// reply has the server answer a broadcast.
+func (s *site) reply() { s.NoteReply(s.server.Segment, dhcpreply.Reply{Server: s.server.Addr}) }
+
+// addKnownClient adds a client whose renewals the server answers.
+func (s *site) addKnownClient() {
+	s.clients = append(s.clients, KnownClient{Renew: func(context.Context) error {
+		s.reply()
+		return nil
+	}})
+}
+
 func TestTable(t *testing.T) {
 	type step func(*site)
 	wait := func(d time.Duration) step { return func(s *site) { s.clock = s.clock.Add(d) } }
@@ -38,19 +56,13 @@ func TestTable(t *testing.T) {
 		}
 	}
 	passes, fails, later := test(probe.Yes), test(probe.No), wait(firstTestGap)
-	reply := func(s *site) { s.NoteReply(s.server.Segment, dhcpreply.Reply{Server: s.server.Addr}) }
+	reply, knownClient := (*site).reply, (*site).addKnownClient
 	unicast := func(s *site) {
 		s.NoteReply(s.server.Segment, dhcpreply.Reply{Server: s.server.Addr, AnswersUnicast: true})
 	}
 	waitingAdd := func(s *site) { s.HastenTest(s.server) }
 	takeover := func(s *site) { s.NoteTakeover(s.server) }
 	turnOf := func(client string) step { return func(s *site) { s.TakeTurn(s.server, client) } }
-	knownClient := func(s *site) {
-		s.clients = []KnownClient{{Renew: func(context.Context) error {
-			reply(s)
-			return nil
-		}}}
-	}
 	const answers, silent, fellSilent = entryproblem.ServerAnswers, entryproblem.ServerSilent, entryproblem.ServerFellSilent
 	for _, test := range []struct {
 		name    string
@@ -85,9 +97,7 @@ func TestTable(t *testing.T) {
 		{"a partner takes over", []step{fails, takeover}, "", AskFreely, 1},
 		{"a partner grants a lease of a working server", []step{reply, takeover}, answers, AskFreely, 0},
 	} {
-		s := &site{server: Server{Addr: netip.MustParseAddr("192.0.2.1")}, clock: time.Unix(1e9, 0)}
-		s.Table = NewTable(func() time.Time { return s.clock })
-		s.AddOwner(s)
+		s := newSite()
 		for _, do := range test.steps {
 			do(s)
 		}
@@ -100,13 +110,8 @@ func TestTable(t *testing.T) {
 
 // TestServerAnswersStrangerAfterAll has a server that returns between the questions of a test, and so seems to ignore unknown clients.
 func TestServerAnswersStrangerAfterAll(t *testing.T) {
-	s := &site{server: Server{Addr: netip.MustParseAddr("192.0.2.1")}, clock: time.Unix(1e9, 0)}
-	s.Table = NewTable(func() time.Time { return s.clock })
-	s.AddOwner(s)
-	s.clients = []KnownClient{{Renew: func(context.Context) error {
-		s.NoteReply(s.server.Segment, dhcpreply.Reply{Server: s.server.Addr})
-		return nil
-	}}}
+	s := newSite()
+	s.addKnownClient()
 	s.Test(t.Context(), s.server, s.clock, func(context.Context) probe.Answer { return probe.No })
 
 	s.clients = nil
