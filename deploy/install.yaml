@@ -977,7 +977,7 @@ spec:
     message: >-
       only KubeVirt or an administrator may mark a pod as that of a virtual machine, with the label kubevirt.io=virt-launcher or
       vm.kubevirt.io/name, or change the labels and annotations that KubeVirt has given it. If the pod is no virtual machine, remove those labels.
-      Otherwise it takes the right to update virtualmachineinstances/finalizers (see Pods that imitate a VM in deploy/README.md of ovn-dhcp-ipam)
+      Otherwise it takes the right to update virtualmachineinstances/finalizers (see docs/operations/security.md#pods-that-imitate-a-vm of ovn-dhcp-ipam)
   # virt-controller copies all labels and annotations of a tenant's VirtualMachineExport to a pod.
   - expression: >-
       oldObject != null || size(variables.marks[1]) == 0 ||
@@ -1125,7 +1125,7 @@ spec:
     messageExpression: >-
       "the manifests let the daemons write only the annotation " + variables.installationKey + ", but this daemon uses the other one. " +
       "Set the chart value annotationKey to that one. With kustomize, the component shared-annotation allows k8s.ovn.org/pod-networks " +
-      "(see The annotation's key in docs/installation/ovn-kubernetes.md of ovn-dhcp-ipam)"
+      "(see docs/installation/ovn-kubernetes.md#the-annotations-key of ovn-dhcp-ipam)"
 ---
 # Source: ovn-dhcp-ipam/templates/admission.yaml
 apiVersion: admissionregistration.k8s.io/v1
@@ -1176,7 +1176,7 @@ spec:
       "a new pod can't have the annotation " + variables.changed.join(" or ") + ", which the network's daemons alone write. " +
       "Remove it from the manifest of a copied or restored pod. Velero needs a resource modifier for that; " +
       "kubectl debug --copy-to needs --keep-annotations=false, which also drops the pod's secondary networks " +
-      "(see Backup in docs/operations/maintenance.md of ovn-dhcp-ipam)"
+      "(see docs/operations/maintenance.md#backup of ovn-dhcp-ipam)"
   - expression: >-
       request.operation == "CREATE" || !("ovn-dhcp-ipam/pod-networks" in variables.changed)
     message: the annotation ovn-dhcp-ipam/pod-networks is written by the daemons of ovn-dhcp-ipam alone

@@ -45,7 +45,7 @@ spec:
     message: >-
       only KubeVirt or an administrator may mark a pod as that of a virtual machine, with the label kubevirt.io=virt-launcher or
       vm.kubevirt.io/name, or change the labels and annotations that KubeVirt has given it. If the pod is no virtual machine, remove those labels.
-      Otherwise it takes the right to update virtualmachineinstances/finalizers (see Pods that imitate a VM in deploy/README.md of ovn-dhcp-ipam)
+      Otherwise it takes the right to update virtualmachineinstances/finalizers (see docs/operations/security.md#pods-that-imitate-a-vm of ovn-dhcp-ipam)
   # virt-controller copies all labels and annotations of a tenant's VirtualMachineExport to a pod.
   - expression: >-
       oldObject != null || size(variables.marks[1]) == 0 ||

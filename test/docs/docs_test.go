@@ -26,6 +26,8 @@ var (
 	notInAnchor  = regexp.MustCompile(`[^\w -]`)
 	// pagePath matches a page of the manual as messages, comments and alerts name it.
 	pagePath = regexp.MustCompile(`(?:^|[\s("'` + "`" + `]|ovn-dhcp-ipam/blob/main/)(docs/[\w/-]+\.md(?:#[\w-]+)?)`)
+	// headingInWords matches a reference to a heading that has no anchor, and so can't be checked.
+	headingInWords = regexp.MustCompile(`[Ss]ee [A-Z][\w' -]* in [\w/-]+\.md`)
 )
 
 func TestLinks(t *testing.T) {
@@ -72,8 +74,11 @@ func TestNamedPages(t *testing.T) {
 	named := 0
 	for _, file := range sourceFiles(t) {
 		text := read(t, file)
-		if !strings.Contains(text, "docs/") {
+		if !strings.Contains(text, ".md") {
 			continue
+		}
+		for _, reference := range headingInWords.FindAllString(text, -1) {
+			t.Errorf("%s says %q, and has to name the heading as docs/PAGE.md#ANCHOR", file, reference)
 		}
 		for _, match := range pagePath.FindAllStringSubmatch(text, -1) {
 			named++
