@@ -27,12 +27,7 @@ const pushedImage = "172.31.77.1:5000/ovn-dhcp-ipam:v0.11.0-dev"
 func TestInstall(t *testing.T) {
 	testenv.Declare(t, testenv.System)
 	useCNI(t, "thick", "/var/lib/cni/bin")
-	t.Cleanup(func() { // The quickstart creates and selects its own namespace.
-		shell(t, `
-			kubectl config set-context --current --namespace default
-			kubectl -n demo delete pod web stuck --ignore-not-found --now
-			kubectl delete namespace demo --ignore-not-found --timeout 300s`)
-	})
+	t.Cleanup(func() { leaveQuickstartNamespace(t) })
 	logs(t)
 	checkout := t.TempDir()
 	shell(t, "git clone --quiet . "+checkout)
@@ -179,6 +174,15 @@ func quickstart(t *testing.T, checkout string) string {
 		export IMAGE=%s REGISTRY_USERNAME=admin REGISTRY_PASSWORD=secret ARCHES=%s SSL_CERT_FILE=$CLUSTER/pki/ca.crt
 		control timeout 20m bash -euxo pipefail <<'QUICKSTART'
 %sQUICKSTART`, checkout, pushedImage, runtime.GOARCH, install)
+}
+
+// leaveQuickstartNamespace deletes the namespace that the quickstart creates and selects, and selects default again.
+func leaveQuickstartNamespace(t *testing.T) {
+	t.Helper()
+	shell(t, `
+		kubectl config set-context --current --namespace default
+		kubectl -n demo delete pod web stuck --ignore-not-found --now
+		kubectl delete namespace demo --ignore-not-found --timeout 300s`)
 }
 
 // commands returns the commands in a section of a document. Where the tests are not alone, they wait for as long as a

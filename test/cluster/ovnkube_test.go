@@ -59,6 +59,10 @@ func (ovnKube) install(t *testing.T) {
 	}
 	t.Log(shell(t, quickstart(t, ".")))
 	shell(t, `ln -sf "$PWD/bin/kubectl-ovn_dhcp" "$CLUSTER/bin/"`)
+
+	// The scenarios work in the namespace default, so the quickstart's network and pod move there.
+	leaveQuickstartNamespace(t)
+	shell(t, inDefault+"deploy/examples/lan.yaml | kubectl create -f -\n"+commands(t, "docs/getting-started/quickstart.md", "Start a pod"))
 }
 
 // logs adds the logs of both products to the output of a test that fails.
