@@ -25,6 +25,7 @@ func TestKubeVirtOnOVNKubernetes(t *testing.T) {
 	}
 	runScenarios(t, o.logs, install, []scenario{
 		{"Guides", o.guides},
+		{"Tenant", o.tenant},
 		{"AnswerOVN", zones.answerOVN},
 		{"Trunk", zones.trunk},
 		{"ChangeNetwork", o.changeNetwork},
