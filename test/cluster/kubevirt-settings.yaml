@@ -11,8 +11,7 @@ spec:
       useEmulation: true
       featureGates: [DecentralizedLiveMigration]
       # Kubernetes 1.34 has no image volumes by default, and templates need two more images.
-      # The cluster has no network resources injector, so KubeVirt itself has to request the resources of NADs.
-      disabledFeatureGates: [ImageVolume, Template, ExternalNetResourceInjection]
+      disabledFeatureGates: [ImageVolume, Template]
     # The tests slow the copy down on purpose.
     migrations: {completionTimeoutPerGiB: 3600, progressTimeout: 900}
   customizeComponents:

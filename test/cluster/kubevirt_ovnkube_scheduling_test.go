@@ -26,7 +26,9 @@ func (ovnKube) avoidsNodeWithoutVLAN(t *testing.T) {
 	reports("health", "by n1; not by n2 (CutOff)")
 
 	machine := vm{"default", "avoiding", "office"}
+	// The cluster has no network resources injector, so the VM has to request the resource itself.
 	create(t, machine.withGuest(t, fmt.Sprintf(vmManifest, machine.namespace, machine.name, machine.network, "Always")+`
+        resources: {limits: {ovn-dhcp-ipam.io/physnet.100: 1}}
       affinity:
         nodeAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:

@@ -38,7 +38,7 @@ func TestMissingDevice(t *testing.T) {
 	forgetful := w.attachMember("default", "forgetful", 0, nil)
 	w.waitForPodEvent(forgetful.pod, podevent.DeviceNotAllocated, `no device of the resource "example.com/sriov" came with it: request one`)
 	w.waitForReachable(forgetful.addr.String())
-	w.waitForPodEvent(w.newVM("db", 0).pod, podevent.DeviceNotAllocated, "install the network resources injector, or disable KubeVirt's feature gate")
+	w.waitForPodEvent(w.newVM("db", 0).pod, podevent.DeviceNotAllocated, "add it to the VM's domain.resources.limits, or install the network resources injector")
 	events := append(w.podEvents(scheduled.pod), w.podEvents(served)...)
 	if found := w.matchingEvents(events, podevent.DeviceNotAllocated, ""); len(found) > 0 {
 		t.Errorf("pods that lack no device have the Events %v", found)

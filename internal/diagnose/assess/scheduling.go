@@ -235,7 +235,7 @@ func checkRequest(a *attachment) Result {
 	case trunk.IsVLAN(a.Interface):
 		remedy = "add it to the VM's domain.resources.limits, since nothing requests it for the VLAN of a trunk"
 	case podnet.VMName(a.Subject) != "":
-		remedy = "unless the pod is older than the network's annotation, disable KubeVirt's feature gate ExternalNetResourceInjection, or install the network resources injector"
+		remedy = "restart the VM; if you run KubeVirt 1.9 or later without the network resources injector, first add the resource to the VM's domain.resources.limits"
 	}
 	return warning(podevent.ResourceNotRequested, "the pod doesn't request %s, so the scheduler doesn't consider this network for it", a.NADResource).
 		advise(remedy + " (docs/guides/scheduling.md)")

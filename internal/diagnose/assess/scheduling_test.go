@@ -163,6 +163,22 @@ func TestResourceOfRunningPod(t *testing.T) {
 	}
 }
 
+// TestRemedyForVMWithoutRequest checks that the remedy works on KubeVirt 1.10, which can't request a NAD's resource by itself.
+func TestRemedyForVMWithoutRequest(t *testing.T) {
+	e := healthy()
+	e.NADResource = lanResource
+	e.Subject.Labels = map[string]string{"vm.kubevirt.io/name": "db"}
+	var remedy string
+	for _, f := range Trace(now, *e, nil).Findings() {
+		if f.Reason == podevent.ResourceNotRequested {
+			remedy = f.Advice()
+		}
+	}
+	if !strings.Contains(remedy, "domain.resources.limits") || strings.Contains(remedy, "feature gate") {
+		t.Errorf("the remedy is %q", remedy)
+	}
+}
+
 func TestRefusedMigrationNamesCancel(t *testing.T) {
 	for name, test := range map[string]struct {
 		change func(*evidence.Evidence)

@@ -397,7 +397,7 @@ func (p *Preparer) reportMissingDevice(ctx context.Context, a *state.Add) {
 func missingDeviceAdvice(isVM bool) string {
 	if isVM {
 		return "a VM with the sriov binding can't start without one. Since version 1.9, KubeVirt doesn't request the resource by default: " +
-			"install the network resources injector, or disable KubeVirt's feature gate ExternalNetResourceInjection, and restart the VM"
+			"add it to the VM's domain.resources.limits, or install the network resources injector, and restart the VM"
 	}
 	return "request one for each such interface in the resources.limits of a container, or install the network resources injector, and recreate the pod"
 }
