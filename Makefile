@@ -26,10 +26,12 @@ LESS_GC := GOGC=400
 # templates, for which the linker would keep all exported methods.
 SHIPPED := CGO_ENABLED=0 $(LESS_GC) GOFLAGS="$$(go env GOFLAGS) -trimpath -tags=grpcnotrace -gcflags=all=-dwarf=false"
 GO_BUILD := $(SHIPPED) go build -ldflags '-s -w'
-# STATIC and RACE are for the demo, the tests and the linters. Outside the standard library they don't inline functions,
-# which would cost the compiler more time than it saves the tests. TEST_TAGS is testenv.Tags.
+# STATIC and RACE are for the demo, the tests and the linters. In our packages and the largest dependencies they don't inline
+# functions, which would cost the compiler more time than it saves the tests. The patterns must be import paths: the pattern
+# "std" misses the packages that only tests import, and Go then compiles everything twice. TEST_TAGS is testenv.Tags.
 TEST_TAGS := grpcnotrace,faultinjection
-TEST_FLAGS := GOFLAGS="$$(go env GOFLAGS) -trimpath -tags=$(TEST_TAGS) '-gcflags=all=-dwarf=false -l' -gcflags=std=-dwarf=false"
+NOT_INLINED := '-gcflags=github.com/...=-dwarf=false -l' '-gcflags=k8s.io/...=-dwarf=false -l'
+TEST_FLAGS := GOFLAGS="$$(go env GOFLAGS) -trimpath -tags=$(TEST_TAGS) -gcflags=all=-dwarf=false $(NOT_INLINED)"
 STATIC := CGO_ENABLED=0 $(TEST_FLAGS)
 RACE := CGO_ENABLED=1 $(TEST_FLAGS)
 BUILD_IMAGE = GOFLAGS= go run -C deploy/image . $(if $(IMAGE),--name '$(IMAGE)') $(if $(ARCHES),--arch '$(ARCHES)') $(IMAGE_ARGS)
