@@ -99,7 +99,9 @@ build() {
 	flags=$(flags "$name")
 	SECONDS=0
 	say "$name: building, which can take minutes; at first its modules are downloaded"
-	exec {output}< <(exec go build -C "$name" -v -trimpath -ldflags "$flags" -o "$temporary/bin/" "$@" 2>&1)
+	# These are the compiler's settings of "make build", so both share the compiled packages that they have in common.
+	exec {output}< <(GOGC=400 exec go build -C "$name" -v -trimpath -gcflags=all=-dwarf=false -ldflags "$flags" \
+		-o "$temporary/bin/" "$@" 2>&1)
 	compiler=$!
 	# It tells of every package. Reading that here, and not in a process of its
 	# own, has the compiler end soon after this script, however that ends.
