@@ -41,7 +41,8 @@ func (c *ControlPlane) NewMultus(node *lab.Node, kubeconfig, pluginDir string) (
 	if err != nil {
 		return nil, err
 	}
-	dir := c.file("multus-" + node.Name)
+	// Multus' files belong to the node, because a control plane of a Pool outlives the test and its sandboxes.
+	dir := filepath.Join(node.Dir, "multus")
 	if err := os.MkdirAll(filepath.Join(dir, "conf"), 0o755); err != nil {
 		return nil, err
 	}
@@ -53,7 +54,7 @@ func (c *ControlPlane) NewMultus(node *lab.Node, kubeconfig, pluginDir string) (
 		"confDir":    filepath.Join(dir, "conf"),
 		"cniDir":     filepath.Join(dir, "cache"),
 		"binDir":     pluginDir,
-		"logFile":    c.file("multus-" + node.Name + ".log"),
+		"logFile":    filepath.Join(node.Dir, "multus.log"),
 		"logLevel":   "verbose",
 		"delegates": []any{map[string]any{
 			"cniVersion": "1.0.0",

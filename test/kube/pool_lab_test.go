@@ -13,6 +13,8 @@ import (
 	rbacv1 "k8s.io/api/rbac/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 )
 
 func TestPoolLendsControlPlaneWithoutEarlierObjects(t *testing.T) {
@@ -52,5 +54,36 @@ func TestPoolLendsControlPlaneWithoutEarlierObjects(t *testing.T) {
 	})
 	if preparations != 1 || len(pool.idle) != 0 {
 		t.Errorf("%d control planes were prepared and %d are kept, want 1 and 0", preparations, len(pool.idle))
+	}
+}
+
+// TestPoolLendsControlPlaneWithoutEarlierSandboxes has two tests in a row start a pod of the same name through Multus,
+// and leave it running.
+func TestPoolLendsControlPlaneWithoutEarlierSandboxes(t *testing.T) {
+	t.Parallel()
+	var pool Pool
+	t.Cleanup(func() { ok(t, pool.Close()) })
+	var lent []*ControlPlane
+	for _, name := range []string{"first borrower", "second borrower"} {
+		t.Run(name, func(t *testing.T) {
+			ctx := t.Context()
+			c := pool.Borrow(t, "setup", func(c *ControlPlane) error { return c.InstallCRDs(ctx) })
+			lent = append(lent, c)
+			l := lab.New(t, lab.Options{})
+			node := l.Nodes[0]
+			ok(t, c.Connect(ctx, node))
+			kubeconfig, err := c.Kubeconfig("multus", "system:masters")
+			ok(t, err)
+			multus, err := c.NewMultus(node, kubeconfig, t.TempDir())
+			ok(t, err)
+			netns, err := l.AddNetns("web")
+			ok(t, err)
+			web := createPod(t, c, pod("default", "web", node.Name, nil))
+			_, err = multus.Add(ctx, Sandbox{Pod: web, ContainerID: "web", Netns: netns})
+			ok(t, err)
+		})
+	}
+	if len(lent) != 2 || lent[0] != lent[1] {
+		t.Error("the borrowers didn't get the same control plane")
 	}
 }
