@@ -146,6 +146,8 @@ func (r *relay) deliver(object *unstructured.Unstructured, v verdict) (handled b
 	d := r.deliveries[name]
 	isSame := d != nil && d.verdict == v
 	switch {
+	case r.rejected.Load():
+		return false // giveUp has run since the caller's check, and hasn't seen this verdict
 	case v.isShownBy(shown, r.writer.author, object) && isSame:
 		d.arrived = true
 		return true
