@@ -193,7 +193,10 @@ func TestJumboFramesAreLost(t *testing.T) {
 func TestPrinterInThePool(t *testing.T) {
 	t.Parallel()
 	const first, second = "02:70:00:00:00:01", "02:70:00:00:00:02"
-	w := newWorld(t, site.Options{Lab: lab.Options{DNSMasqArgs: []string{"--dhcp-sequential-ip", "--no-ping"}}})
+	// A reservation makes the server offer the printer's address first. With --dhcp-sequential-ip it would skip a declined
+	// address for only one DISCOVER, so a lost OFFER would leave the second address to the kubelet's next ADD.
+	reservation := fmt.Sprintf("--dhcp-host=%s,10.1.192.100", macOfPod("late"))
+	w := newWorld(t, site.Options{Lab: lab.Options{DNSMasqArgs: []string{reservation, "--no-ping"}}})
 	w.addSiteHost("printer", first, w.hostPrefix(100))
 	late := w.attachMember("default", "late", 0, nil)
 	if late.addr == w.hostPrefix(100).Addr() {
