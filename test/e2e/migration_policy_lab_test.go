@@ -111,8 +111,9 @@ func (w *connectedGuest) endPickingUp(v *vm, connections map[string]tcpConnectio
 	w.t.Helper()
 	port := podnet.PortName("default/lan", v.pod.Namespace, v.pod.Name)
 	arrived := time.Now().Add(-policy.PickUpTime + 3*time.Second).UTC().Format(time.RFC3339)
-	w.nbctl("set", "Logical_Switch_Port", port, fmt.Sprintf("external_ids:ovn-dhcp-ipam/arrived=%q", arrived))
 	w.eventually(func() string {
+		// The controller owns the row, so a write that it has already begun, as for a new address, puts the real time back.
+		w.nbctl("set", "Logical_Switch_Port", port, fmt.Sprintf("external_ids:ovn-dhcp-ipam/arrived=%q", arrived))
 		w.assertAllCarryData("while the time runs out", connections)
 		if w.nbctl("--bare", "--columns=name", "find", "Port_Group", "external_ids:type=migrated") != "" {
 			return "the port still picks up connections"
