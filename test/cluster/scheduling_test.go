@@ -70,7 +70,10 @@ spec:
 	shell(t, "kubectl apply -f - <<'END'\n"+requestingPod("large", "large", 30)+"\n  nodeName: n2\nEND")
 	shell(t, "kubectl wait --for=condition=Ready --timeout 300s pod/large")
 	limitPorts(t, 10)
-	awaitOffer(t, "n1", noderesource.Full)
+	onN1 := strings.Fields(shell(t, "kubectl get pods -l scheduled --field-selector spec.nodeName=n1 -o name"))
+	if got := awaitOffer(t, "n1", noderesource.Full).Quantity; int(got) != len(onN1) {
+		t.Errorf("the full node n1 lists %d, want the %d that its pods request", got, len(onN1))
+	}
 	if got := awaitOffer(t, "n2", "").Quantity; got <= 30 || got >= 36 {
 		t.Errorf("n2 offers %d, want what its pods request", got)
 	}
@@ -139,7 +142,8 @@ func schedulePods(t *testing.T, group string, count int) map[string]int {
 	return nodes
 }
 
-// awaitOffer waits until a node withholds the resource for a reason, or offers it if that is empty.
+// awaitOffer waits until a node withholds the resource for a reason, or offers it if that is empty. A full node still lists
+// the resource if its pods have used that up.
 func awaitOffer(t *testing.T, name string, want noderesource.Reason) (offer noderesource.Offer) {
 	t.Helper()
 	eventually(t, func() string {
@@ -148,7 +152,8 @@ func awaitOffer(t *testing.T, name string, want noderesource.Reason) (offer node
 			t.Fatal(err)
 		}
 		offer = noderesource.OfferOf(node, lanResource)
-		if _, exists := node.Status.Allocatable[lanResource]; offer.Withheld != want || exists != (want == "") {
+		_, isListed := node.Status.Allocatable[lanResource]
+		if offer.Withheld != want || isListed != (want == "" || want == noderesource.Full) {
 			return fmt.Sprintf("%s shows %+v, want the reason %q", name, offer, want)
 		}
 		return ""
