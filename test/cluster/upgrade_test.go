@@ -37,6 +37,8 @@ func TestUpgradeUnderTraffic(t *testing.T) {
 	shell(t, "for node in n1 n2; do node $node ctr --namespace k8s.io images tag --force "+repository+":at-"+testenv.LastRelease+" "+repository+":"+lastReleaseTag+"; done")
 	remove(t)
 	t.Run("in-place", func(t *testing.T) {
+		// Earlier tests have installed other forms. The last release's plugin would send its calls to their abandoned socket.
+		shell(t, "for node in n1 n2; do node $node rm -rf /run/ovn-dhcp; done")
 		all := upgradeUnderTraffic(t, released, "databases.northbound=$OVN_NB_DB,databases.southbound=$OVN_SB_DB", "network.yaml")
 		t.Run("wrong paths.netns", func(t *testing.T) { upgradeWithWrongNetnsPath(t, all) })
 	})
