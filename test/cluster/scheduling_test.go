@@ -70,7 +70,7 @@ spec:
 	shell(t, "kubectl apply -f - <<'END'\n"+requestingPod("large", "large", 30)+"\n  nodeName: n2\nEND")
 	shell(t, "kubectl wait --for=condition=Ready --timeout 300s pod/large")
 	limitPorts(t, 10)
-	onN1 := strings.Fields(shell(t, "kubectl get pods -l scheduled --field-selector spec.nodeName=n1 -o name"))
+	onN1 := pods(t, "scheduled", "--field-selector=spec.nodeName=n1")
 	if got := awaitOffer(t, "n1", noderesource.Full).Quantity; int(got) != len(onN1) {
 		t.Errorf("the full node n1 lists %d, want the %d that its pods request", got, len(onN1))
 	}
